@@ -29,20 +29,21 @@ unsigned alias_number(const std::string& text) {
 }
 
 AliasSteps init_edge_sync(const std::string& id, const std::string& nodes) {
-  AliasSteps steps{{{"spec", "apply", id}}};
+  AliasSteps steps{{{"policy", "spec", "apply", id}}};
   if (const auto others = alias_number(nodes) - 1; others > 0)
     steps.commands.push_back({"invite", "--uses", std::to_string(others)});
   return steps;
 }
 
 AliasSteps deploy_quantum_sync(const std::string&, const std::string& pairs) {
-  return {{{"spec", "apply", "QUANTUM_ENTANGLEMENT_SYNC_V1"}, {"pairs", "plan", "--count", pairs}},
+  return {{{"policy", "spec", "apply", "QUANTUM_ENTANGLEMENT_SYNC_V1"},
+           {"cluster", "pairs", "plan", "--count", pairs}},
           "Clusters have no names, so --network is ignored. To let replies wait for a second host, "
           "set ack = \"2\" under [resp] on each node."};
 }
 
 AliasSteps activate_temporal_sync(const std::string& id, const std::string& stability) {
-  return {{{"anchors", "start", "--spec", id, "--prefix", "", "--verification",
+  return {{{"audit", "anchors", "start", "--spec", id, "--prefix", "", "--verification",
             stability == "maximum" ? stability : "witnesses"}}};
 }
 
@@ -53,9 +54,9 @@ AliasSteps health_check(const std::string&, const std::string& compliance) {
 }
 
 AliasSteps generate_sync_report(const std::string& format, const std::string& verification) {
-  AliasSteps steps{
-      {{"report", "--format", format == "regulatory" ? "html" : format, "--period", "30d"}},
-      "The report says what this node has seen. It claims to meet no regulation."};
+  AliasSteps steps{{{"audit", "report", "--format", format == "regulatory" ? "html" : format,
+                     "--period", "30d"}},
+                   "The report says what this node has seen. It claims to meet no regulation."};
   if (verification == "full") steps.commands.front().emplace_back("--full");
   return steps;
 }

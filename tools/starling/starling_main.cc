@@ -12,15 +12,17 @@ namespace {
 Outcome<Exit> perform(const Parsed& parsed);
 
 Outcome<Exit> perform(const HelpText& help) {
+  if (help.error) {
+    std::fputs((help.text + "\n").c_str(), stderr);
+    return std::unexpected(*help.error);
+  }
   std::fputs(help.text.c_str(), stdout);
   return Exit::yes;
 }
 
 Outcome<Exit> perform(const Invocation& invocation) {
   Output output{invocation.look};
-  const auto result = std::visit(
-      [&](const auto& command) { return run(command, Context{invocation.access, output}); },
-      invocation.command);
+  const auto result = invocation.command.run({invocation.access, output});
   output.end_progress();
   output.flush();
   return result;
@@ -30,10 +32,9 @@ Outcome<Exit> perform(const Invocation& invocation) {
 Outcome<Exit> perform(const AliasSteps& steps) {
   std::vector<Parsed> all;
   for (const auto& command : steps.commands) {
-    std::vector<const char*> words{"starling"};
-    for (const auto& word : command) words.push_back(word.c_str());
-    for (const auto& word : steps.options) words.push_back(word.c_str());
-    auto parsed = parse_command_line(static_cast<int>(words.size()), words.data());
+    auto words = command;
+    words.insert(words.end(), steps.options.begin(), steps.options.end());
+    auto parsed = parse_command_line(std::move(words));
     if (!parsed) return std::unexpected(parsed.error());
     if (!std::holds_alternative<Invocation>(*parsed)) return perform(*parsed);
     all.push_back(*std::move(parsed));
@@ -61,7 +62,7 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, [](int) {});
   hide_passwords_in({argv, argv + argc});
 
-  const auto parsed = parse_command_line(argc, argv);
+  const auto parsed = parse_command_line({argv + 1, argv + argc});
   const auto result = parsed ? perform(*parsed) : Outcome<Exit>{std::unexpected(parsed.error())};
   if (!result) complain(result.error());
   return static_cast<int>(result ? *result : Exit::failure);

@@ -10,11 +10,23 @@
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Anchors {
+  bool starts = false;  // Otherwise the hours are listed.
+  // Each of these three stays as it is if it is empty.
+  std::vector<std::string> prefixes{};
+  std::vector<std::string> witnesses{};
+  std::string verification{};
+  std::string specification{};  // Empty: the one that has [anchors], or else the sample.
+  bool is_dry_run = false;
+  bool has_yes = false;
+  std::size_t rows_max = 0;
+};
 
 constexpr const char* anchors_sample = "TIME_CRYSTAL_SYNC_V3";
 constexpr std::size_t witnesses_default = 3;
@@ -311,13 +323,64 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
   return applied;
 }
 
-}
-
 Outcome<Exit> run(const Anchors& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
   return command.starts ? start_anchors(command, *asked, context)
                         : list_anchors(command, *asked, context.output);
+}
+
+Command declare_anchors_list() {
+  Command command{"list", "List the signed hours, and the hashes to keep for later verification",
+                  R"(
+  starling audit anchors list
+
+Exits with 1 if anchors are off, or if there is a problem with the latest hour that can be
+evaluated.
+)"};
+  auto& options = command.runs<Anchors>(run);
+  auto& limit = command.add("--limit N", options.rows_max,
+                            "Show at most N hours; --json and --plain show all");
+  limit.default_value = "10";
+  return command;
+}
+
+Command declare_anchors_start() {
+  Command command{"start", "Start hourly anchors, or change their keys or witnesses", R"(
+  starling audit anchors start --prefix figures:                  # chooses three witnesses
+  starling audit anchors start --witness edge-a --witness edge-c  # changes only the witnesses
+
+This applies a specification. To stop the anchors, remove it with starling policy spec remove.
+)"};
+  auto& options = command.runs<Anchors>(run);
+  options.starts = true;
+  command.add("--prefix PREFIX", options.prefixes,
+              "Sign keys with this prefix in all databases; initially all keys");
+  command.add("--witness MEMBER", options.witnesses, "A member that signs; choose two to five");
+  auto& verification =
+      command.add("--verification MODE", options.verification,
+                  "With maximum, every member compares its data with each anchor. Modes");
+  verification.choices = {"witnesses", "maximum"};
+  command.add("--spec ID", options.specification,
+              "The specification to change; initially TIME_CRYSTAL_SYNC_V3");
+  command.add("--dry-run", options.is_dry_run, "Print the specification without applying it");
+  command.add_yes(options.has_yes);
+  return command;
+}
+
+}
+
+Command declare_anchors() {
+  Command command{"anchors", "Have witnesses sign selected keys every hour", R"(
+  starling audit anchors start --prefix figures:
+  starling audit anchors
+
+An anchor is a signed hash of the data at a full hour. The hour is confirmed once two witnesses
+have signed the same data. Values with a TTL are not included.
+)"};
+  command.subcommands = {declare_anchors_list(), declare_anchors_start()};
+  command.has_default = true;
+  return command;
 }
 
 }

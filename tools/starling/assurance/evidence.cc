@@ -4,12 +4,21 @@
 
 #include "tools/starling/assurance/evidence_file.h"
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Evidence {
+  std::optional<std::string> prefix;
+  std::optional<std::string> at;
+  bool is_without_values = false;
+  std::string file;  // The file to verify against `anchor` and `keys`.
+  std::optional<std::string> anchor;
+  std::vector<std::string> keys;
+};
 
 constexpr std::size_t evidence_bytes_max = 512 * 1024 * 1024;
 
@@ -54,9 +63,6 @@ void show_evidence_summary(const Json& summary, Output& output) {
 }
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
-  if (!command.prefix)
-    return failure("audit evidence: specify a key prefix, or '' for all keys",
-                   "starling audit evidence --prefix P > FILE");
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
@@ -136,7 +142,8 @@ void show_proven(const Proven& proven, const Evidence& command, Output& output) 
         "recorded earlier");
 }
 
-Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {
+Outcome<Exit> verify_evidence_file(const Evidence& command, Context context) {
+  auto& output = context.output;
   auto hashes = command.keys;
   if (command.anchor) hashes.push_back(*command.anchor);
   for (const auto& hash : hashes) {
@@ -157,11 +164,49 @@ Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {
   return Exit::no;
 }
 
+Command declare_evidence_create() {
+  Command command{"create", "Write an evidence file to standard output", R"(
+  starling audit evidence create --prefix figures:12 --at 'yesterday 18:00' > proof.jsonl
+
+Run this on a witness. The file lists the items as JSON lines, and also reveals the names of the
+two neighbouring items. Items that changed after the anchor are reported on standard error.
+)"};
+  auto& options = command.runs<Evidence>(write_evidence);
+  auto& prefix =
+      command.add("--prefix PREFIX", options.prefix, "The keys to include; '' means all");
+  prefix.is_required = true;
+  command.add("--at TIME", options.at,
+              "A UTC time within the hour after the anchor (default: the newest anchor)");
+  command.add("--no-values", options.is_without_values, "Include only names and hashes");
+  return command;
 }
 
-Outcome<Exit> run(const Evidence& command, Context context) {
-  return command.file.empty() ? write_evidence(command, context)
-                              : verify_evidence_file(command, context.output);
+Command declare_evidence_verify() {
+  Command command{"verify", "Verify an evidence file", R"(
+  starling audit evidence verify proof.jsonl --anchor HASH
+
+Works on any machine, without a running node. Anyone can sign data, so pass --anchor or --key to
+confirm that the file came from your witnesses. Exits with 1 and gives the reason if the
+evidence is invalid.
+)"};
+  auto& options = command.runs<Evidence>(verify_evidence_file);
+  command.add("FILE", options.file, "The evidence, or - for standard input");
+  command.add("--anchor HASH", options.anchor,
+              "Require the file to lead to this anchor, which you recorded earlier");
+  command.add("--key HASH", options.keys, "Require the hour to be signed by this key");
+  return command;
+}
+
+}
+
+Command declare_evidence() {
+  Command command{"evidence", "Create or verify proof of what keys contained at an anchor", R"(
+  starling audit evidence --prefix figures:12 > proof.jsonl  # on a witness
+  starling audit evidence verify proof.jsonl --anchor HASH   # on any machine
+)"};
+  command.subcommands = {declare_evidence_create(), declare_evidence_verify()};
+  command.has_default = true;
+  return command;
 }
 
 }

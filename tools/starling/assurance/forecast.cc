@@ -3,7 +3,7 @@
 #include <cmath>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 
 namespace starling::cli {
 namespace {
@@ -44,9 +44,7 @@ std::string tuned_text(const Json& row, const char* name) {
                                    : grouped(number) + " " + unit;
 }
 
-}
-
-Outcome<Exit> run(const Forecast&, Context context) {
+Outcome<Exit> show_forecast(Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "FORECAST"});
   if (!asked) return std::unexpected(asked.error());
   if (context.output.is_json()) {
@@ -75,7 +73,7 @@ Outcome<Exit> run(const Forecast&, Context context) {
   return Exit::yes;
 }
 
-Outcome<Exit> run(const Tuning&, Context context) {
+Outcome<Exit> show_tuning(Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "TUNING"});
   if (!asked) return std::unexpected(asked.error());
   if (context.output.is_json()) {
@@ -90,6 +88,28 @@ Outcome<Exit> run(const Tuning&, Context context) {
   }
   context.output.table({"PARAMETER", "NOW", "MIN", "MAX", "REASON", "OVERRIDE WITH"}, rows);
   return Exit::yes;
+}
+
+}
+
+Command declare_forecast() {
+  Command command{"forecast", "Forecast disk usage, keys and deletes, and rate each forecast", R"(
+  starling node forecast
+
+A forecast is shown only if it was more accurate than assuming no change over the last 7 days.
+It needs 3 days of training before that. The disk trend is extrapolated from the last 3 and 7
+days.
+)"};
+  command.run = show_forecast;
+  return command;
+}
+
+Command declare_tuning() {
+  Command command{"tuning", "List the values that this node tunes automatically, and why", R"(
+  starling node tuning
+)"};
+  command.run = show_tuning;
+  return command;
 }
 
 }

@@ -6,11 +6,16 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Pairs {
+  bool is_plan = false;
+  std::optional<std::size_t> count;
+};
 
 constexpr std::size_t pair_problems_shown_max = 20;
 
@@ -155,18 +160,51 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
   return is_enough ? Exit::yes : Exit::no;
 }
 
-}
-
 Outcome<Exit> run(const Pairs& command, Context context) {
-  const bool is_plan = command.action == "plan";
-  if (command.count && !is_plan) {
-    return failure("pairs: only plan takes --count",
-                   "starling cluster pairs plan --count " + std::to_string(*command.count));
-  }
   const auto members = survey_pairs(context.access);
   if (!members) return std::unexpected(members.error());
-  return is_plan ? plan_pairs(*members, command.count, context.output)
-                 : list_pairs(*members, context.output);
+  return command.is_plan ? plan_pairs(*members, command.count, context.output)
+                         : list_pairs(*members, context.output);
+}
+
+Command declare_pairs_list() {
+  Command command{"list", "List each member's partner, with statistics for the last 24 hours", R"(
+  starling cluster pairs list
+
+Coherence is the share of writes that reached a second node in time. Exits with 1 unless every
+member is known to have a partner.
+)"};
+  auto& options = command.runs<Pairs>(run);
+  options.is_plan = false;
+  return command;
+}
+
+Command declare_pairs_plan() {
+  Command command{"plan", "Show which members have no partner, and how to fix that", R"(
+  starling cluster pairs plan
+  starling cluster pairs plan --count 500  # require 1,000 members with a partner
+
+Exits with 1 if too few members have a partner. Without --count, every member needs one.
+)"};
+  auto& options = command.runs<Pairs>(run);
+  options.is_plan = true;
+  command.add("--count N", options.count, "The number of pairs required").range = {1, 1'000'000};
+  return command;
+}
+
+}
+
+Command declare_pairs() {
+  Command command{"pairs", "Show the partner that holds a second copy of each member's writes", R"(
+  starling cluster pairs
+  starling cluster pairs plan
+
+Members choose their partners automatically, so these commands change nothing. A write waits for
+the second node only if you set ack = "2" under [resp].
+)"};
+  command.subcommands = {declare_pairs_list(), declare_pairs_plan()};
+  command.has_default = true;
+  return command;
 }
 
 }

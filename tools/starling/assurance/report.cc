@@ -2,17 +2,33 @@
 
 #include <string>
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/report_file.h"
 
 namespace starling::cli {
 namespace {
 
+struct Report {
+  std::string file;  // For show and verify.
+  std::string format = "text";
+  Milliseconds period{};
+  bool is_full = false;
+};
+
 constexpr std::size_t file_bytes_max = 64 * 1024 * 1024;
 
-Outcome<Exit> verify(const std::string& file, Output& output) {
-  const auto signer = verify_report(file);
+ReportFormat format_of(const Report& command, const Output& output) {
+  if (output.is_json() || command.format == "json") return ReportFormat::json;
+  return command.format == "html" ? ReportFormat::html : ReportFormat::text;
+}
+
+Outcome<Exit> verify_report_file(const Report& command, Context context) {
+  auto& output = context.output;
+  const auto file = read_whole(command.file, file_bytes_max);
+  if (!file) return std::unexpected(file.error());
+  const auto signer = verify_report(*file);
   if (output.is_json()) {
     Json json{{"type", "report_verification"}, {"valid", signer.has_value()}};
     json["signer"] = signer ? Json(*signer) : Json();
@@ -30,23 +46,20 @@ Outcome<Exit> verify(const std::string& file, Output& output) {
   return signer ? Exit::yes : Exit::no;
 }
 
+Outcome<Exit> show_report_file(const Report& command, Context context) {
+  const auto file = read_whole(command.file, file_bytes_max);
+  if (!file) return std::unexpected(file.error());
+  const auto report = find_report(*file);
+  if (!report) return std::unexpected(report.error());
+  if (const auto signer = verify_report(report_file(*report, ReportFormat::json)); !signer) {
+    context.output.note("do not trust this report: " + signer.error().what);
+    return Exit::no;
+  }
+  context.output.bytes(report_file(*report, format_of(command, context.output)));
+  return Exit::yes;
 }
 
-Outcome<Exit> run(const Report& command, Context context) {
-  const auto format = context.output.is_json() ? ReportFormat::json : command.format;
-  if (command.action != Report::Action::make) {
-    const auto file = read_whole(command.file, file_bytes_max);
-    if (!file) return std::unexpected(file.error());
-    if (command.action == Report::Action::verify) return verify(*file, context.output);
-    const auto report = find_report(*file);
-    if (!report) return std::unexpected(report.error());
-    if (const auto signer = verify_report(report_file(*report, ReportFormat::json)); !signer) {
-      context.output.note("do not trust this report: " + signer.error().what);
-      return Exit::no;
-    }
-    context.output.bytes(report_file(*report, format));
-    return Exit::yes;
-  }
+Outcome<Exit> create_report(const Report& command, Context context) {
   const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
   // The node signs the result of the verification that ran on the same connection.
   auto client = Client::connect(context.access);
@@ -60,8 +73,65 @@ Outcome<Exit> run(const Report& command, Context context) {
   if (!reply) return std::unexpected(reply.error());
   const auto report = find_report(reply->text);
   if (!report) return std::unexpected(report.error());
-  context.output.bytes(report_file(*report, format));
+  context.output.bytes(report_file(*report, format_of(command, context.output)));
   return *is_sound ? Exit::yes : Exit::no;
+}
+
+Command declare_report_create() {
+  Command command{"create", "Write a signed report to standard output", R"(
+  starling audit report create --period 1h
+  starling audit report create --format html > monday.html  # a printable page
+)"};
+  auto& options = command.runs<Report>(create_report);
+  auto& period = command.add("--period TIME", options.period, "How far to look back, up to 30d");
+  period.default_value = "24h";
+  period.duration_max = std::chrono::days{30};
+  command.add("--full", options.is_full,
+              "Verify the store first (exit 1 if it is damaged), and include anchors and decisions "
+              "with their signatures");
+  auto& format = command.add("--format FORMAT", options.format, "Output format");
+  format.choices = {"text", "json", "html"};
+  return command;
+}
+
+Command declare_report_verify() {
+  Command command{"verify", "Verify the signature of a report, and show which key signed it", R"(
+  starling audit report verify monday.html
+  ssh edge-a starling audit report | starling audit report verify -  # learn edge-a's key
+
+Works on any machine, without a running node. Exits with 1 if even one byte was changed.
+)"};
+  auto& options = command.runs<Report>(verify_report_file);
+  command.add("FILE", options.file, "The report, or - for standard input");
+  return command;
+}
+
+Command declare_report_show() {
+  Command command{"show", "Print a saved report in another format", R"(
+  starling audit report show monday.html --format json  # the signed data itself
+
+Exits with 1 if the signature is invalid.
+)"};
+  auto& options = command.runs<Report>(show_report_file);
+  command.add("FILE", options.file, "The report, or - for standard input");
+  auto& format = command.add("--format FORMAT", options.format, "Output format");
+  format.choices = {"text", "json", "html"};
+  return command;
+}
+
+}
+
+Command declare_report() {
+  Command command{"report",
+                  "Create or verify a signed report of specifications, violations and metrics", R"(
+  starling audit report --format html > monday.html
+  starling audit report verify monday.html
+
+A report contains both the signed data and the readable text that is generated from it.
+)"};
+  command.subcommands = {declare_report_create(), declare_report_verify(), declare_report_show()};
+  command.has_default = true;
+  return command;
 }
 
 }

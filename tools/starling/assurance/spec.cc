@@ -5,7 +5,7 @@
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -280,6 +280,93 @@ void show_kept_out(const Json& specification, Output& output) {
   show_checks(part(refused, "checks"), output);
 }
 
+Command declare_spec_list() {
+  Command command{"list", "List the specifications, and how many members comply with each", R"(
+  starling policy spec list
+)"};
+  command.run = list_specifications;
+  return command;
+}
+
+Command declare_spec_checks() {
+  Command command{"checks", "List the checks that a specification can use", R"(
+  starling policy spec checks
+)"};
+  command.run = checks;
+  return command;
+}
+
+Command declare_spec_show() {
+  Command command{"show", "Show a specification, and whether each member complies", R"(
+  starling policy spec show EDGE_SYNC_SPEC_V2
+)"};
+  auto& options = command.runs<Spec>(show);
+  options.action = Spec::Action::show;
+  command.add("ID", options.name, "The specification to show");
+  command.add("--version N", options.version, "Show this version");
+  return command;
+}
+
+Command declare_spec_history() {
+  Command command{"history", "List the versions of a specification", R"(
+  starling policy spec history EDGE_SYNC_SPEC_V2
+)"};
+  auto& options = command.runs<Spec>(show);
+  options.action = Spec::Action::history;
+  command.add("ID", options.name, "The specification to show");
+  return command;
+}
+
+Command declare_spec_diff() {
+  Command command{"diff", "Compare a specification with its previous version", R"(
+  starling policy spec diff edge.toml          # what applying this file would change
+  starling policy spec diff EDGE_SYNC_SPEC_V2  # what the newest version changed
+
+Exits with 1 if there are differences.
+)"};
+  auto& options = command.runs<Spec>(diff);
+  command.add("SPEC", options.name, "A file, or the id of a specification");
+  command.add("--version N", options.version, "Show what this version changed");
+  return command;
+}
+
+Command declare_spec_test() {
+  Command command{"test", "Ask every member whether it would comply with a specification", R"(
+  starling policy spec test edge.toml
+
+Changes nothing. Exits with 1 unless all members would comply.
+)"};
+  auto& options = command.runs<Spec>(apply);
+  options.action = Spec::Action::test;
+  command.add("FILE", options.name, "A TOML file, or the id of a built-in sample");
+  return command;
+}
+
+Command declare_spec_apply() {
+  Command command{"apply", "Test a specification, then apply it to all members", R"(
+  starling policy spec apply edge.toml
+  starling policy spec apply EDGE_SYNC_SPEC_V2  # a built-in sample
+
+Each member tries out the new version first. A member that would not comply keeps the old
+version, and you can see the reason from any member.
+)"};
+  auto& options = command.runs<Spec>(apply);
+  options.action = Spec::Action::apply;
+  command.add("FILE", options.name, "A TOML file, or the id of a built-in sample");
+  command.add_yes(options.is_sure);
+  return command;
+}
+
+Command declare_spec_remove() {
+  Command command{"remove", "Remove all versions of a specification", R"(
+  starling policy spec remove EDGE_SYNC_SPEC_V2
+)"};
+  auto& options = command.runs<Spec>(remove);
+  command.add("ID", options.name, "The specification to remove");
+  command.add_yes(options.is_sure);
+  return command;
+}
+
 }
 
 Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
@@ -319,26 +406,6 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
   context.output.line(escaped(reply->text));
   context.output.next("starling health --spec");
   return Exit::yes;
-}
-
-Outcome<Exit> run(const Spec& command, Context context) {
-  switch (command.action) {
-    case Spec::Action::list:
-      return list_specifications(context);
-    case Spec::Action::checks:
-      return checks(context);
-    case Spec::Action::show:
-    case Spec::Action::history:
-      return show(command, context);
-    case Spec::Action::diff:
-      return diff(command, context);
-    case Spec::Action::test:
-    case Spec::Action::apply:
-      return apply(command, context);
-    case Spec::Action::remove:
-      return remove(command, context);
-  }
-  return Exit::failure;
 }
 
 // 1: this node violates a specification. Otherwise 2: one is incomplete, or its newest version is
@@ -381,6 +448,21 @@ Outcome<Exit> health_by_rules(const Health& command, Context context) {
   if (!std::ranges::contains(results, Exit::no)) return std::ranges::max(results);
   output.next("starling doctor");
   return Exit::no;
+}
+
+Command declare_spec() {
+  Command command{"spec", "Manage specifications, and see which members comply", R"(
+  starling policy spec test edge.toml
+  starling policy spec apply edge.toml
+  starling policy spec list
+
+A specification is a TOML file with checks that every member should pass. You can find samples
+in /usr/share/doc/starling/specs.
+)"};
+  command.subcommands = {declare_spec_list(),    declare_spec_checks(), declare_spec_show(),
+                         declare_spec_history(), declare_spec_diff(),   declare_spec_test(),
+                         declare_spec_apply(),   declare_spec_remove()};
+  return command;
 }
 
 }

@@ -6,10 +6,25 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 
 namespace starling::cli {
 namespace {
+
+struct Voters {
+  bool is_plan = false;
+  std::vector<std::string> words;  // The voters to propose.
+  std::vector<std::string> guarded;
+  std::string permit;
+  std::string permit_on;
+  bool is_anew = false;
+};
+
+struct Approve {
+  std::string hash;
+  bool has_yes = false;
+  bool is_forced = false;
+};
 
 constexpr Milliseconds quorum_timeout{6'000};
 constexpr Milliseconds quorum_poll{100};
@@ -128,26 +143,14 @@ Outcome<Exit> propose_voters(const Voters& command, Context context) {
   return Exit::yes;
 }
 
-}
-
-bool show_if_proposal(const std::string& reply, Output& output) {
-  if (!reply.contains(") is proposed ")) return false;
-  output.line(output.is_json() ? Json{{"type", "proposal"},
-                                      {"hash", reply.substr(reply.rfind(' ') + 1)},
-                                      {"text", reply}}
-                                     .dump()
-                               : escaped(reply));
-  return true;
+Outcome<Exit> trust_decision(const Approve& command, Context context) {
+  std::vector<std::string> words{"STARLING", "TRUST", command.hash};
+  if (command.is_forced) words.emplace_back("FORCE");
+  return carry_out(context, words, "trust", "starling policy voters", command.hash);
 }
 
 Outcome<Exit> run(const Voters& command, Context context) {
-  if (command.action == "propose") return propose_voters(command, context);
-  if (command.action == "trust") {
-    std::vector<std::string> words{"STARLING", "TRUST", command.words.front()};
-    if (command.is_forced) words.emplace_back("FORCE");
-    return carry_out(context, words, "trust", "starling policy voters", command.words.front());
-  }
-  const bool plans = command.action == "plan";
+  const bool plans = command.is_plan;
   std::vector<std::string> words{"STARLING", "VOTERS"};
   if (plans) words.emplace_back("PLAN");
   const auto asked = ask_for_object(context.access, words);
@@ -177,6 +180,103 @@ Outcome<Exit> run(const Approve& command, Context context) {
   const auto reply = ask(context.access, words);
   if (!reply) return std::unexpected(reply.error());
   return await_quorum(hash, context);
+}
+
+Command declare_voters_list() {
+  Command command{"list", "Show the current decision and any open proposals", R"(
+  starling policy voters list
+
+Exits with 1 if this node does not trust any decision.
+)"};
+  auto& options = command.runs<Voters>(run);
+  options.is_plan = false;
+  return command;
+}
+
+Command declare_voters_plan() {
+  Command command{"plan", "Suggest voters and weights, based on the last week", R"(
+  starling policy voters plan
+
+Changes nothing. Exits with 1 if there are too few members.
+)"};
+  auto& options = command.runs<Voters>(run);
+  options.is_plan = true;
+  return command;
+}
+
+Command declare_voters_propose() {
+  Command command{"propose", "Propose voters, guarded commands or a permit", R"(
+  starling policy voters propose  # the voters that "plan" suggests
+  starling policy voters propose edge-a=1 edge-b=1 edge-c=1 edge-d=1
+  starling policy voters propose --guard forget,invite
+  starling policy voters propose --permit 'forget edge-e' --on edge-b
+)"};
+  auto& options = command.runs<Voters>(propose_voters);
+  command.add("[VOTER...]", options.words, "3 to 15 voters, each as MEMBER or MEMBER=WEIGHT");
+  auto& guarded = command.add("--guard COMMANDS", options.guarded,
+                              "The full list of commands that require a permit");
+  guarded.delimiter = ',';
+  guarded.choices = {"adopt", "forget", "invite", "meet", "none"};
+  command.add("--permit COMMAND", options.permit, "Allow this guarded command for one day");
+  auto& on = command.add("--on MEMBER", options.permit_on,
+                         "The member that gets the permit (default: this node)");
+  on.needs = {"--permit"};
+  command.add(
+      "--anew", options.is_anew,
+      "Start over after losing the quorum; every member must trust the new decision manually");
+  return command;
+}
+
+Command declare_voters_trust() {
+  Command command{"trust", "Make this node trust a decision", R"(
+  starling policy voters trust HASH  # run once on every member
+)"};
+  auto& options = command.runs<Approve>(trust_decision);
+  command.add("HASH", options.hash, "The hash of the decision, or none");
+  command.add("--force", options.is_forced, "Accept an older decision, or none");
+  return command;
+}
+
+}
+
+bool show_if_proposal(const std::string& reply, Output& output) {
+  if (!reply.contains(") is proposed ")) return false;
+  output.line(output.is_json() ? Json{{"type", "proposal"},
+                                      {"hash", reply.substr(reply.rfind(' ') + 1)},
+                                      {"text", reply}}
+                                     .dump()
+                               : escaped(reply));
+  return true;
+}
+
+Command declare_voters() {
+  Command command{"voters", "Require several people to approve changes to cluster-wide rules", R"(
+  starling policy voters plan
+  starling policy voters propose
+  starling policy voters trust HASH
+
+Once a cluster has voters, the commands policy spec, conflicts rules, kv max-ttl and history
+erase only propose their changes, and exit with 1. Sign a proposal with starling policy approve.
+)"};
+  command.subcommands = {declare_voters_list(), declare_voters_plan(), declare_voters_propose(),
+                         declare_voters_trust()};
+  command.has_default = true;
+  return command;
+}
+
+Command declare_approve() {
+  Command command{"approve", "Review and sign a proposal on a voter", R"(
+  starling policy approve c41f09aa  # shows the changes, then asks for confirmation
+
+Once two people with a third of the total weight have signed, the other voters sign
+automatically. Exits with 1 if enough people have signed, but too few of the other voters have.
+)"};
+  auto& options = command.runs<Approve>(run);
+  command.add("HASH", options.hash, "At least 8 digits of the proposal's hash, or 32 with --yes");
+  command.add("--force", options.is_forced,
+              "Abandon the open proposal that this voter signed earlier");
+  command.add_yes(options.has_yes);
+  return command;
 }
 
 }

@@ -2,11 +2,15 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Adopt {
+  bool has_yes = false;
+};
 
 // "12:04:00", or "none" for the zero stamp.
 std::string instant_text(const std::string& stamp) {
@@ -43,8 +47,6 @@ std::string warning_of(const Json& status) {
          "this node recovers automatically once it has caught up with all members.";
 }
 
-}
-
 Outcome<Exit> run(const Adopt& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
@@ -72,6 +74,26 @@ Outcome<Exit> run(const Adopt& command, Context context) {
     output.line("nothing to do: " + escaped(name) + " is up to date");
   }
   return Exit::yes;
+}
+
+}
+
+Command declare_adopt() {
+  Command command{"adopt", "Declare this node's data complete after losing all up-to-date members",
+                  R"(
+  starling status --verbose  # shows whether the node is behind or current
+  starling node adopt        # explains the consequences, then asks for confirmation
+
+A node is behind if it missed deletes whose tombstones the other members have purged. It still
+receives records, but does not send its old ones. If all current members are permanently lost,
+adopt declares that this node holds all the remaining data. On a current node it does nothing.
+
+On a node restored from a backup, adopt declares all other members lost and starts a new
+cluster.
+)"};
+  auto& options = command.runs<Adopt>(run);
+  command.add_yes(options.has_yes);
+  return command;
 }
 
 }

@@ -9,13 +9,23 @@
 #include <functional>
 
 #include "tools/starling/client/daemon.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/copy/backup_archive.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Backup {
+  std::string folder;
+};
+
+struct Restore {
+  std::string folder;
+  std::string data_dir;
+  std::string config;
+};
 
 constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 
@@ -75,8 +85,6 @@ Outcome<Exit> stream_backup(const Backup& command, const Access& access, const O
   return Exit::yes;
 }
 
-}
-
 Outcome<Exit> run(const Backup& command, Context context) {
   namespace fs = std::filesystem;
   auto access = context.access;
@@ -122,6 +130,51 @@ Outcome<Exit> run(const Restore& command, Context context) {
                                 "backup and D is an empty directory");
   }
   return Exit::yes;
+}
+
+Command declare_backup_create() {
+  Command command{"create", "Copy the running node's store to a new directory or a tar archive", R"(
+  starling backup create /var/backups/starling/monday
+  starling backup create - > monday.tar
+  kubectl exec POD -- starling backup create - > monday.tar
+
+Writing an archive requires the node's unix socket. If --addr points to another host, the daemon
+creates the directory on that host.
+)"};
+  auto& options = command.runs<Backup>(run);
+  command.add("DIR", options.folder,
+              "The directory to create, or - for a tar archive on standard output");
+  return command;
+}
+
+Command declare_backup_restore() {
+  Command command{"restore", "Restore a backup into an empty data directory", R"(
+  starling backup restore /var/backups/starling/monday --data-dir /var/lib/starling
+  starling backup restore - --data-dir /var/lib/starling < monday.tar
+
+Stop the daemon first. A truncated or damaged backup is rejected. If a restore is interrupted,
+run it again. The restored node gets a new id, because the original node may still be running.
+)"};
+  auto& options = command.runs<Restore>(run);
+  command.add("DIR", options.folder,
+              "The backup directory, or - for a tar archive on standard input");
+  command.add("--data-dir DIR", options.data_dir, "The empty data directory to restore into");
+  command.add("--config FILE", options.config,
+              "Restore into the data_dir of this configuration file");
+  return command;
+}
+
+}
+
+Command declare_backup() {
+  Command command{"backup", "Create and restore backups", R"(
+  starling backup create /var/backups/starling/monday
+  starling backup restore /var/backups/starling/monday --data-dir /var/lib/starling
+
+To recover keys that were deleted by mistake, try starling history first.
+)"};
+  command.subcommands = {declare_backup_create(), declare_backup_restore()};
+  return command;
 }
 
 }

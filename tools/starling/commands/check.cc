@@ -11,11 +11,21 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Check {
+  bool is_whole_roster = false;
+  Milliseconds within{};
+};
+
+struct Upgrade {
+  std::string to;  // A release; empty: any that is new.
+  Milliseconds within{};
+};
 
 using Clock = std::chrono::steady_clock;
 constexpr Milliseconds between_looks{200};
@@ -195,8 +205,6 @@ std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& 
   return obstacles;
 }
 
-}
-
 Outcome<Exit> run(const Check& command, Context context) {
   const auto checked = await_equality(command, context);
   if (!checked) return std::unexpected(checked.error());
@@ -241,6 +249,41 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
                   ? "apt install ./starling_*.deb on one host, then run this check again"
                   : obstacles.front().next);
   return exit;
+}
+
+}
+
+Command declare_check() {
+  Command command{"check", "Wait until the members hold the same data", R"(
+  starling check                     # the members that are alive
+  starling check --all --within 30s  # all members; fails if one is unreachable
+
+Use this to confirm that earlier writes have replicated. Exits with 1 if the members are not in
+sync in time; starling diff then shows which keys differ. To look for damage on this node's disk
+instead, use starling node verify.
+)"};
+  auto& options = command.runs<Check>(run);
+  command.add("--all", options.is_whole_roster, "Include members that are not alive");
+  command.add("--within TIME", options.within, "How long to wait").default_value = "30s";
+  return command;
+}
+
+Command declare_upgrade() {
+  Command command{"upgrade", "Check whether it is safe to upgrade a host now", R"(
+  starling cluster upgrade --check             # before the first host
+  starling cluster upgrade --check --to 0.5.0  # before each of the others
+
+Exits with 1 unless all members are alive and in sync, and the previous upgrade is complete.
+Each release works with the one before it, so upgrade one host at a time and do not skip
+releases.
+)"};
+  auto& options = command.runs<Upgrade>(run);
+  command.add("--check", "Only check; use apt to install the release").is_required = true;
+  command.add("--to RELEASE", options.to, "The new release, which some members may already run");
+  auto& within = command.add("--within TIME", options.within,
+                             "How long to wait for the members to be in sync");
+  within.default_value = "30s";
+  return command;
 }
 
 }

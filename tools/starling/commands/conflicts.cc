@@ -5,12 +5,24 @@
 #include <functional>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Conflicts {
+  enum class Action { list, show, restore };
+  Action action = Action::list;
+  std::string key;                       // For show and restore.
+  std::optional<std::string> element{};  // Only this field or member of it.
+  std::optional<std::string> value;      // To restore instead of the lost one.
+  bool is_for_all = false;               // Keep the decision as a rule for the prefix.
+  std::string prefix;
+  std::optional<Milliseconds> since;  // The rest is for list.
+  std::optional<std::size_t> keys_max;
+};
 
 constexpr std::size_t shown_to_people = 20;
 
@@ -143,14 +155,10 @@ Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::str
         "starling conflicts rules add --help");
   }
   const auto& rule = rules.front();
-  Precedents precedent{.action = Precedents::Action::add,
-                       .word = rule.substr(0, rule.find(' ')),
-                       .prefix = command.prefix,
-                       .after = command.key};
+  ConflictRule precedent{
+      .word = rule.substr(0, rule.find(' ')), .prefix = command.prefix, .after = command.key};
   if (rule.contains(' ')) precedent.preferred = {rule.substr(rule.find(' ') + 1)};
-  return adopt_precedent(precedent, context);
-}
-
+  return add_conflict_rule(precedent, context);
 }
 
 Outcome<Exit> run(const Conflicts& command, Context context) {
@@ -186,6 +194,60 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   }
   const bool is_found = command.action == Conflicts::Action::list || totals->shown > 0;
   return is_found ? Exit::yes : Exit::no;
+}
+
+}
+
+Command declare_conflicts_list() {
+  Command command{"list", "List the writes that lost a conflict, newest first", R"(
+  starling conflicts list
+  starling conflicts list --prefix cart: --since 1h --json
+
+Each field or member of a collection has its own entries.
+)"};
+  auto& options = command.runs<Conflicts>(run);
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  command.add("--since TIME", options.since,
+              "Only conflicts found within this time, such as 10m or 1h");
+  command.add_limit(options.keys_max);
+  return command;
+}
+
+Command declare_conflicts_show() {
+  Command command{"show", "Show the values that a key lost in conflicts", R"(
+  starling conflicts show cart:8123
+
+Exits with 1 if the key is not in this node's conflict journal.
+)"};
+  auto& options = command.runs<Conflicts>(run);
+  options.action = Conflicts::Action::show;
+  command.add("KEY", options.key, "The key to show");
+  command.add("[ELEMENT]", options.element, "Only this field or member");
+  command.add_limit(options.keys_max);
+  return command;
+}
+
+Command declare_conflicts_restore() {
+  Command command{"restore", "Write a key's most recently lost value again", R"(
+  starling conflicts restore cart:8123
+  starling conflicts restore user:7 email                       # one field or member
+  starling conflicts restore cart:8123 --value 'tea,salt'       # a value that you merged by hand
+  starling conflicts restore cart:8123 --always --prefix cart:  # also add a conflict rule
+
+Restore lost increments only once, because they are added to the counter each time. Exits with 1
+if the key is not in this node's conflict journal.
+)"};
+  auto& options = command.runs<Conflicts>(run);
+  options.action = Conflicts::Action::restore;
+  command.add("KEY", options.key, "The key to restore");
+  command.add("[ELEMENT]", options.element, "Only this field or member");
+  command.add("--value VALUE", options.value, "Write this value instead of the lost one");
+  command.add("--prefix PREFIX", options.prefix, "The keys that the rule from --always applies to");
+  auto& always = command.add(
+      "--always", options.is_for_all,
+      "Also add a conflict rule that would have produced this value; see starling conflicts rules");
+  always.needs = {"--prefix"};
+  return command;
 }
 
 }

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/format/diff_printer.h"
 #include "tools/starling/format/fields.h"
@@ -182,8 +182,6 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   return pairs;
 }
 
-}
-
 Outcome<Exit> run(const Diff& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
@@ -201,6 +199,62 @@ Outcome<Exit> run(const Diff& command, Context context) {
   auto worst = Exit::yes;
   for (const auto& pair : *pairs) worst = std::max(worst, compare_members(command, pair, context));
   return worst;
+}
+
+}
+
+Command declare_diff() {
+  Command command{"diff", "List the keys that differ between two nodes", R"(
+  starling diff edge-d                  # compare this node (A) with edge-d (B)
+  starling diff edge-d edge-a           # compare any two members
+  starling diff 10.0.0.4:7381 --values  # select a member by its peer address
+  starling diff --all --stat            # counts by prefix and kind, for each member
+  starling diff edge-d --db 3 --exclude cache:
+  starling diff edge-d --prefix cfg: --json | jq -r .key
+  starling diff redis://10.0.0.9:6379   # Redis, Valkey or a node of another cluster
+  starling diff ./keys.resp             # an export file, or - for standard input
+  starling diff /var/backups/monday     # a backup directory
+
+Each row starts with a sign, and says which side will win the repair or that both will be merged:
+  <  only on A      -  deleted on one side        t  only the TTL differs
+  >  only on B      *  different value or type    =  records differ, but clients read the same
+
+All databases are compared, unless you select one with --db. A write that arrives within 10
+seconds counts as in transit, not as a difference. No data is changed. To investigate a key, run
+starling why KEY.
+
+A comparison with a server, file or backup reads every key on both sides, and rereads those that
+differ a second later. Set REDISCLI_AUTH to the server's password, and use rediss:// for TLS.
+
+Exits with 0 if the data is the same, 1 if it differs, and 2 if the result is incomplete.
+)"};
+  auto& options = command.runs<Diff>(run);
+  // The parser fills A first, so a single side arrives there.
+  auto& first =
+      command.add("[A]", options.sides, "A member's name, id or peer address (default: this node)");
+  first.is_repeatable = false;
+  auto& second =
+      command.add("B", options.sides, "Another member, a server URL, an export file or a backup");
+  second.is_repeatable = false;
+  second.is_required = false;
+  auto& all =
+      command.add("--all", options.is_with_all, "Compare this node with every other member");
+  all.excludes = {"A"};
+  command.add("--stat", options.is_stat, "Print only counts by prefix and kind");
+  command.add("--values", options.has_values, "Show the values on both sides");
+  command.add("--prefix PREFIX", options.prefixes, "Only keys with this prefix");
+  command.add("--exclude PREFIX", options.excluded, "Skip keys with this prefix");
+  command.add_limit(options.keys_max);
+  command.add("--ttl-tolerance TIME", options.ttl_tolerance,
+              "How much TTLs may differ from a server, file or backup (default: 5s)");
+  command.add("--source-cacert FILE", options.certificate_file,
+              "Certificates to trust for rediss://");
+  command.prepare = [&options](Invocation&) -> Outcome<void> {
+    if (!options.sides.empty() || options.is_with_all) return {};
+    return failure("diff: name a member to compare with, or pass --all",
+                   "starling members, then starling diff NAME");
+  };
+  return command;
 }
 
 }

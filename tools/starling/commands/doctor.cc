@@ -17,12 +17,16 @@
 #include <filesystem>
 
 #include "tools/starling/client/daemon.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Doctor {
+  std::string config = standard_config;
+};
 
 namespace fs = std::filesystem;
 constexpr Milliseconds doctor_timeout{3'000};
@@ -216,8 +220,6 @@ Outcome<Exit> show_findings(const Lines& lines, Output& output) {
   return exit;
 }
 
-}
-
 Outcome<Exit> run(const Doctor& command, Context context) {
   Settings settings;
   Lines lines{configuration(command.config, settings)};
@@ -245,6 +247,28 @@ Outcome<Exit> run(const Doctor& command, Context context) {
     lines.push_back(host_clock(settings));
   }
   return show_findings(lines, context.output);
+}
+
+}
+
+Command declare_doctor() {
+  Command command{"doctor", "Diagnose problems on this host and in the cluster, and suggest fixes",
+                  R"(
+  starling doctor
+  starling doctor --json | jq '.findings[] | select(.level != "ok")'
+
+Start here when something is wrong. The command examines the configuration, ports, clock, disk,
+members and replication. It changes nothing, and works even while the node is down. Exits with 1
+if it finds a failure; warnings do not affect the exit code.
+
+Three other commands each answer one narrower question:
+  starling health        Is this node ready for clients?
+  starling check         Do the members hold the same data?
+  starling node verify   Is the data on this node's disk intact?
+)"};
+  auto& options = command.runs<Doctor>(run);
+  command.add("--config FILE", options.config, "The daemon's configuration file");
+  return command;
 }
 
 }

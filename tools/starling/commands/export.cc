@@ -19,7 +19,7 @@
 #include "tools/starling/client/past.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/client/snapshot_reader.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
@@ -27,6 +27,12 @@
 
 namespace starling::cli {
 namespace {
+
+struct Export {
+  std::string file;  // "-": standard output.
+  std::string prefix;
+  std::optional<std::string> at{};  // A past time or a restore point, as typed.
+};
 
 constexpr std::size_t named_keys_max = 1000;  // Keys left out that are named.
 
@@ -286,8 +292,6 @@ std::string text_of(const Exporter::Totals& totals) {
   return text;
 }
 
-}
-
 Outcome<Exit> run(const Export& command, Context context) {
   auto& output = context.output;
   const bool is_to_stdout = command.file == "-";
@@ -324,6 +328,33 @@ Outcome<Exit> run(const Export& command, Context context) {
     output.next("starling --addr ADDRESS kv import " + escaped(command.file));
   }
   return totals->left_out == 0 ? Exit::yes : Exit::no;
+}
+
+}
+
+Command declare_export() {
+  Command command{"export", "Write keys to a file that Starling or Redis can load", R"(
+  starling kv export keys.resp
+  starling kv export cfg.resp --prefix cfg:
+  starling kv export before.resp --at 15:00  # past values; see starling history
+  starling kv export - | gzip > keys.resp.gz
+
+Exports all databases, unless you select one with --db. The file holds values and TTLs as Redis
+commands with checksums, so redis-cli --pipe can load it too. Each key is captured at a single
+moment, and counters are exported as their totals. If a Redis server lists a key twice, the file
+contains it twice.
+
+If a new starlingd refuses the store of an older release, start the old starlingd on that store,
+export the keys, and import them into the new node.
+
+Exits with 1 and lists the keys that were left out, if any were unreadable, changed faster than
+they could be read, or have a type that Starling does not support.
+)"};
+  auto& options = command.runs<Export>(run);
+  command.add("FILE", options.file, "The file to create, or - for standard output");
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  command.add_moment("--at TIME", options.at, "Export the values at this time");
+  return command;
 }
 
 }

@@ -11,12 +11,19 @@
 #include <ranges>
 
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/client/daemon.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 
 namespace starling::cli {
 namespace {
+
+struct Expose {
+  std::string address = "0.0.0.0:7379";
+  std::string config = standard_config;
+  bool has_yes = false;
+};
 
 namespace fs = std::filesystem;
 constexpr std::size_t config_bytes_max = 1024 * 1024;
@@ -144,8 +151,6 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
                  "journalctl -u starlingd -n 20");
 }
 
-}
-
 Outcome<Exit> run(const Expose& command, Context context) {
   if (const auto fault = fault_of_address(command.address); !fault.empty()) {
     return failure(
@@ -205,6 +210,23 @@ Outcome<Exit> run(const Expose& command, Context context) {
   output.next("REDISCLI_AUTH=PASSWORD redis-cli --tls --cacert clients.crt -h HOST -p " +
               command.address.substr(command.address.rfind(':') + 1) + " ping");
   return Exit::yes;
+}
+
+}
+
+Command declare_expose() {
+  Command command{"expose", "Let clients on other hosts connect, with TLS and a password", R"(
+  starling node expose  # listen on all addresses, port 7379
+  starling node expose 10.0.0.1:7400 --yes
+
+Generates a password, updates the configuration and restarts the service. Programs on this host
+do not need TLS, and on the unix socket they do not need the password either.
+)"};
+  auto& options = command.runs<Expose>(run);
+  command.add("[ADDRESS]", options.address, "IP address and port to listen on");
+  command.add("--config FILE", options.config, "The daemon's configuration file");
+  command.add_yes(options.has_yes);
+  return command;
 }
 
 }

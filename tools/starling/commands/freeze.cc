@@ -1,11 +1,16 @@
 // freeze and thaw: stop and resume replication on one node.
 
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
+namespace {
+
+struct Freeze {
+  bool is_on = true;  // False: thaw.
+};
 
 Outcome<Exit> run(const Freeze& command, Context context) {
   auto client = Client::connect(context.access);
@@ -32,6 +37,29 @@ Outcome<Exit> run(const Freeze& command, Context context) {
     context.output.next("starling check --all --within 30s");
   }
   return Exit::yes;
+}
+
+}
+
+Command declare_freeze() {
+  Command command{"freeze", "Pause replication on this node", R"(
+  starling node freeze
+
+Reads, writes and diff keep working. The node stays frozen, even across restarts, until you run
+starling node thaw.
+)"};
+  auto& options = command.runs<Freeze>(run);
+  options.is_on = true;
+  return command;
+}
+
+Command declare_thaw() {
+  Command command{"thaw", "Resume replication on a frozen node", R"(
+  starling node thaw
+)"};
+  auto& options = command.runs<Freeze>(run);
+  options.is_on = false;
+  return command;
 }
 
 }

@@ -4,13 +4,18 @@
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/past.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Get {
+  std::string key;
+  std::optional<std::string> at{};  // A past time or a restore point, as typed.
+};
 
 void show_collection(const KeyPart& whole, Output& output) {
   const auto& type = *whole.type;
@@ -99,8 +104,6 @@ Outcome<Exit> get_past(const Get& command, Context context) {
                      context.output);
 }
 
-}
-
 Outcome<Exit> run(const Get& command, Context context) {
   if (command.at) return get_past(command, context);
   auto client = Client::connect(context.access);
@@ -114,6 +117,24 @@ Outcome<Exit> run(const Get& command, Context context) {
   }
   return show_string(command.key, reply->kind == Reply::Kind::text ? &reply->text : nullptr,
                      context.output);
+}
+
+}
+
+Command declare_get() {
+  Command command{"get", "Print the value of a key", R"(
+  starling get cfg:rate-limit
+  starling get cart:17 --at 10m     # the value ten minutes ago
+  starling get image:1 > image.png  # the exact bytes
+  starling get user:7               # a hash or other collection: one row per element
+  starling get $'caf\xc3\xa9'       # a key that was printed with escapes
+
+Exits with 1 if the key does not exist.
+)"};
+  auto& options = command.runs<Get>(run);
+  command.add("KEY", options.key, "The key to read");
+  command.add_moment("--at TIME", options.at, "Read the value at this time");
+  return command;
 }
 
 }

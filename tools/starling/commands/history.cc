@@ -6,11 +6,19 @@
 #include <map>
 
 #include "tools/starling/client/past.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/bursts.h"
 
 namespace starling::cli {
 namespace {
+
+struct History {
+  std::optional<std::string> key;
+  std::optional<std::string> prefix;
+  ChangeFilter changes;
+  bool lists_keys = false;
+  std::optional<std::size_t> rows_max;
+};
 
 constexpr std::size_t history_rows_default = 20;
 constexpr std::size_t preview_columns = 32;
@@ -330,10 +338,7 @@ class HistoryView {
   bool has_more_ = false;
 };
 
-}
-
 Outcome<Exit> run(const History& command, Context context) {
-  if (command.erases) return erase_history(command, context);
   auto past = Past::open(context.access, context.output);
   if (!past) return std::unexpected(past.error());
   KeyScope scope{context.access.database};
@@ -353,6 +358,34 @@ Outcome<Exit> run(const History& command, Context context) {
   return command.key          ? view.show_changes()
          : command.lists_keys ? view.show_keys()
                               : view.show_bursts();
+}
+
+}
+
+void add_change_filter(Command& command, ChangeFilter& filter) {
+  command.add_moment("--since TIME", filter.since, "Changes after this time");
+  command.add("--until TIME", filter.until, "Changes up to this time (default: now)");
+  command.add("--by MEMBER", filter.by, "Only changes made on this member");
+}
+
+Command declare_history_list() {
+  Command command{"list", "List deletes and overwrites, with the command that undoes them", R"(
+  starling history list                       # the last hour, largest burst first
+  starling history list --since 2d --prefix cart:
+  starling history list --since 15:02 --keys  # each key, with its old and current value
+  starling history list user:17               # changes to one key; exits with 1 if none
+
+The summary covers all databases, unless you select one with --db. It counts each key at most
+once per second, and does not count new keys.
+)"};
+  auto& options = command.runs<History>(run);
+  command.add("[KEY]", options.key, "List the changes to this key");
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix").excludes = {"KEY"};
+  add_change_filter(command, options.changes);
+  command.add("--keys", options.lists_keys, "List the keys that changed").excludes = {"KEY"};
+  command.add_limit(options.rows_max);
+  command.options.back().range = {1, 1'000'000'000};
+  return command;
 }
 
 }

@@ -15,7 +15,7 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/key_updater.h"
 #include "tools/starling/client/redis_source.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/copy/spool.h"
@@ -26,6 +26,14 @@
 
 namespace starling::cli {
 namespace {
+
+struct Import {
+  std::string file;  // "-": standard input. Or the URL of a Redis server.
+  bool overwrites = false;
+  bool rewrites = false;  // Overwrites without comparing.
+  bool follows = false;   // Only for a server, like `certificate_file`.
+  std::string certificate_file = system_certificates;
+};
 
 // Writes without a reply. One sync of the node's disk can make all of them safe.
 constexpr std::size_t unanswered_keys_max = 2000;
@@ -644,8 +652,6 @@ std::string text_of(const Importer::Totals& totals) {
   return text;
 }
 
-}
-
 Outcome<Exit> run(const Import& command, Context context) {
   auto& output = context.output;
   const bool is_server = is_redis_url(command.file);
@@ -687,6 +693,51 @@ Outcome<Exit> run(const Import& command, Context context) {
                               : "… | starling diff -";
   output.next(comparison + "        starling check --within 30s");
   return importer.totals().left_out == 0 ? Exit::yes : Exit::no;
+}
+
+}
+
+Command declare_import() {
+  Command command{"import", "Load keys from an export file or a running Redis server", R"(
+  starling kv import redis://10.0.0.9:6379      # includes keys that change during the import
+  starling kv import redis://10.0.0.9 --follow  # keeps copying changes until Ctrl-C
+  starling kv import keys.resp
+  starling kv import keys.resp --overwrite      # also updates existing keys
+  ssh edge-a starling kv export - | starling kv import -
+
+Existing keys keep their values, so you can safely repeat an interrupted import. Keys with more
+than 500 elements are written in parts, and a second import reports any that are incomplete.
+Expired keys are skipped. When the command ends, every key that it reports as written is on the
+node's disk.
+
+A damaged file is rejected before anything is written. From a pipe, only complete keys with a
+valid checksum are written.
+
+--overwrite and --follow write only the keys, elements and TTLs that differ on this node, and
+remove extra elements. Anything they skip can still be changed by a write that has not reached
+this node yet. --rewrite overrides such writes, but sends all the data to every host again.
+
+Importing from a server requires empty databases or --overwrite, and gives stream entries new
+ids. Set REDISCLI_AUTH to the server's password, and use rediss:// for TLS.
+
+Exits with 1 and lists the keys if any were left out, such as those too large for the node.
+)"};
+  auto& options = command.runs<Import>(run);
+  command.add("SOURCE", options.file,
+              "A file, - for standard input, or redis://[USER@]HOST[:PORT][/DATABASE]");
+  command.add("--overwrite", options.overwrites, "Update existing keys where they differ");
+  command.add("--rewrite", options.rewrites, "Overwrite whole keys, even if they are identical");
+  command.add("--follow", options.follows, "Keep importing changes from the server");
+  command.add("--source-cacert FILE", options.certificate_file,
+              "Certificates to trust for rediss://");
+  command.prepare = [&options](Invocation& invocation) -> Outcome<void> {
+    if (options.follows && !is_redis_url(options.file))
+      return failure("import: only a server can be followed", "starling kv import FILE");
+    if (!invocation.access.database) return {};
+    return failure("import takes no --db, because each key keeps its original database",
+                   "starling kv import FILE");
+  };
+  return command;
 }
 
 }

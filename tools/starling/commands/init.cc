@@ -5,12 +5,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 
 #include "tools/starling/client/daemon.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
@@ -122,7 +123,7 @@ Outcome<bool> create(const Init& command, const Places& places) {
 
 }
 
-Outcome<Exit> run(const Init& command, Context context) {
+Outcome<Exit> initialise(const Init& command, Context context) {
   const auto places = places_of(command);
   if (!places) return std::unexpected(places.error());
   const auto is_new = create(command, *places);
@@ -154,6 +155,22 @@ Outcome<Exit> run(const Init& command, Context context) {
   context.output.next("starlingd --config " + places->config.string());
   context.output.next("starling --addr " + places->socket.string() + " status");
   return Exit::yes;
+}
+
+Command declare_init() {
+  Command command{"init", "Create a configuration file and a data directory for a new node", R"(
+  starling init                   # for the installed service
+  starling init n1 --name edge-a  # in the directory n1
+
+Existing files are never overwritten.
+)"};
+  auto& options = command.runs<Init>(initialise);
+  command.add("[DIR]", options.folder,
+              "Where to create the node (default: the paths of the installed service)");
+  command.add("--name NAME", options.name, "Name of the node (default: the host name)");
+  std::array<char, 65> host{};
+  if (gethostname(host.data(), host.size() - 1) == 0) options.name = host.data();
+  return command;
 }
 
 }

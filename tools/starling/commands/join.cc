@@ -12,12 +12,27 @@
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Invite {
+  unsigned uses = 0;
+  Milliseconds valid_for{};
+  bool lists = false;
+  std::optional<std::string> revoked{};  // An id, or a whole invitation.
+};
+
+struct Join {
+  std::string invitation;
+  bool keeps_data = false;
+  bool is_forced = false;
+  std::string decision{};  // The hash that --voters demands.
+  bool has_yes = false;
+};
 
 constexpr Milliseconds member_timeout{30'000};
 constexpr Milliseconds data_timeout{10'000};
@@ -102,7 +117,7 @@ Outcome<void> start_service(Context context) {
     return failure("could not determine the host name");
   Output quiet{{.is_quiet = true}};
   const Init init{.folder = "", .name = host.data(), .awaits_join = true};
-  if (auto made = run(init, {context.access, quiet}); !made) {
+  if (auto made = initialise(init, {context.access, quiet}); !made) {
     return std::unexpected(made.error());
   }
   // For systemd, the start ends only with the first sync.
@@ -172,8 +187,6 @@ Outcome<Exit> list_invitations(Context context) {
     context.output.table({"ID", "STATE", "EXPIRES (UTC)", "USES LEFT", "USED BY"}, rows);
   }
   return Exit::yes;
-}
-
 }
 
 Outcome<Exit> run(const Invite& command, Context context) {
@@ -294,6 +307,60 @@ Outcome<Exit> run(const Join& command, Context context) {
                       : has_data  ? "starling members"
                                   : "starling check --within 10m");
   return Exit::yes;
+}
+
+}
+
+Command declare_invite() {
+  Command command{"invite", "Create an invitation for another host to join this cluster", R"(
+  starling invite                        # for one host, valid for an hour
+  starling invite --uses 20 --valid 24h  # for a fleet
+  starling invite --list
+  starling invite --revoke 5d0c7e21a9b34f68
+  ssh edge-b starling join $(starling invite)
+
+Keep the invitation secret, because anyone who has it can join until it expires. The new host
+can also read it from the join setting under [peers], or from STARLING_PEERS_JOIN.
+)"};
+  auto& options = command.runs<Invite>(run);
+  auto& uses = command.add("--uses N", options.uses, "How many hosts can use it");
+  uses.default_value = "1";
+  uses.range = {1, 4096};
+  auto& valid = command.add("--valid TIME", options.valid_for, "How long it is valid, up to 7d");
+  valid.default_value = "1h";
+  auto& list =
+      command.add("--list", options.lists, "List this node's invitations and who used them");
+  list.excludes = {"--uses", "--valid"};
+  auto& revoke = command.add("--revoke ID", options.revoked,
+                             "Revoke an invitation, given by its id or in full");
+  revoke.excludes = {"--uses", "--valid", "--list"};
+  return command;
+}
+
+Command declare_join() {
+  Command command{"join", "Join a cluster with an invitation", R"(
+  starling join s1Jb0…@10.0.0.1:7381
+
+If the inviting node is unreachable, the command waits 45 seconds for that node to connect to
+this host instead.
+
+An empty node replies LOADING to clients until it has the cluster's data. The command waits for
+this first sync and shows its progress. If you interrupt the command, the sync continues.
+
+If the package is installed but not yet configured, run this as root. It then also creates the
+configuration and starts the service.
+)"};
+  auto& options = command.runs<Join>(run);
+  command.add("INVITATION", options.invitation, "The line printed by starling invite");
+  command.add("--voters HASH", options.decision,
+              "Join only if this node will follow this decision; see starling policy voters");
+  command.add("--keep-data", options.keeps_data,
+              "Merge this node's keys and deletes into the cluster. Otherwise the node must have "
+              "no keys, and its deletes are discarded");
+  command.add("--yes", options.has_yes, "Do not ask before merging deletes");
+  command.add("--force", options.is_forced,
+              "Join even if hosts that this node forgot or expelled could return");
+  return command;
 }
 
 }

@@ -5,11 +5,19 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct MaxTtl {
+  std::string typed;                // The TTL as typed; empty: only list the limits.
+  std::chrono::milliseconds ttl{};  // Zero: lifts the limit.
+  std::chrono::milliseconds within{};
+  bool allows_database_0 = false;
+  bool has_yes = false;
+};
 
 constexpr Milliseconds confirmation_poll{200};
 
@@ -101,8 +109,6 @@ Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
   }
 }
 
-}
-
 Outcome<Exit> run(const MaxTtl& command, Context context) {
   if (!command.typed.empty()) {
     const auto is_set = set_limit(command, context);
@@ -114,6 +120,45 @@ Outcome<Exit> run(const MaxTtl& command, Context context) {
   if (!asked) return std::unexpected(asked.error());
   show_limits(part(asked->object, "life_max"), context.output);
   return Exit::yes;
+}
+
+}
+
+Command declare_max_ttl() {
+  Command command{"max-ttl", "Show, set or remove the maximum TTL of a database", R"(
+  starling kv max-ttl                    # list the current limits
+  starling kv max-ttl 7d --db 1 --yes    # values in database 1 expire within 7 days
+  starling kv max-ttl none --db 1 --yes  # remove the limit
+
+In a database with a maximum TTL, deleted and expired keys are removed from disk after that
+time, even while a member is offline. SET without a TTL uses the maximum. EXPIRE and PERSIST
+cannot exceed it, counting from the last write of the value. FLUSHDB is allowed in such a
+database.
+
+The database must be empty before you set or lower a limit. A higher limit applies to values
+written after all members have confirmed it. Exits with 1 if some have not confirmed it yet.
+)"};
+  auto& options = command.runs<MaxTtl>(run);
+  command.add("[TIME]", options.typed, "From 1s to 3650d, or none");
+  command.add("--allow-db-0", options.allows_database_0,
+              "Allow a limit on database 0, which clients use by default");
+  auto& within = command.add("--within TIME", options.within, "How long to wait for the members");
+  within.default_value = "30s";
+  command.add_yes(options.has_yes);
+  command.prepare = [&options](Invocation& invocation) -> Outcome<void> {
+    if (options.typed.empty()) return {};
+    const auto ttl = parse_duration(options.typed, std::chrono::days{3650});
+    if (options.typed != "none" && (!ttl || ttl->count() % 1000 != 0)) {
+      return failure("max-ttl " + escaped(options.typed) +
+                         ": not a time; expected a number and a unit (s, m, h or d), up to 3650d",
+                     "starling kv max-ttl 7d --db 1");
+    }
+    if (ttl) options.ttl = *ttl;
+    if (invocation.access.database) return {};
+    return failure("max-ttl: name the database",
+                   "starling kv max-ttl " + options.typed + " --db 1");
+  };
+  return command;
 }
 
 }

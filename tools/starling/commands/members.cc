@@ -7,11 +7,18 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Members {
+  bool lists_all = false;  // Otherwise a large cluster shows only the members with a problem.
+  std::string state{};     // Filters; an empty one matches every member.
+  std::string site{};
+  std::string name{};  // A pattern, as in a shell.
+};
 
 // More rows do not fit on a screen.
 constexpr std::size_t members_listed_max = 30;
@@ -163,8 +170,6 @@ void print_problems(std::vector<const Member*> members, const Roster& roster, Ou
               ". To list them, use --all, --state, --site or --name");
 }
 
-}
-
 Outcome<Exit> run(const Members& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "MEMBERS"});
   if (!asked) return std::unexpected(asked.error());
@@ -198,6 +203,26 @@ Outcome<Exit> run(const Members& command, Context context) {
   const auto different = std::ranges::find_if(members, &Member::differs);
   if (different != members.end()) output.next(diff_command(**different));
   return exit;
+}
+
+}
+
+Command declare_members() {
+  Command command{"members", "List the members, and whether each is in sync with this node", R"(
+  starling members
+  starling members --name 'shop-*' --state dead
+  starling members --plain | cut -f 1,2  # all members, for scripts
+
+With more than 30 members, only totals and members with problems are shown by default. IN and
+OUT count the traffic since this node started. PER MONTH is an estimate.
+)"};
+  auto& options = command.runs<Members>(run);
+  command.add("--all", options.lists_all, "List every member, even in a large cluster");
+  auto& state = command.add("--state STATE", options.state, "Only members in this state");
+  state.choices = {"alive", "suspect", "dead", "left"};
+  command.add("--site SITE", options.site, "Only members at this site");
+  command.add("--name PATTERN", options.name, "Only members whose name matches this pattern");
+  return command;
 }
 
 }

@@ -6,12 +6,32 @@
 #include <iostream>
 #include <thread>
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Leave {
+  Milliseconds timeout{};
+  bool is_sure = false;
+};
+
+struct Forget {
+  std::string member;
+  bool is_sure = false;
+  bool is_expulsion = false;  // Also if the member is alive.
+};
+
+struct Meet {
+  std::string address;
+};
+
+struct FollowClock {
+  std::string member;
+  bool is_sure = false;
+};
 
 // Asks on a terminal; a script must pass --yes.
 Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string& again) {
@@ -54,31 +74,6 @@ Outcome<Json> await_leave(const Leave& command, Context context) {
   }
 }
 
-}
-
-Exit show_done(Context context, const std::string& text, const char* type,
-               const std::string& argument, const char* next) {
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", type}, {"argument", argument}, {"text", text}}.dump(
-        -1, ' ', false, Json::error_handler_t::replace));
-  } else {
-    context.output.line(escaped(text));
-    context.output.next(next);
-  }
-  return Exit::yes;
-}
-
-Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
-                        const char* next, const std::optional<std::string>& argument) {
-  const auto reply = ask(context.access, words);
-  if (!reply) {
-    auto why = reply.error();
-    if (why.remedy.empty()) why.remedy = next;
-    return std::unexpected(std::move(why));
-  }
-  return show_done(context, reply->text, type, argument.value_or(words.back()), next);
-}
-
 Outcome<Exit> run(const Leave& command, Context context) {
   if (auto sure = ask_first(command.is_sure, "leaving the cluster", "starling cluster leave");
       !sure) {
@@ -119,7 +114,7 @@ Outcome<Exit> run(const Forget& command, Context context) {
   return carry_out(context, words, "forget", "starling members", command.member);
 }
 
-Outcome<Exit> run(const RotateKey&, Context context) {
+Outcome<Exit> rotate_key(Context context) {
   return carry_out(context, {"STARLING", "ROTATEKEY"}, "rotate-key", "starling members");
 }
 
@@ -136,6 +131,118 @@ Outcome<Exit> run(const FollowClock& command, Context context) {
   }
   return carry_out(context, {"STARLING", "CLOCK", "FOLLOW", command.member}, "clock",
                    "starling doctor");
+}
+
+Command declare_clock_follow() {
+  Command command{"follow", "Set this node's time to that of another member", R"(
+  starling node clock follow edge-a --yes  # run on the node whose time is wrong
+
+If the member is ahead, this node's time jumps forward and keys expire accordingly. If the
+member is behind, this node takes a new id and sets aside its future-dated writes; see
+starling conflicts rescue list. The host's system clock is never changed.
+)"};
+  auto& options = command.runs<FollowClock>(run);
+  command.add("MEMBER", options.member, "The name or id of a member with the correct time");
+  command.add_yes(options.is_sure);
+  return command;
+}
+
+}
+
+Exit show_done(Context context, const std::string& text, const char* type,
+               const std::string& argument, const char* next) {
+  if (context.output.is_json()) {
+    context.output.line(Json{{"type", type}, {"argument", argument}, {"text", text}}.dump(
+        -1, ' ', false, Json::error_handler_t::replace));
+  } else {
+    context.output.line(escaped(text));
+    context.output.next(next);
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
+                        const char* next, const std::optional<std::string>& argument) {
+  const auto reply = ask(context.access, words);
+  if (!reply) {
+    auto why = reply.error();
+    if (why.remedy.empty()) why.remedy = next;
+    return std::unexpected(std::move(why));
+  }
+  return show_done(context, reply->text, type, argument.value_or(words.back()), next);
+}
+
+Command declare_leave() {
+  Command command{"leave", "Hand over this node's data and remove the node from the cluster", R"(
+  starling cluster leave --yes
+  starling cluster leave --yes --timeout 10m  # for a large backlog on a slow link
+
+The node stops accepting writes, waits until a remaining member has all its data, and then
+leaves. Ctrl-C does not cancel the attempt. After exit code 0, you can stop the node and delete
+its data directory. Exit code 1 means that it did not leave and accepts writes again.
+
+To remove a host that is no longer running, use starling cluster forget on another member.
+)"};
+  auto& options = command.runs<Leave>(run);
+  auto& timeout =
+      command.add("--timeout TIME", options.timeout, "How long to wait for the handover");
+  timeout.default_value = "60s";
+  command.add_yes(options.is_sure);
+  return command;
+}
+
+Command declare_forget() {
+  Command command{"forget",
+                  "Permanently remove another member, so that the cluster stops waiting for it", R"(
+  starling cluster forget edge-d --yes
+  starling cluster forget 0f3a5b7c9d1e2f40 --yes  # by id, if two members share a name
+  starling cluster forget edge-x --expel --yes    # a stolen or cloned host that is still running
+
+All links to the member are closed. To let it return with the writes that it made in the
+meantime, run starling invite here, and starling join --keep-data INVITATION on that host.
+)"};
+  auto& options = command.runs<Forget>(run);
+  command.add("NODE", options.member, "The member's name, id or peer address");
+  command.add("--expel", options.is_expulsion,
+              "Remove the member even if it is alive, and revoke all join tokens. Hosts that it "
+              "invites afterwards are also removed");
+  command.add_yes(options.is_sure);
+  return command;
+}
+
+Command declare_rotate_key() {
+  Command command{"rotate-key", "Replace the key that this node uses to prove its identity", R"(
+  starling node rotate-key
+
+The node keeps its id, links and data, and clients are not affected. Its unused invitations
+become invalid.
+)"};
+  command.run = rotate_key;
+  return command;
+}
+
+Command declare_meet() {
+  Command command{"meet", "Connect to a member at a new address", R"(
+  starling cluster meet 10.0.0.4:7381
+
+If members cannot find each other after their addresses changed, run this on each host with the
+current address of one member. It changes nothing else.
+)"};
+  auto& options = command.runs<Meet>(run);
+  command.add("ADDRESS", options.address, "The member's peer address, as HOST:PORT");
+  command.add("--yes", "Ignored; scripts for older releases pass it").is_hidden = true;
+  return command;
+}
+
+Command declare_clock() {
+  Command command{"clock", "Recover from a large time difference between nodes", R"(
+  starling node clock follow edge-a  # run on the node whose time is wrong
+
+Nodes that stay more than 10 minutes apart do not replicate. Correct the system clocks first,
+which is usually enough. Use follow only if the nodes still disagree.
+)"};
+  command.subcommands = {declare_clock_follow()};
+  return command;
 }
 
 }

@@ -1,10 +1,15 @@
 // metrics: lists the metrics of a node, with their meanings.
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
+namespace {
+
+struct Metrics {
+  std::string word;  // Only metrics whose name contains it.
+};
 
 Outcome<Exit> run(const Metrics& command, Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "METRICS"});
@@ -30,6 +35,21 @@ Outcome<Exit> run(const Metrics& command, Context context) {
   if (!rows.empty()) return Exit::yes;
   context.output.note("no metric has \"" + escaped(command.word) + "\" in its name");
   return Exit::no;
+}
+
+}
+
+Command declare_metrics() {
+  Command command{"metrics", "List this node's metrics and explain them", R"(
+  starling node metrics
+  starling node metrics horizon               # metrics with "horizon" in their name
+  starling node metrics --plain | cut -f 1,2  # names and values, for scripts
+
+Durations are in milliseconds. Prometheus can read the same metrics from /metrics.
+)"};
+  auto& options = command.runs<Metrics>(run);
+  command.add("[WORD]", options.word, "Only metrics whose name contains this word");
+  return command;
 }
 
 }

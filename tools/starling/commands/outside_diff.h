@@ -10,9 +10,21 @@
 #include <string>
 
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 
 namespace starling::cli {
+
+struct Diff {
+  std::vector<std::string> sides;  // One member: compare this node with it. Two: A and B.
+  bool is_with_all = false;
+  bool is_stat = false;
+  bool has_values = false;
+  std::vector<std::string> prefixes;  // With Access::database, these two make a KeyFilter.
+  std::vector<std::string> excluded;
+  std::optional<std::size_t> keys_max;
+  std::optional<Milliseconds> ttl_tolerance{};  // These two are for a side that is no member.
+  std::string certificate_file = system_certificates;
+};
 
 // Returns true if either side is a URL or a path. Member names take precedence over file names.
 bool has_outside_side(const Diff& command, const Roster& roster);

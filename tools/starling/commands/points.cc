@@ -8,11 +8,22 @@
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Points {
+  std::string name;
+  Milliseconds lasts{};
+};
+
+struct Erase {
+  std::optional<std::string> prefix;
+  bool is_everything = false;
+  bool has_yes = false;
+};
 
 constexpr Milliseconds holders_poll{200};
 constexpr Milliseconds erasure_timeout{5'000};
@@ -179,16 +190,12 @@ Outcome<bool> has_live_keys(Client& client, const std::string& prefix) {
   return false;
 }
 
-}
-
-Outcome<Exit> run(const Points& command, Context context) {
-  if (command.action == "add") return add_point(command, context);
-  if (command.action != "remove") return list_points(context);
+Outcome<Exit> remove_point(const Points& command, Context context) {
   return carry_out(context, {"STARLING", "POINT", "REMOVE", command.name}, "point_removed",
                    "starling history points");
 }
 
-Outcome<Exit> erase_history(const History& command, Context context) {
+Outcome<Exit> erase_history(const Erase& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   auto& output = context.output;
@@ -234,6 +241,83 @@ Outcome<Exit> erase_history(const History& command, Context context) {
                   : "each of these members deletes its history and conflict journal files");
   output.note("not erased: backups, exports, and older copies in the store's other files");
   return exit;
+}
+
+Command declare_points_list() {
+  Command command{"list", "List the restore points, and whether this node has them", R"(
+  starling history points list
+)"};
+  command.run = list_points;
+  return command;
+}
+
+Command declare_points_add() {
+  Command command{"add", "Create a restore point on all members", R"(
+  starling history points add before-release
+
+The point is set five seconds in the future, and the command returns once that moment has
+passed. Exits with 1 if the point was added but may be missing on some member.
+)"};
+  auto& options = command.runs<Points>(add_point);
+  command.add("NAME", options.name, "A name that starts with a letter");
+  auto& lasts =
+      command.add("--for TIME", options.lasts, "How long to keep the point, from 1s to 30d");
+  lasts.default_value = "7d";
+  lasts.duration_max = std::chrono::days{30};
+  command.prepare = [&options](Invocation&) -> Outcome<void> {
+    if (options.lasts >= std::chrono::seconds{1}) return {};
+    return failure("--for must be from 1s to 30d", "--for 7d");
+  };
+  return command;
+}
+
+Command declare_points_remove() {
+  Command command{"remove", "Remove a restore point", R"(
+  starling history points remove before-release
+)"};
+  auto& options = command.runs<Points>(remove_point);
+  command.add("NAME", options.name, "The restore point to remove");
+  return command;
+}
+
+}
+
+Command declare_points() {
+  Command command{"points", "Manage restore points: named moments that you can return to", R"(
+  starling history points add before-release
+  starling history undo --all --since before-release --dry-run
+
+Every member keeps the values at a restore point, even under load. A cluster can have up to 16
+restore points.
+)"};
+  command.subcommands = {declare_points_list(), declare_points_add(), declare_points_remove()};
+  command.has_default = true;
+  return command;
+}
+
+Command declare_erase() {
+  Command command{"erase", "Erase past values on all members", R"(
+  starling history erase --prefix user:17:  # hide the past values of these keys
+  starling history erase --everything       # drop all history and conflict journals
+
+This cannot be undone. Current values, backups and exports are not affected. Exits with 1 if
+some member has not confirmed the erasure.
+)"};
+  auto& options = command.runs<Erase>(erase_history);
+  command.add("--prefix PREFIX", options.prefix, "Erase the history of keys with this prefix");
+  auto& everything = command.add("--everything", options.is_everything,
+                                 "Erase the history of all keys in all databases");
+  everything.excludes = {"--prefix"};
+  command.add_yes(options.has_yes);
+  command.prepare = [&options](Invocation& invocation) -> Outcome<void> {
+    const auto* const remedy = "starling history erase --prefix P";
+    if (!options.is_everything && options.prefix.value_or("").empty())
+      return failure("history erase: pass either --prefix P or --everything", remedy);
+    if (!options.is_everything || !invocation.access.database) return {};
+    return failure("history erase --everything covers all databases, so --db does not apply",
+                   remedy);
+  };
+  return command;
 }
 
 }

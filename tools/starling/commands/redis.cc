@@ -5,13 +5,19 @@
 #include <algorithm>
 #include <ranges>
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Redis {
+  std::vector<std::string> words;
+  bool is_last_from_stdin = false;
+  bool has_timeout = false;  // False: wait for replies without a limit.
+};
 
 Json reply_json(const Reply& reply) {
   if (reply.kind == Reply::Kind::nothing) return nullptr;
@@ -81,8 +87,6 @@ Outcome<Reply> receive_without_timeout(Client& client) {
   }
 }
 
-}
-
 Outcome<Exit> run(const Redis& command, Context context) {
   auto words = command.words;
   if (command.is_last_from_stdin) {
@@ -115,6 +119,39 @@ Outcome<Exit> run(const Redis& command, Context context) {
     if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
     context.output.flush();
   }
+}
+
+}
+
+Command declare_redis() {
+  Command command{"redis", "Send any Redis command and print the reply", R"(
+  starling redis HSET user:7 name Ada
+  starling redis --db 1 --json ZRANGE scores -inf +inf BYSCORE
+  starling redis --stdin HSET user:7 photo < ada.png
+  starling redis SUBSCRIBE news      # one line per message, until Ctrl-C
+  starling redis -- SET flag --json  # a value that looks like an option
+
+Put options before COMMAND, because everything after it is sent unchanged. Each call opens a new
+connection, so SELECT, MULTI and WAIT do not apply to other calls. Without --timeout, the
+command waits indefinitely for the reply.
+
+When the output is piped, a single value is written byte for byte, and an array as one escaped
+element per line. --json preserves nested arrays, and prints values that are not UTF-8 as
+{"b64": ...}.
+
+Exits with 1 if the reply is nil, and with 2 if it is an error.
+)"};
+  auto& options = command.runs<Redis>(run);
+  auto& words = command.add("COMMAND...", options.words, "The Redis command and its arguments");
+  words.is_required = false;
+  command.add("-x,--stdin", options.is_last_from_stdin,
+              "Read the last argument from standard input");
+  command.prepare = [&options](Invocation& invocation) -> Outcome<void> {
+    options.has_timeout = invocation.has_timeout;
+    if (!options.words.empty()) return {};
+    return failure("redis: name the command to send", "starling redis PING");
+  };
+  return command;
 }
 
 }

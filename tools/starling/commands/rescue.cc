@@ -3,12 +3,22 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/rescued.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Rescue {
+  enum class Action { list, apply, discard };
+  Action action = Action::list;
+  std::vector<std::string> keys;
+  bool is_all = false;
+  bool has_yes = false;
+  bool is_dry_run = false;
+  std::optional<std::size_t> keys_max;  // At most this many are shown.
+};
 
 constexpr std::size_t rescued_rows_max = 20;
 constexpr std::size_t asked_at_once = 256;
@@ -168,8 +178,6 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
   }
 }
 
-}
-
 Outcome<Exit> run(const Rescue& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
@@ -218,6 +226,74 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   }
   if (totals->not_listed > 0) return Exit::no;
   return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;
+}
+
+void add_rescue_options(Command& command, Rescue& options, const char* all_help) {
+  command.add("[KEY...]", options.keys, "Only these keys");
+  command.add("--all", options.is_all, all_help).excludes = {"KEY"};
+  command.add_limit(options.keys_max);
+  if (options.action == Rescue::Action::list) return;
+  command.add("--dry-run", options.is_dry_run, "Show what would happen without changing anything");
+  command.add_yes(options.has_yes);
+  command.prepare = [&options](Invocation& invocation) -> Outcome<void> {
+    if (options.is_all || !options.keys.empty()) return {};
+    return failure("name the keys to " + invocation.command.name + ", or pass --all",
+                   "starling conflicts rescue list, then " + invocation.path + " KEY… or --all");
+  };
+}
+
+Command declare_rescue_list() {
+  Command command{"list", "List unsent records, with the current state of each key", R"(
+  starling conflicts rescue list
+  starling conflicts rescue list --json | jq -r .key
+)"};
+  auto& options = command.runs<Rescue>(run);
+  add_rescue_options(command, options, "Include records that were probably deleted");
+  return command;
+}
+
+Command declare_rescue_apply() {
+  Command command{"apply", "Write rescued records again, so that all members receive them", R"(
+  starling conflicts rescue apply cart:8123  # works for any record, unsent or not
+  starling conflicts rescue apply --all --dry-run
+
+Each record becomes a new write. If this node has a newer record for the key, that record is
+kept and the old one stays on the list. Naming a key selects all its fields, members and
+increments on the list, and adds them to the key's current contents.
+
+Exits with 1 if some records were not applied.
+)"};
+  auto& options = command.runs<Rescue>(run);
+  options.action = Rescue::Action::apply;
+  add_rescue_options(command, options, "Apply all unsent records");
+  return command;
+}
+
+Command declare_rescue_discard() {
+  Command command{"discard", "Permanently delete records from the rescue list", R"(
+  starling conflicts rescue discard cart:8123
+  starling conflicts rescue discard --all --yes
+)"};
+  auto& options = command.runs<Rescue>(run);
+  options.action = Rescue::Action::discard;
+  add_rescue_options(command, options, "Discard all records");
+  return command;
+}
+
+}
+
+Command declare_rescue() {
+  Command command{"rescue", "Review the records that this node set aside after a long absence", R"(
+  starling conflicts rescue list
+  starling conflicts rescue apply cart:8123
+
+A node that was away for longer than keep_deletes may hold old records that the other members do
+not have. It cannot tell whether they were deleted, so it moves them to the rescue list, where
+applications do not see them. Records that probably never reached the other members are marked
+as unsent.
+)"};
+  command.subcommands = {declare_rescue_list(), declare_rescue_apply(), declare_rescue_discard()};
+  return command;
 }
 
 }

@@ -1,11 +1,17 @@
 // scan: lists keys.
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Scan {
+  std::string prefix;
+  std::optional<std::size_t> keys_max;
+  std::string type{};  // Empty: any.
+};
 
 constexpr const char* page_keys = "1000";
 
@@ -14,8 +20,6 @@ void show_key(const std::string& key, Output& output) {
   Json object{{"type", "key"}};
   put_bytes(object, "key", key);
   output.line(object.dump());
-}
-
 }
 
 Outcome<Exit> run(const Scan& command, Context context) {
@@ -38,6 +42,20 @@ Outcome<Exit> run(const Scan& command, Context context) {
     cursor = reply->elements[0].text;
   } while (cursor != "0" && left > 0);
   return Exit::yes;
+}
+
+}
+
+Command declare_scan() {
+  Command command{"scan", "List keys", R"(
+  starling kv scan --prefix pkg/ --limit 10
+)"};
+  auto& options = command.runs<Scan>(run);
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  auto& type = command.add("--type TYPE", options.type, "Only keys of this type");
+  type.choices = {"string", "hash", "set", "zset", "list", "stream"};
+  command.add("--limit N", options.keys_max, "Print at most N keys");
+  return command;
 }
 
 }

@@ -1,15 +1,27 @@
 // set and del: write a string, and delete keys.
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
+namespace {
+
+struct Set {
+  std::string key;
+  std::optional<std::string> value;
+  bool is_from_stdin = false;
+  std::optional<Milliseconds> ttl;
+};
+
+struct Del {
+  std::vector<std::string> keys;
+};
 
 Outcome<Exit> run(const Set& command, Context context) {
   auto value =
-      command.is_from_stdin ? read_value_from_stdin() : Outcome<std::string>{command.value};
+      command.is_from_stdin ? read_value_from_stdin() : Outcome<std::string>{*command.value};
   if (!value) return std::unexpected(value.error());
   std::vector<std::string> words{"SET", command.key, *std::move(value)};
   if (command.ttl) {
@@ -34,6 +46,40 @@ Outcome<Exit> run(const Del& command, Context context) {
     context.output.note(plural(deleted, "key", "keys") + " deleted");
   }
   return deleted > 0 ? Exit::yes : Exit::no;
+}
+
+}
+
+Command declare_set() {
+  Command command{"set", "Set a key to a string value", R"(
+  starling set cfg:rate-limit 100
+  starling set session:1 on --ttl 30m
+  starling set image:1 --stdin < image.png
+)"};
+  auto& options = command.runs<Set>(run);
+  command.add("KEY", options.key, "The key to write");
+  command.add("[VALUE]", options.value, "The new value");
+  auto& from_stdin =
+      command.add("--stdin", options.is_from_stdin, "Read the value from standard input");
+  from_stdin.excludes = {"VALUE"};
+  command.add("--ttl TIME", options.ttl,
+              "Expire the key after this time, such as 500ms, 30s or 12h");
+  command.prepare = [&options](Invocation&) -> Outcome<void> {
+    if (options.value || options.is_from_stdin) return {};
+    return failure("set: no value given", "starling set KEY VALUE, or starling set KEY --stdin");
+  };
+  return command;
+}
+
+Command declare_del() {
+  Command command{"del", "Delete keys", R"(
+  starling del cart:17 cart:18
+
+Exits with 1 if none of the keys existed. To bring a key back, see starling history.
+)"};
+  auto& options = command.runs<Del>(run);
+  command.add("KEY...", options.keys, "The keys to delete");
+  return command;
 }
 
 }

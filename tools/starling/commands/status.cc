@@ -1,13 +1,19 @@
 // status and version: show the state of one node, and the version of this program.
 
+#include "tools/starling/commands/status.h"
+
 #include <algorithm>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Status {
+  bool is_verbose = false;
+};
 
 std::string text(const Json& object, const char* name) { return escaped(text_field(object, name)); }
 
@@ -126,6 +132,7 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
   }
 }
 
+// The rows of --plain. Scripts depend on their names and order.
 std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& output) {
   const auto refusal = text(status, "refuses_writes");
   const bool is_ready = is_true(status, "ready");
@@ -157,35 +164,150 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
   return rows;
 }
 
+// A new member can be alive before it is on the roster.
+std::uint64_t other_members(const Json& status) {
+  return std::max({number_field(status, "roster_members"), number_field(status, "members_alive"),
+                   std::uint64_t{1}}) -
+         1;
 }
 
-Outcome<Exit> run(const Status&, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+std::vector<std::vector<std::string>> summary_rows(const Json& status, const Output& output) {
+  const auto count = [&](const char* name) { return number_field(status, name); };
+  const auto others = other_members(status);
+  auto members = grouped(count("members_alive")) + " of " + grouped(others + 1) + " alive";
+  if (others > 0)
+    members += "; in sync with " + grouped(count("members_equal")) + " of " +
+               plural(others, "other", "others");
+  if (const auto uncompared = count("members_not_compared"))
+    members += "; " + grouped(uncompared) + " not compared";
+  auto keys = grouped(count("keys"));
+  if (const auto elements = count("elements"))
+    keys += ", with " + plural(elements, "element", "elements");
+  const auto disk = count("disk_free_bytes") + count("disk_used_bytes");
+  std::vector<std::vector<std::string>> rows{
+      {"node", text(status, "name") + " (id " + text(status, "id") + "), version " +
+                   text(status, "version") + ", up " + age_of(count("uptime_ms"))},
+      {"members", members},
+      {"keys", keys},
+      {"disk", disk == 0 ? "not measured yet"
+                         : size_text(count("disk_free_bytes")) + " free of " + size_text(disk)},
+      {"history", history_reach_text(status)}};
+  if (is_true(status, "in_first_sync")) rows.push_back({"sync", currency_text(status, output)});
+  add_exceptions(rows, status, output);
+  return rows;
+}
+
+void add_internals(std::vector<std::vector<std::string>>& rows, const Json& status,
+                   const Output& output) {
+  for (auto& row : rows_of(status, output)) {
+    if (row[0] == "keys") row[0] = "store";
+    const auto is_same = [&](const auto& shown) { return shown[0] == row[0]; };
+    if (std::ranges::none_of(rows, is_same)) rows.push_back(std::move(row));
+  }
+}
+
+Outcome<Exit> run(const Status& command, Context context) {
+  auto& output = context.output;
+  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
-  if (context.output.is_json()) {
-    context.output.line(asked->text);
-    return Exit::yes;
-  }
-  const auto rows = rows_of(asked->object, context.output);
-  if (context.output.is_plain()) {
-    context.output.table({}, rows);
-    return Exit::yes;
-  }
-  for (const auto& row : rows) {
-    context.output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
-  }
-  const bool refuses_writes = !text(asked->object, "refuses_writes").empty();
-  context.output.next(is_true(asked->object, "frozen") ? "starling node thaw"
-                      : refuses_writes                 ? "starling doctor"
-                                                       : "starling members");
+  const auto& status = asked->object;
+  if (output.is_json()) output.line(asked->text);
+  if (output.is_plain()) output.table({}, rows_of(status, output));
+  if (output.shape() != Shape::people) return Exit::yes;
+
+  const auto monitor = asked->client.ask({"STARLING", "MONITOR"});
+  const auto verdict = status_verdict(asked->text, monitor ? monitor->text : "");
+  output.line(output.painted(verdict.paint, verdict.label) + ": " + verdict.text + "\n");
+  auto rows = summary_rows(status, output);
+  if (!monitor) rows.push_back({"checks", "unavailable: " + monitor.error().what});
+  if (command.is_verbose) add_internals(rows, status, output);
+  for (const auto& row : rows) output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
+  output.next(is_true(status, "frozen")     ? "starling node thaw"
+              : verdict.paint == Paint::bad ? "starling doctor"
+              : other_members(status) == 0  ? "starling invite"
+                                            : "starling members");
   return Exit::yes;
 }
 
-Outcome<Exit> run(const Version&, Context context) {
+Outcome<Exit> show_version(Context context) {
   context.output.line(context.output.is_json()
                           ? Json{{"type", "version"}, {"version", STARLING_VERSION}}.dump()
                           : std::string{"starling "} + STARLING_VERSION);
   return Exit::yes;
+}
+
+}
+
+StatusVerdict status_verdict(std::string_view status_json, std::string_view monitor_json) {
+  const auto status = parse_json(status_json);
+  const auto monitor = parse_json(monitor_json);
+  const auto name = text(status, "name");
+  if (!is_true(status, "ready")) return {"NOT READY", name + ": " + text(status, "why_not_ready")};
+  if (const auto why = text(status, "refuses_writes"); !why.empty())
+    return {"PROBLEM", name + " refuses writes: " + why};
+
+  const auto& findings = part(monitor, "findings");
+  const Json* worst = nullptr;
+  std::size_t problems = 0;
+  bool has_failure = false;
+  for (const auto& finding : findings) {
+    const auto level = text_field(finding, "level");
+    if (level == "ok") continue;
+    if (++problems == 1 || (level == "failure" && !has_failure)) worst = &finding;
+    has_failure |= level == "failure";
+  }
+  const auto* const label = has_failure ? "PROBLEM" : "WARNING";
+  const auto more =
+      problems > 1 ? " (and " + plural(problems - 1, "more issue", "more issues") + ")" : "";
+  // A freeze comes first, because it causes other findings.
+  if (is_true(status, "frozen")) return {label, name + " is frozen and does not replicate" + more};
+  if (worst != nullptr) return {label, name + " is ready, but " + text(*worst, "text") + more};
+  if (findings.empty())
+    return {"READY", name + " serves clients, but its health checks could not be read",
+            Paint::strong};
+
+  const auto others = other_members(status);
+  const auto equal = number_field(status, "members_equal");
+  if (others == 0)
+    return {"OK", name + " is ready; it is the only member, so its data is not replicated",
+            Paint::good};
+  if (equal < others) {
+    return {"READY",
+            name + " serves clients, but " + grouped(others - equal) + " of " +
+                plural(others, "other member", "other members") +
+                (others - equal == 1 ? " is" : " are") + " not confirmed to be in sync",
+            Paint::strong};
+  }
+  return {"OK", name + " is ready, and all members were in sync when last compared", Paint::good};
+}
+
+Command declare_status() {
+  Command command{"status", "Show whether this node is healthy and in sync", R"(
+  starling status
+  starling status --verbose  # include replication internals
+  starling status --json | jq .keys
+
+The first line is a verdict:
+  OK          No problems were found, and all members were in sync when last compared.
+  READY       The node serves clients, but some members or checks could not be confirmed.
+  WARNING     Something needs attention. Run starling doctor for advice.
+  PROBLEM     Something has failed, on this node or on another member.
+  NOT READY   The node is not ready for clients, for example during its first sync.
+
+Exits with 0 whenever the node responds. In scripts, use starling health or starling check.
+)"};
+  auto& options = command.runs<Status>(run);
+  command.add("-v,--verbose", options.is_verbose,
+              "Also show tombstones, the Merkle tree, repair and the horizon");
+  return command;
+}
+
+Command declare_version() {
+  Command command{"version", "Show the version of this program", R"(
+  starling version
+)"};
+  command.run = show_version;
+  return command;
 }
 
 }

@@ -8,12 +8,16 @@
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Streams {
+  std::string prefix;
+};
 
 // `reply`: to STARLING BACKLOG.
 Json stream_object(const std::string& key, const Reply& reply) {
@@ -64,8 +68,6 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
           grouped(undelivered) + (undelivered == 0 ? "" : ", since " + moment_word(since_ms))};
 }
 
-}
-
 Outcome<Exit> run(const Streams& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
@@ -95,6 +97,26 @@ Outcome<Exit> run(const Streams& command, Context context) {
                 std::to_string(context.access.database.value_or(0)));
   }
   return Exit::yes;
+}
+
+}
+
+Command declare_streams() {
+  Command command{"streams", "List streams, their consumer groups, and entries still in transit",
+                  R"(
+  starling kv streams
+  starling kv streams --db 2 --prefix orders --json
+
+For each stream, the table shows the age of the oldest entry, the entries that stay hidden until
+earlier ones from the same writer arrive, each consumer group with the host that owns it, and
+this host's entries that some member has not confirmed yet.
+
+The columns of --plain are key, entries, oldest, waiting, groups, unconfirmed and since. Times
+are in Unix milliseconds.
+)"};
+  auto& options = command.runs<Streams>(run);
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  return command;
 }
 
 }

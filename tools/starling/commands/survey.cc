@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -67,9 +67,7 @@ void print_for_scripts(const std::vector<const Json*>& members, Output& output) 
   output.table({}, rows);
 }
 
-}
-
-Outcome<Exit> run(const Survey&, Context context) {
+Outcome<Exit> show_survey(Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "SURVEY"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<const Json*> answered;
@@ -97,6 +95,22 @@ Outcome<Exit> run(const Survey&, Context context) {
   output.note("no response from " + some_names(silent));
   output.next("starling members");
   return Exit::no;
+}
+
+}
+
+Command declare_survey() {
+  Command command{"survey", "Collect key counts, disk usage, lag and uptime from all members", R"(
+  starling cluster survey          # minimum, median, maximum and the worst members
+  starling cluster survey --plain  # one row per member that responded
+
+The node waits up to 3 seconds for responses, and caches them for 5 seconds. The columns of
+--plain are name, id, keys, tombstones, conflicts, disk %, lag in ms and uptime in ms.
+
+Exits with 1 if a member did not respond.
+)"};
+  command.run = show_survey;
+  return command;
 }
 
 }

@@ -5,7 +5,7 @@
 #include <array>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
@@ -59,19 +59,64 @@ Outcome<Exit> list_tokens(Context context) {
   return Exit::yes;
 }
 
+Outcome<Exit> revoke_token(const std::string& id, Context context) {
+  return carry_out(context, {"STARLING", "TOKEN", "REVOKE", id}, "token-revoke",
+                   "starling cluster token list");
 }
 
-Outcome<Exit> run(const Token& command, Context context) {
-  const auto& [action, argument] = command;
-  if (action == "create" && !argument) return create_token(context);
-  if (action == "list" && !argument) return list_tokens(context);
-  if (action == "add" && argument) return add_token(*argument, context);
-  if (action == "revoke" && argument) {
-    return carry_out(context, {"STARLING", "TOKEN", "REVOKE", *argument}, "token-revoke",
-                     "starling cluster token list");
-  }
-  return failure("token " + action + (argument ? " takes no argument" : " needs an argument"),
-                 "starling cluster token create | list | add FILE | revoke ID");
+Command declare_token_list() {
+  Command command{"list", "List the tokens, their states and the hosts that used them", R"(
+  starling cluster token list
+)"};
+  command.run = list_tokens;
+  return command;
+}
+
+Command declare_token_create() {
+  Command command{"create", "Generate a token and print it", R"(
+  (umask 077; starling cluster token create > token)
+
+This does not need a running node. To activate the token, run starling cluster token add.
+)"};
+  command.run = create_token;
+  return command;
+}
+
+Command declare_token_add() {
+  Command command{"add", "Make a token valid in this cluster", R"(
+  starling cluster token add token
+)"};
+  auto& options = command.runs<std::string>(add_token);
+  command.add("FILE", options, "The file that holds the token, or - for standard input");
+  return command;
+}
+
+Command declare_token_revoke() {
+  Command command{"revoke", "Revoke a token", R"(
+  starling cluster token revoke 5d0c7e21a9b34f68
+
+Hosts that joined with the token remain members.
+)"};
+  auto& options = command.runs<std::string>(revoke_token);
+  command.add("ID", options, "The id from starling cluster token list");
+  return command;
+}
+
+}
+
+Command declare_token() {
+  Command command{"token", "Manage join tokens, which let hosts join automatically", R"(
+  (umask 077; starling cluster token create > token)
+  starling cluster token add token
+
+A host with token_file and seeds under [peers] can join through any member. Keep tokens secret,
+because anyone with a valid token can join and read all data. To rotate a token, add a new one,
+distribute it to the hosts, and revoke the old one. Expelling a host revokes all tokens.
+)"};
+  command.subcommands = {declare_token_list(), declare_token_create(), declare_token_add(),
+                         declare_token_revoke()};
+  command.has_default = true;
+  return command;
 }
 
 }

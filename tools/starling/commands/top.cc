@@ -16,11 +16,16 @@
 #include <thread>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/monitor_view.h"
 
 namespace starling::cli {
 namespace {
+
+struct Top {
+  bool is_once = false;
+  Milliseconds every{};
+};
 
 constexpr int default_columns = 100;
 constexpr int columns_min = 40;
@@ -166,8 +171,6 @@ void show(const Access& access, Milliseconds every, Json first) {
   }));
 }
 
-}
-
 Outcome<Exit> run(const Top& command, Context context) {
   // A node that hangs must not hold up the keys.
   auto access = context.access;
@@ -192,6 +195,24 @@ Outcome<Exit> run(const Top& command, Context context) {
         plain_frame({.reply = std::move(asked->object)}, columns_wanted(), !knows_utf8()));
   }
   return Exit::yes;
+}
+
+}
+
+Command declare_top() {
+  Command command{"top", "Show a live view of members, differences, lag, clocks and storage", R"(
+  starling top
+  starling top --once                      # one screen, for scripts and email
+  starling top --json | jq .members.equal  # one line per refresh
+
+Select a member with the arrow keys. Press d for its differences, c for conflicts, h for health,
+p to pause, ? for help and q to quit. The same view is available in a browser on the admin port,
+by default at http://127.0.0.1:7380/.
+)"};
+  auto& options = command.runs<Top>(run);
+  command.add("--once", options.is_once, "Print one screen and exit");
+  command.add("--every TIME", options.every, "Refresh interval").default_value = "1s";
+  return command;
 }
 
 }

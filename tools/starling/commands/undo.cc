@@ -11,11 +11,25 @@
 
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/past.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
 
 namespace starling::cli {
 namespace {
+
+struct Undo {
+  std::optional<std::string> key;
+  std::vector<std::string> prefixes;
+  bool is_all = false;
+  ChangeFilter changes;
+  bool is_even_changed = false;
+  bool is_partial = false;
+  bool allows_stale = false;
+  bool keeps_created = false;
+  bool restores_popped = false;
+  bool is_dry_run = false;
+  bool has_yes = false;
+};
 
 constexpr std::size_t undo_names_max = 20;  // Keys that are not kept, and members that are away.
 constexpr std::uint64_t undo_near_ms =
@@ -404,8 +418,6 @@ class UndoRun {
   std::uint64_t lost_writes_ = 0;
 };
 
-}
-
 Outcome<Exit> run(const Undo& command, Context context) {
   auto past = Past::open(context.access, context.output);
   if (!past) return std::unexpected(past.error());
@@ -415,6 +427,58 @@ Outcome<Exit> run(const Undo& command, Context context) {
       past->select(scope, command.changes.since, command.changes.until, command.changes.by);
   if (!selection) return std::unexpected(selection.error());
   return UndoRun{command, *past, *std::move(selection), context.output}.run();
+}
+
+}
+
+Command declare_undo() {
+  Command command{"undo", "Restore deleted keys and revert other changes", R"(
+  starling history  # finds the mistake and prints the undo command
+  starling history undo --prefix cart: --since 15m --by edge-b --dry-run
+  starling history undo user:17 --since 15:02 --until 15:03
+  starling history undo --all --since before-release --yes
+
+On all members, each key gets the value that it would have had without the selected changes.
+Keys that those changes created are deleted. Later changes are kept unless you select them too.
+
+Without --yes, the command shows its plan and asks for confirmation. It is safe to repeat, and
+prints a command that reverts the undo. Exits with 1 if some values are missing from the
+history.
+)"};
+  auto& options = command.runs<Undo>(run);
+  command.add("[KEY]", options.key, "Only this key");
+  auto& key =
+      command.add("--key KEY", options.key, "The same as KEY, for keys that start with a dash");
+  key.excludes = {"KEY"};
+  auto& prefix = command.add("--prefix PREFIX", options.prefixes, "Only keys with this prefix");
+  prefix.excludes = {"KEY", "--key"};
+  auto& all = command.add("--all", options.is_all,
+                          "All keys in all databases, unless you select one with --db");
+  all.excludes = {"KEY", "--key", "--prefix"};
+  add_change_filter(command, options.changes);
+  command.add("--even-changed", options.is_even_changed,
+              "Also undo all other changes to the same keys, up to now");
+  command.add("--keep-created", options.keeps_created,
+              "Keep the keys, fields and members that were created in the period");
+  command.add("--popped", options.restores_popped,
+              "Also restore list items removed by pops, LREM or LTRIM; jobs will run again");
+  command.add("--partial", options.is_partial,
+              "If the history is incomplete, restore what is available, delete nothing and leave "
+              "numbers unchanged");
+  command.add("--stale", options.allows_stale,
+              "Run even if this node was offline at the time; may restore outdated values");
+  command.add("--dry-run", options.is_dry_run, "Show what would happen without changing anything");
+  command.add_yes(options.has_yes);
+  command.prepare = [&options](Invocation&) -> Outcome<void> {
+    const auto* const remedy = "starling history   # finds the mistake and prints the undo command";
+    // An empty prefix usually comes from an unset shell variable.
+    if ((!options.key && options.prefixes.empty() && !options.is_all) ||
+        std::ranges::contains(options.prefixes, std::string{}))
+      return failure("undo: name a key, or pass --prefix P or --all", remedy);
+    if (options.changes.since) return {};
+    return failure("undo: pass --since with a time before the mistake", remedy);
+  };
+  return command;
 }
 
 }

@@ -4,11 +4,16 @@
 #include <chrono>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Verify {
+  std::string prefix;
+  bool repairs = false;
+};
 
 struct Findings {
   std::uint64_t leaves = 0;
@@ -73,19 +78,6 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
     output.next("starling node verify --repair");
 }
 
-}
-
-Outcome<bool> is_store_sound(Client& client, Output& output) {
-  const auto status = client.ask({"STARLING", "STATUS"});
-  if (!status) return std::unexpected(status.error());
-  const auto all =
-      verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
-  if (!all) return std::unexpected(all.error());
-  output.note("verified " + plural(all->records, "record", "records") +
-              (all->is_sound() ? ": intact" : ": damaged; see starling node verify"));
-  return all->is_sound();
-}
-
 Outcome<Exit> run(const Verify& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
@@ -112,6 +104,38 @@ Outcome<Exit> run(const Verify& command, Context context) {
     report(*all, command, took, context.output);
   }
   return all->is_sound() ? Exit::yes : Exit::no;
+}
+
+}
+
+Outcome<bool> is_store_sound(Client& client, Output& output) {
+  const auto status = client.ask({"STARLING", "STATUS"});
+  if (!status) return std::unexpected(status.error());
+  const auto all =
+      verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
+  if (!all) return std::unexpected(all.error());
+  output.note("verified " + plural(all->records, "record", "records") +
+              (all->is_sound() ? ": intact" : ": damaged; see starling node verify"));
+  return all->is_sound();
+}
+
+Command declare_verify() {
+  Command command{"verify", "Scan the data on this node's disk for corruption", R"(
+  starling node verify
+  starling node verify --prefix cfg: --json
+  starling node verify --repair
+
+Checks every value against its hash and the Merkle tree against the records, and recounts the
+elements of each hash, set and sorted set. A corrupt record is treated as missing until a peer
+sends it again. Exits with 1 if anything is wrong.
+
+This reads only the local store. To compare members with each other, use starling check.
+)"};
+  auto& options = command.runs<Verify>(run);
+  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  command.add("--repair", options.repairs,
+              "Recompute tree leaves and counts that do not match their records");
+  return command;
 }
 
 }

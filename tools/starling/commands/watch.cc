@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "tools/starling/client/element_reader.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
@@ -31,6 +31,15 @@
 
 namespace starling::cli {
 namespace {
+
+struct Watch {
+  std::string prefix;
+  std::string program;     // Run by the shell after changes; empty: print them.
+  std::string state_file;  // Empty: none.
+  bool is_initial = false;
+  bool skips_wait =
+      false;  // The program does not wait for the earlier writes of a change's writer.
+};
 
 using Clock = std::chrono::steady_clock;
 using namespace std::chrono_literals;
@@ -572,12 +581,45 @@ class Watcher {
   Clock::time_point retry_at_{};
 };
 
-}
-
 Outcome<Exit> run(const Watch& command, Context context) {
   handle_signals();
   hand_on(context.access);
   return Watcher{command, context}.run();
+}
+
+}
+
+Command declare_watch() {
+  Command command{"watch", "Print changes to keys as they happen, or run a command on each change",
+                  R"(
+  starling watch cfg:
+  starling watch cfg: --json | jq -r .key
+  starling watch cfg:web --initial --exec 'render-config && systemctl reload nginx'
+  starling watch cfg: --state /var/lib/app/seen --exec ./apply
+
+Changes from any host are reported as soon as they reach this node. After reconnecting, watch
+compares the keys to find the changes that it missed. A collection is read in full after each
+change, and reported with key_type and elements, as in starling get --json.
+
+With --exec, the command runs once per burst of changes, and is retried if it fails.
+STARLING_CHANGES names a file with one JSON object per changed key, holding key and either value
+or deleted. If more than 1 MiB changed, the file contains only {"type":"more"}. Calls to
+starling from the command use the same node and database.
+
+Before each run, watch waits for all earlier writes from the hosts that changed the watched
+keys. To publish several keys together, write a version key last and watch only that key.
+)"};
+  auto& options = command.runs<Watch>(run);
+  command.add("[PREFIX]", options.prefix, "Only keys with this prefix");
+  command.add("--exec COMMAND", options.program, "Shell command to run after changes");
+  command.add("--initial", options.is_initial,
+              "Also run the command at startup, even if nothing changed");
+  auto& no_wait = command.add("--no-wait", options.skips_wait,
+                              "Do not wait for earlier writes from the same host");
+  no_wait.needs = {"--exec"};
+  command.add("--state FILE", options.state_file,
+              "Save progress here, to catch changes made while watch is not running");
+  return command;
 }
 
 }

@@ -4,13 +4,19 @@
 #include <ranges>
 #include <utility>
 
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/elements.h"
 #include "tools/starling/format/key_report.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
+
+struct Why {
+  std::string key;
+  std::optional<std::string> element{};  // A field or member of the key.
+  std::string type{};                    // The key's type; empty: ask this node.
+};
 
 Outcome<Reply> ask_why(const Why& command, const Access& access) {
   if (!command.element) return ask(access, {"STARLING", "WHY", command.key});
@@ -68,8 +74,6 @@ void show_holders(const KeyReport& key_report, Output& output) {
   output.table(header, rows);
 }
 
-}
-
 Outcome<Exit> run(const Why& command, Context context) {
   const auto reply = ask_why(command, context.access);
   if (!reply) return std::unexpected(reply.error());
@@ -86,6 +90,35 @@ Outcome<Exit> run(const Why& command, Context context) {
     if (const auto next = next_step(*key_report); !next.empty()) output.next(next);
   }
   return key_report->is_equal ? Exit::yes : Exit::no;
+}
+
+}
+
+Command declare_why() {
+  Command command{"why", "Show each member's version of a key, and which one wins", R"(
+  starling why cfg:rate-limit
+  starling why user:7 email    # one field or member of a collection
+  starling why $'caf\xc3\xa9'  # a key that was printed with escapes
+  starling why cart:8123 --json | jq '.members[] | select(.verdict == "loses")'
+
+Each row shows the record that a member has on disk, or why the member did not respond. With ten
+or more members, only the first three are listed for each version; --plain lists them all.
+
+For collections and counters, the row also shows the number and hash of the elements or
+increments, and a counter's total. A key with more than 100,000 elements is only partly
+compared, and is never reported as in sync.
+
+Exits with 0 if all members agree, and with 1 if they differ or one did not respond.
+)"};
+  auto& options = command.runs<Why>(run);
+  command.add("KEY", options.key, "The key to look up");
+  command.add("[ELEMENT]", options.element,
+              "A field or member, or an item or entry as diff or history prints it");
+  auto& type = command.add("--type TYPE", options.type,
+                           "The key's type, if this node does not have the key");
+  type.choices = {"hash", "set", "zset", "list", "stream"};
+  type.needs = {"ELEMENT"};
+  return command;
 }
 
 }

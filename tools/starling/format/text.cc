@@ -438,7 +438,8 @@ std::string upper_case(std::string_view text) {
   return upper;
 }
 
-std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words) {
+std::optional<std::string> nearest_word(std::string_view typed,
+                                        const std::vector<std::string>& words) {
   const auto wanted = upper_case(typed);
   const std::size_t edits_max = typed.size() > 4 ? 2 : 1;
   for (std::size_t edits = 0; edits <= edits_max; ++edits) {
@@ -447,10 +448,15 @@ std::string did_you_mean(std::string_view typed, const std::vector<std::string>&
       // The last resort: "conf" for "conflicts", "delete" for "del".
       const bool is_prefix = edits == edits_max && typed.size() > 2 &&
                              (known.starts_with(wanted) || wanted.starts_with(known));
-      if (is_prefix || is_within_edits(wanted, known, edits)) return "; did you mean " + word + "?";
+      if (is_prefix || is_within_edits(wanted, known, edits)) return word;
     }
   }
-  return "";
+  return std::nullopt;
+}
+
+std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words) {
+  const auto nearest = nearest_word(typed, words);
+  return nearest ? "; did you mean " + *nearest + "?" : "";
 }
 
 }

@@ -48,6 +48,8 @@ std::string plural(std::uint64_t count, std::string_view singular, std::string_v
 
 // "; did you mean status?" with the nearest of `words`; empty if no word is near.
 std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words);
+std::optional<std::string> nearest_word(std::string_view typed,
+                                        const std::vector<std::string>& words);
 
 // A line diff: each line begins with "- ", "+ " or "  ". Empty if the texts are equal. Suitable for
 // a few thousand lines at most.

@@ -1,12 +1,14 @@
-// precedents: the conflict rules of the fleet. Lists, adds and ends them, and shows what a new one
-// would have decided differently.
+// conflicts rules: the conflict rules of the fleet. Lists, adds and ends them, and shows what a new
+// one would have decided differently.
 
 #include <algorithm>
+#include <chrono>
+#include <sstream>
 #include <string>
 #include <vector>
 
 #include "tools/starling/client/ask.h"
-#include "tools/starling/commands/invocation.h"
+#include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
 
@@ -76,7 +78,7 @@ Outcome<Exit> list(Context context) {
   return Exit::yes;
 }
 
-std::vector<std::string> words_of(const char* act, const Precedents& command) {
+std::vector<std::string> words_of(const char* act, const ConflictRule& command) {
   std::vector<std::string> words{"STARLING",   "PRECEDENT", act,
                                  command.word, "PREFIX",    command.prefix.value_or("")};
   for (const auto& member : command.preferred) words.insert(words.end(), {"PREFER", member});
@@ -87,7 +89,7 @@ std::vector<std::string> words_of(const char* act, const Precedents& command) {
   return words;
 }
 
-Outcome<Exit> test(const Precedents& command, Context context) {
+Outcome<Exit> test(const ConflictRule& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
   const auto draft = client->ask(words_of("DRAFT", command));
@@ -136,9 +138,79 @@ Outcome<Exit> test(const Precedents& command, Context context) {
   return Exit::yes;
 }
 
+Outcome<Exit> revoke_rule(const ConflictRule& command, Context context) {
+  const auto reply = ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word});
+  if (!reply) return std::unexpected(reply.error());
+  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+  context.output.line(context.output.is_json()
+                          ? Json{{"type", "revoke"}, {"text", reply->text}}.dump()
+                          : escaped(reply->text));
+  return Exit::yes;
 }
 
-Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
+void add_rule_options(Command& command, ConflictRule& rule) {
+  command.add("RULE", rule.word, "latest, max, min, union, merge-json or prefer");
+  command
+      .add("--prefix PREFIX", rule.prefix,
+           "The keys that the rule applies to; '' means all. The longest prefix wins")
+      .is_required = true;
+  command.add("--prefer MEMBER...", rule.preferred,
+              "For the prefer rule: members, in order of priority");
+  auto& until =
+      command.add("--until DATE", "The day on which the rule expires, such as 2027-03-01");
+  until.store = [&rule](const Option&, const std::string& date) -> Outcome<void> {
+    std::chrono::sys_days day;
+    std::istringstream input{date};
+    if (!(input >> std::chrono::parse("%F", day)) || input.peek() != EOF)
+      return failure("--until " + escaped(date) + ": not a date", "--until 2027-03-01");
+    rule.until_ms = static_cast<std::uint64_t>(Milliseconds{day.time_since_epoch()}.count());
+    return {};
+  };
+}
+
+Command declare_rules_list() {
+  Command command{"list", "List current and past rules, and suggest new ones", R"(
+  starling conflicts rules list
+)"};
+  command.run = list;
+  return command;
+}
+
+Command declare_rules_add() {
+  Command command{"add", "Add a conflict rule on all members", R"(
+  starling conflicts rules add union --prefix cart:
+  starling conflicts rules add prefer --prefer edge-a --prefix price: --until 2027-03-01
+
+See starling conflicts rules --help for what each rule does.
+)"};
+  auto& options = command.runs<ConflictRule>(add_conflict_rule);
+  add_rule_options(command, options);
+  return command;
+}
+
+Command declare_rules_test() {
+  Command command{"test", "Show which past conflicts a rule would have resolved differently", R"(
+  starling conflicts rules test union --prefix cart:
+
+Uses this node's conflict journal, and changes nothing.
+)"};
+  auto& options = command.runs<ConflictRule>(test);
+  add_rule_options(command, options);
+  return command;
+}
+
+Command declare_rules_revoke() {
+  Command command{"revoke", "Revoke a conflict rule", R"(
+  starling conflicts rules revoke 3f2a91c0
+)"};
+  auto& options = command.runs<ConflictRule>(revoke_rule);
+  command.add("ID", options.word, "The id from starling conflicts rules list");
+  return command;
+}
+
+}
+
+Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
   const auto reply = ask(context.access, words_of("ADD", command));
   if (!reply) return std::unexpected(reply.error());
   if (show_if_proposal(reply->text, context.output)) return Exit::no;
@@ -158,24 +230,25 @@ Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
   return Exit::yes;
 }
 
-Outcome<Exit> run(const Precedents& command, Context context) {
-  switch (command.action) {
-    case Precedents::Action::list:
-      return list(context);
-    case Precedents::Action::add:
-      return adopt_precedent(command, context);
-    case Precedents::Action::test:
-      return test(command, context);
-    case Precedents::Action::revoke:
-      break;
-  }
-  const auto reply = ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word});
-  if (!reply) return std::unexpected(reply.error());
-  if (show_if_proposal(reply->text, context.output)) return Exit::no;
-  context.output.line(context.output.is_json()
-                          ? Json{{"type", "revoke"}, {"text", reply->text}}.dump()
-                          : escaped(reply->text));
-  return Exit::yes;
+Command declare_conflict_rules() {
+  Command command{"rules", "Manage the rules that resolve concurrent writes, by key prefix", R"(
+  starling conflicts rules test union --prefix cart:
+  starling conflicts rules add union --prefix cart:
+
+A rule decides what clients read after concurrent writes:
+  - latest: the later write
+  - max, min: the highest or lowest number or version
+  - union: all lines, or all items of JSON arrays
+  - merge-json: the JSON objects, merged field by field
+  - prefer: the write from the member that you list first
+
+With every rule except latest, both writes are kept until they are replaced by a write that has
+seen them. Rules apply only to strings. Collections always merge element by element, and
+increments always add up.
+)"};
+  command.subcommands = {declare_rules_list(), declare_rules_add(), declare_rules_test(),
+                         declare_rules_revoke()};
+  return command;
 }
 
 }
