@@ -84,6 +84,7 @@ def state(cluster):
     a = cluster["edge-a"]
     with checks.case("status, members and health, for people, for scripts, as JSON"):
         contains(cli(a, "status").decode(), "edge-a", "ready", "3 of 3 alive")
+        assert b"\nstanding " not in (brief := cli(a, "status")) and b"\nroot " not in brief and b"\nhorizon " not in brief, brief
         equal(lines(cli(a, "status", "--json"))[0]["name"], "edge-a")
         contains(cli(a, "members").decode(), "edge-a (this node)", "edge-b", "edge-c", "127.0.0.102:7381")
         equal(len(lines(cli(a, "members", "--json"))[0]["members"]), 3)
@@ -196,7 +197,7 @@ def divergence(cluster):
         c.stop()
         c.start().wait_ready()
         for node in (a, c):
-            contains(cli(node, "status").decode(), "frozen")
+            contains(cli(node, "status").decode().splitlines()[0], "is frozen")
             assert node.json("/healthz")["frozen"] and node.metrics()["starling_frozen"] == 1
         cluster.wait_linked()
         contains(cli(a, "members").decode(), "alive, frozen")
@@ -315,7 +316,7 @@ def recovery(node):
         contains(cli(node, "adopt").decode(), "nothing to do: edge-a is up to date")
         equal(lines(cli(node, "adopt", "--yes", "--json"))[0]["adopted"], False)
     with checks.case("status, INFO and metrics show that the node is current and the rescue list empty"):
-        contains(cli(node, "status").decode(), "horizon", "current: it holds every record below the horizon")
+        contains(cli(node, "status", "--verbose").decode(), "horizon", "current: it holds every record below the horizon")
         status = node.status()
         equal((status["current"], status["rescued_records"], status["rejoining"]), (True, 0, False))
         contains(node.redis("INFO", "starling").decode(), "current:1\r\n", "rescued_records:0\r\n")

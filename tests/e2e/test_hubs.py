@@ -46,14 +46,14 @@ def main():
         assert view_of(east)[odd.name]["linked"]
         assert "correct whichever date is wrong" in failures_of(east)
         assert "not compared" in east.cli("members").stdout
-        assert "equal with 8 of 9 others; 1 not compared" in east.cli("status").stdout
-        assert "equal with 0 of 9" in odd.cli("status").stdout
+        assert "in sync with 8 of 9 others; 1 not compared" in east.cli("status").stdout
+        assert "in sync with 0 of 9" in odd.cli("status").stdout
 
         former = view_of(east)[odd.name]["id"]
         clock.set_ahead(0)
         wait_until(lambda: any(one["name"] == odd.name and one["id"] != former for one in east.others()), 120, "a new id", interval=1)
         wait_until(lambda: east.cli("forget", former, "--yes").returncode == 0, 120, "the old id is forgotten", interval=1)
-        wait_until(lambda: "equal with 9 of 9" in east.cli("status").stdout, 120, "equality after the advice", interval=1)
+        wait_until(lambda: "in sync with 9 of 9" in east.cli("status").stdout, 120, "equality after the advice", interval=1)
         print(f"doctor has failed after {took:.0f} s without a comparison")
 
 

@@ -10,9 +10,10 @@ import sys
 import tempfile
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench"), str(TOP / "tools/cmake")]
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from manual import help_tree  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
@@ -127,10 +128,10 @@ def passwords(node, server, url, folder):
         equal(shell(node, advice(done).replace("PASSWORD", "sesame").replace("USER", "default")).returncode, 1)
     with checks.case("no error of any command repeats a password"):
         os.chdir(folder)
-        commands = set(re.findall(r"^  ([a-z-]+)  ", node.cli("--help").stdout, re.M)) - {"watch", "init"}  # These two take any word.
+        commands = set(help_tree(node.cluster.binary("starling"))) - {"watch", "kv watch", "init"}  # These take any word.
         assert len(commands) > 30, commands
         secret = "redis://:open 'sesame@127.0.0.1:1"
-        lines = [(command, secret) for command in commands]
+        lines = [(*command.split(), secret) for command in commands]
         lines += [(secret,), ("diff", "edge-b", secret), ("diff", ":sesame@host"), ("import", "valkey://u:sesame@host"),
                   ("diff", "u:sesame@host"), ("import", "u:sesame@host"),
                   ("diff", "redis://host?password=sesame"), ("status", "--password=sesame"), ("redis", "AUHT", "sesame")]

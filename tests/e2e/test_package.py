@@ -136,6 +136,7 @@ def main(folder):
                  "echo ${{COMPREPLY[@]}}"
         equal(inside("bash", "-c", script.format("starling dif", 1)).strip(), "diff")
         contains(inside("bash", "-c", script.format("starling init --", 2)), "--name")
+        equal(inside("bash", "-c", script.format("starling --json conflicts rules rev", 4)).strip(), "revoke")
     with checks.case("a removed package keeps the data"):
         inside("dpkg", "--purge", "starling")
         assert (root / "var/lib/starling/CURRENT").exists() and (root / "var/lib/starling/node.key").exists()

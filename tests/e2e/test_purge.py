@@ -79,7 +79,7 @@ def main():
             for node in (a, b):
                 equal(node.status()["tombstones"], len(keys), f"tombstones of {node.name}")
             equal(a.status()["horizon"], horizon, "horizon")
-            contains(a.cli("status").stdout, "edge-c")
+            contains(a.cli("status", "--verbose").stdout, "edge-c")
 
         with checks.case("after the member is forgotten, the tombstones are purged"):
             done = a.cli("forget", "edge-c", "--yes")

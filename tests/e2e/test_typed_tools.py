@@ -53,7 +53,7 @@ def reading(a):
     with checks.case("the metrics count keys and elements apart"):
         wait_until(lambda: (a.status()["keys"], a.status()["elements"]) == (5, 7), 5, a.status)
         contains(a.redis("INFO", "keyspace").decode(), "db0:keys=5,")
-        contains(says(a, "status"), "5 live, 7 elements")
+        contains(says(a, "status", "--verbose"), "5 live, 7 elements")
         assert "starling_pending_sweeps" in a.metrics()
     with checks.case("verify counts the elements of each key"):
         with a.connect() as connection:

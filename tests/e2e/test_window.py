@@ -49,7 +49,7 @@ def run(cluster):
         expire_keys(b)
         await_keys(b, 0)
         assert 3 * len(VALUE) < dead(b)["expired_bytes"] < 4 * len(VALUE), dead(b)
-        contains(b.cli("status").stdout, "kept for 30", "by expired values")
+        contains(b.cli("status", "--verbose").stdout, "kept for 30", "by expired values")
     with checks.case("a key that is created over an expired one counts once"):
         b.redis("INCR", "string")
         equal(b.redis("DBSIZE"), 1)

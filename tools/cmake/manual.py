@@ -13,11 +13,13 @@ PROGRAMS = {"starling": (1, "inspects and controls a Starling node"),
             "starlingd": (8, "the Starling daemon, a key-value store for edge hosts")}
 COMPLETION = """\
 _{function}() {{
-  local i words="{words}"
-  for ((i = 1; i < COMP_CWORD; i++)); do
-    case "${{COMP_WORDS[i]}}" in
+  local word path="" words="{words}"
+  for word in "${{COMP_WORDS[@]:1:COMP_CWORD-1}}"; do
+    case "$path$word" in
 {cases}
+      *) continue ;;
     esac
+    path+="$word "
   done
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "${{COMP_WORDS[COMP_CWORD]}}")
 }}
@@ -31,6 +33,15 @@ def help_of(program, *command):
 
 def commands_in(text):
     return re.findall(r"^  ([a-z][a-z-]*)  ", text, re.MULTILINE)
+
+
+def help_tree(program, *command):
+    """Returns {"node verify": help} for all commands below `command`, each group before its subcommands."""
+    texts = {}
+    for name in commands_in(help_of(program, *command)):
+        texts[" ".join([*command, name])] = help_of(program, *command, name)
+        texts |= help_tree(program, *command, name)
+    return texts
 
 
 def options_in(text):
@@ -52,9 +63,8 @@ def manual(name, version, texts):
 
 def completion(name, texts):
     own, *others = texts.items()
-    cases = "\n".join(f'      {title}) words="{" ".join(options_in(text))}"; break ;;' for title, text in others)
-    return COMPLETION.format(function=name, program=name, words=" ".join(commands_in(own[1]) + options_in(own[1])),
-                             cases=cases or "      *) ;;")
+    cases = "\n".join(f'      "{title}") words="{" ".join(commands_in(text) + options_in(text))}" ;;' for title, text in others)
+    return COMPLETION.format(function=name, program=name, words=" ".join(commands_in(own[1]) + options_in(own[1])), cases=cases)
 
 
 def main():
@@ -63,7 +73,7 @@ def main():
         program = programs / name
         texts = {"description": help_of(program)}
         if name == "starling":
-            texts |= {command: help_of(program, command) for command in commands_in(texts["description"])}
+            texts |= help_tree(program)
         page = share / f"man/man{section}/{name}.{section}.gz"
         script = share / f"bash-completion/completions/{name}"
         for path in (page, script):

@@ -17,7 +17,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools" / folder) for folder in ("harness", "bench", "cmake")]
 
 from cluster import Cluster  # noqa: E402
-from manual import commands_in, help_of, options_in  # noqa: E402
+from manual import commands_in, help_of, help_tree, options_in  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
 
@@ -153,14 +153,25 @@ def commands_page(node, theirs):
 
 def cli_page(program):
     overview = help_of(program)
-    groups = [(block.split(":")[0], commands_in(block)) for block in overview.split("\n\n") if commands_in(block)]
-    parts = [table(["purpose", "commands"],
-                   [[title, ", ".join(f"[{name}](#starling-{name})" for name in names)] for title, names in groups]),
-             f"```text\n{overview}\n```\n"]
-    for title, names in groups:
-        parts.append(f"## {title}\n")
-        parts += [f"### starling {name}\n\n```text\n{help_of(program, name)}\n```\n" for name in names]
-    return re.sub(r" +\n", "\n", page("The command line client", "tools/starling/command_line.cc", *parts))
+    texts = help_tree(program)
+
+    def links(paths):
+        return ", ".join(f"[{path.split()[-1]}](#starling-{path.replace(' ', '-')})" for path in paths)
+
+    groups = {name: [f"{name} {one}" for one in commands_in(texts[name])] for name in commands_in(overview)}
+    rows = [[block.split(":")[0], links(names)] for block in overview.split("\n\n")
+            if (names := [name for name in commands_in(block) if not groups[name]])]
+    rows += [[links([name]), links(paths)] for name, paths in groups.items() if paths]
+    parts = [table(["group", "commands"], rows), f"```text\n{overview}\n```\n"]
+    for path, text in texts.items():
+        name = path.split()[-1]
+        is_repeated = name != path and text.replace(path, name) == texts.get(name)
+        parts += [f"##{'#' * path.count(' ')} starling {path}\n",
+                  f"The same as {links([name])}.\n" if is_repeated else f"```text\n{text}\n```\n"]
+    old = re.findall(r'{"(.*?)", "(.*?)"}', re.search(r"old_spellings\[\].*?;", source_of("tools/starling/command_line.cc"), re.S)[0])
+    parts += ["## Old spellings\n", "These spellings still work, although `--help` does not list them.\n",
+              table(["old", "new"], [[f"`{before}`", f"`{now}`"] for before, now in old])]
+    return page("The command line client", "the help texts in tools/starling", *parts)
 
 
 def settings_page(daemon):
@@ -185,7 +196,7 @@ def settings_page(daemon):
 
 def metrics_page(node):
     rows = []
-    catalogue = json.loads(node.cli("metrics", "--json", check=True).stdout)["figures"]
+    catalogue = json.loads(node.cli("node", "metrics", "--json", check=True).stdout)["figures"]
     for (name, meaning), series in itertools.groupby(catalogue, lambda one: (one["metric"], one["help"])):
         names = [f"`{one['name']}`" + (f" ({one['label']})" if one["label"] else "") for one in series]
         rows.append([f"`{name}`", "<br>".join(names), meaning])

@@ -132,8 +132,8 @@ class CommandLine {
  private:
   void add_global_options() {
     auto& access = invocation_.access;
-    root_.add("--addr ADDRESS", address_, "Unix socket or HOST:PORT of the node's Redis port")
-        .variable = "STARLING_ADDR";
+    root_.add("--addr ADDRESS", address_, "The node's unix socket, or HOST:PORT").variable =
+        "STARLING_ADDR";
     root_
         .add("--password-file FILE", access.password_file,
              "Read the password from the first line of this file; only TCP needs one")
@@ -291,6 +291,9 @@ class CommandLine {
   }
 
   Outcome<Parsed> parse_options(std::size_t first) {
+    // "spec remove ID --version 2" must fail, instead of printing the program's version.
+    if (path_.size() > 1)
+      std::erase_if(root_.options, [](const Option& one) { return one.syntax == "--version"; });
     CLI::App program;
     declare_options(root_, program);
     auto* app = &program;
@@ -331,13 +334,11 @@ class CommandLine {
     for (const auto* command : {&chosen(), &root_}) {
       for (const auto& option : command->options) known.push_back(option.name());
     }
-    std::erase(known, word);
     return failure(what + did_you_mean(word, known));
   }
 
   Outcome<Parsed> finish() {
-    if (has("--version") && path_.size() > 1) return unexpected_argument("--version");
-    if (has("--version")) return HelpText{"starling " STARLING_VERSION "\n"};
+    if (path_.size() == 1 && has("--version")) return HelpText{"starling " STARLING_VERSION "\n"};
     if (!chosen().run)
       return HelpText{help().text, Failure{"no command given", name_ + " COMMAND --help"}};
     const auto address = parse_address(address_);
@@ -446,8 +447,7 @@ journal, which holds seven days or 64 MiB at most.
   starling --addr 127.0.0.1:7479 get greeting  # talk to another node
   starling help backup restore                 # learn about a command
 
-Exit codes: 0 for success, 1 for a negative answer (differs, not found, not ready), 2 for an
-error.
+Exit codes: 0 success, 1 a negative answer (differs, not found, not ready), 2 an error.
 )"};
   root.subcommands = {under_heading("Read and write keys", declare_get()),
                       declare_set(),
