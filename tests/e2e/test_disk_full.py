@@ -187,7 +187,7 @@ def block_purge(cluster):
     wait_until(stays_full, 120, "a disk full of expired values")
     a.start().wait_running()
     wait_until(lambda: "too full for its records" in b.cli("doctor").stdout, 150, "doctor names the obstacle", interval=2)
-    contains(b.cli("doctor").stdout, "enlarge the disk", "The purge has no room")
+    contains(b.cli("doctor").stdout, "enlarge the disk", "Not enough space to purge")
     contains(Writer(b).write(), "ERR disk is ", "starling doctor")
     return values
 

@@ -257,7 +257,7 @@ TEST_CASE("a disk that dead records have filled needs room for their purge, not 
   SUBCASE("tombstones") { from.node.tombstones = 1500; }
   SUBCASE("many expired values") { from.node.expired_records = 600; }
   SUBCASE("large expired values") { from.node.dead_bytes = from.node.disk_total_bytes / 2; }
-  CHECK(fix().contains("The purge has no room"));
+  CHECK(fix().contains("Not enough space to purge"));
 }
 
 TEST_CASE("the advice about a purge that waits for a full disk names the host of that disk") {
