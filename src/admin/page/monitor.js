@@ -686,7 +686,7 @@ function rules_view(monitor) {
       ["Version", count(rules.version)],
     ]),
     checks.length > 0 && table("Checks", check_columns, checks.map(check => ({row: [
-      shown(check.name), make("b", {class: check.result === "pass" ? "good" : "bad"}, shown(check.result)),
+      shown(check.name), make("b", {class: {pass: "good", unknown: ""}[check.result] ?? "bad"}, shown(check.result)),
       age(check.since_ms), shown(check.evidence)]}))),
     corrections.length > 0 && [make("h3", null, "Corrections"), table("Corrections", correction_columns,
       corrections.map(({at_ms, check, action, before, after}) =>
