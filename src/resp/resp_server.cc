@@ -568,7 +568,7 @@ struct RespServer::Impl {
         stuck.push_back(client.get());
       }
     }
-    for (auto* const client : stuck) close(*client, "patience");
+    for (auto* const client : stuck) close(*client, "timeout");
     end_hoarding();
     end_standstill();
     at_turn_end.request();  // Clients may have read what they held.

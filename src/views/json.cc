@@ -52,15 +52,15 @@ void put_stability(Json& json, const node::Status& status) {
   if (status.former_origin != core::NodeId{}) {
     json["former_id"] = core::to_text(status.former_origin);
   }
-  json["life_max"] = Json::array();
+  json["max_ttl"] = Json::array();
   for (core::Space database = 0; database < core::databases; ++database) {
     const auto seconds = status.max_ttl_seconds[database];
     if (seconds == 0) continue;
-    json["life_max"].push_back({{"database", database}, {"seconds", seconds}});
+    json["max_ttl"].push_back({{"database", database}, {"seconds", seconds}});
     const auto found = status.max_ttls.find(database);
     if (found == status.max_ttls.end() || found->second.awaited.empty()) continue;
     const auto& [schedule, awaited] = found->second;
-    auto& limit = json["life_max"].back();
+    auto& limit = json["max_ttl"].back();
     limit["next_seconds"] = schedule.firm().value_or(stability::TtlLimit{}).seconds;
     std::map<core::NodeId, std::string> names;
     for (const auto& member : status.members) names[member.id] = member.name;

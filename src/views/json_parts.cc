@@ -98,7 +98,7 @@ Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_
             {"tombstone", head.tombstone},
             {"expiry", head.expiry_ms}};
   if (head.is_amended()) side["amended"] = text_of(head.amended.hlc);
-  if (is_ttl) side["life_time_only"] = true;
+  if (is_ttl) side["ttl_only"] = true;
   return side;
 }
 

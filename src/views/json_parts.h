@@ -38,7 +38,7 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
 core::Bytes readable_value(core::BytesView key, const core::Record& record);
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
 // was changed later. Its age is that at `now`. A TTL record has
-// `life_time_only`. For such a record and for a share, stamp and age are those of the last
+// `ttl_only`. For such a record and for a share, stamp and age are those of the last
 // change.
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
                  const MemberNames& names, core::Hlc now);

@@ -71,7 +71,7 @@ std::string conflict_json(const ports::Kept& conflict, const MemberNames& names,
   json["won"] = side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now);
   // It was written after the end of its key or field.
   if (is_element && winner.head.expiry_ms != 0 && !winner.is_bare && winner.value.empty())
-    json["won"]["life_time_only"] = true;
+    json["won"]["ttl_only"] = true;
   if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
   json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
   json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});

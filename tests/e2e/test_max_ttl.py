@@ -59,7 +59,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             wait_until(lambda: a.status()["counters"]["purged"] >= 1000, 20, "the expired sessions are purged")
             b.start()
             b.wait_ready()
-            equal(b.status()["life_max"], a.status()["life_max"])
+            equal(b.status()["max_ttl"], a.status()["max_ttl"])
             wait_until(lambda: client(b).dbsize() == 0 and b.status()["expired_records"] == 0, 20, "the node that was down has purged them, too")
             equal((client(a).dbsize(), client(b, 0).get("kept")), (0, "v"))
         with checks.case("it allows FLUSHDB, but no shorter limit while it has keys"):

@@ -88,7 +88,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
 
         def has_limit():
             with contextlib.suppress(OSError):  # The join restarts it.
-                return d.status()["life_max"]
+                return d.status()["max_ttl"]
 
         # If the limit arrives before the value, d refuses the value, and the join waits until d trusts the new voters.
         with concurrent.futures.ThreadPoolExecutor() as pool:

@@ -97,7 +97,6 @@ INNOCENT = [
     ("deploy/planted.md", '<a id="ki-1"></a>[text](#ki-1)'),
     ("src/node/roster/planted.cc", '#include "node/limits.h"\n#include "node/overlay/router.h"'),
     ("src/resp/planted.cc", '#include "node/api/event.h"'),
-    ("deploy/planted.md", "Opening a store sets `life_time_only`."),
     ("src/core/planted.cc", '// now() and throw\nconst char* text = "new double()";'),
     ("src/core/planted.cc", "/* using namespace std;\n   double */"),
     ("src/merkle/planted.cc", "#include <xxhash.h>"),

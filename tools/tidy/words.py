@@ -13,7 +13,6 @@ INSTEAD_OF_PLAIN_TYPE = {
 PATTERNS = [*((re.compile(old, re.I), new) for old, new in INSTEAD_OF_WORD.items()),
             *((re.compile(rf"{old}\b"), new) for old, new in INSTEAD_OF_TYPE.items()),
             *((re.compile(rf"(?:`|::|class |struct |using ){old}\b"), new) for old, new in INSTEAD_OF_PLAIN_TYPE.items())]
-PUBLISHED = re.compile(r'life_time_only|"patience"')  # A JSON field and a label of a metric: users' programs read them.
 NAME_THE_OLD_WORDS = ("CHANGELOG.md", "tools/tidy/words.py", "tools/tidy/selftest.py")
 
 
@@ -22,7 +21,7 @@ def retired_words(root):
     for path in sorted([*root.glob("*.md"), *(path for folder in folders for path in (root / folder).rglob("*"))]):
         if not path.is_file() or path.suffix in (".png", ".xz", ".pyc") or str(path.relative_to(root)) in NAME_THE_OLD_WORDS:
             continue
-        text = PUBLISHED.sub("", path.read_text(errors="replace"))
+        text = path.read_text(errors="replace")
         for pattern, new in PATTERNS:
             for found in pattern.finditer(text):
                 yield path, text.count("\n", 0, found.start()) + 1, f'say {new}, not "{found[0]}"'

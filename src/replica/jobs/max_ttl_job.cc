@@ -251,7 +251,7 @@ void MaxTtlJob::end_walk() {
   // A shortened record may have aged long ago.
   for (auto& [space, database] : max_ttl_.databases()) database.removed = {};
   if (set_aside_ == 0) return;
-  storage_.notice(core::Severity::warning, "life_max",
+  storage_.notice(core::Severity::warning, "max_ttl",
                   std::to_string(std::exchange(set_aside_, 0)) +
                       " records were copied to the rescue list because they predate their "
                       "database's maximum TTL, or are elements written by a node that did not "

@@ -70,7 +70,7 @@ std::string followed_decision(const Access& access) {
 std::string first_sync_progress(const Json& status, const Access& access) {
   if (status.is_null()) return "the node is not responding";
   const auto progress = escaped(text_field(part(status, "first_sync"), "progress"));
-  if (part(status, "life_max").empty() || !progress.contains("maximum TTL") ||
+  if (part(status, "max_ttl").empty() || !progress.contains("maximum TTL") ||
       followed_decision(access).empty())
     return progress;
   return progress +

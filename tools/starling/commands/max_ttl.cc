@@ -39,7 +39,7 @@ void show_limits(const Json& limits, Output& output) {
     rows.push_back({std::to_string(number_field(limit, "database")), ttl});
   }
   if (output.is_json()) {
-    output.line(Json{{"type", "life_max"}, {"databases", limits}}.dump());
+    output.line(Json{{"type", "max_ttl"}, {"databases", limits}}.dump());
   } else if (rows.empty()) {
     output.note("no database has a maximum TTL");
     output.next("starling kv max-ttl --help");
@@ -87,7 +87,7 @@ Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
   for (;;) {
     const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
     if (!asked) return std::unexpected(asked.error());
-    const auto& limits = part(asked->object, "life_max");
+    const auto& limits = part(asked->object, "max_ttl");
     std::string awaited;
     Milliseconds in_force{};
     for (const auto& limit : limits) {
@@ -118,7 +118,7 @@ Outcome<Exit> run(const MaxTtl& command, Context context) {
   }
   const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
-  show_limits(part(asked->object, "life_max"), context.output);
+  show_limits(part(asked->object, "max_ttl"), context.output);
   return Exit::yes;
 }
 

@@ -99,7 +99,7 @@ std::optional<Side> side_field(const Json& object, const char* name) {
               .bytes = number_field(*found, "bytes"),
               .is_tombstone = is_true(*found, "tombstone"),
               .expiry_ms = number_field(*found, "expiry"),
-              .is_ttl_only = is_true(*found, "life_time_only")};
+              .is_ttl_only = is_true(*found, "ttl_only")};
 }
 
 }
