@@ -72,10 +72,10 @@ def main(folder):
 
         with checks.case("a rule that is wrong is refused by name"):
             for words, said in [(("add", "newest", "--prefix", "x"), "there is no rule newest"),
-                                (("add", "max"), "name a rule and a prefix"),
+                                (("add", "max"), "--prefix is required"),
                                 (("add", "prefer", "--prefix", "x"), "PREFER is required"),
                                 (("add", "prefer", "--prefix", "x", "--prefer", "nobody"), "there is no member nobody"),
-                                (("add", "max", "--prefix", "x", "--until", "soon"), "not a day"),
+                                (("add", "max", "--prefix", "x", "--until", "soon"), "not a date"),
                                 (("revoke", "12"), "there is no active conflict rule 12")]:
                 done = a.cli("precedents", *words)
                 equal(done.returncode, 2, done.stdout + done.stderr)

@@ -44,7 +44,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             refused(a, "points remove p", "no restore point p")
             refused(a, "history erase --yes", "--prefix P or --everything")
             refused(a, "history erase --everything --db 1 --yes", "all databases")
-            refused(a, "history erase --prefix user: --since 1m --yes", "whole past")
+            refused(a, "history erase --prefix user: --since 1m --yes", "unexpected argument: --since")
             refused(a, "history erase --everything", "--yes")
             equal(points(a), {})
         with checks.case("a point is exact on the members that it reaches, and names the one that is away"):
