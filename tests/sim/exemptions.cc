@@ -29,7 +29,7 @@ constexpr Terms all_terms[] = {
      Basis::writes,
      "writes up to the version of their key that is on a rescue list; the next read of that key"},
     {Exemption::purged_before_join, "purged_before_join", accident_and_overlapping,
-     "Deletes purged apart", 0.1, Basis::writes,
+     "Unreplicated deletes", 0.1, Basis::writes,
      "versions that a host had purged when it took a new id; writes only if no other host has had "
      "them"},
     {Exemption::ttl_of_forgotten_host, "ttl_of_forgotten_host", accident_and_overlapping,
