@@ -143,6 +143,7 @@ def completeness():
         def is_run(block):
             tests = [TOP / "tests" / name for name, pages in ELSEWHERE.items() if block.page in pages]
             return ((block.page, block.heading) in typed or any(f'"{block.heading}"' in test.read_text() for test in tests)
+                    or block.page == "tutorial.md"  # test_tutorial.py runs the whole page.
                     or re.fullmatch(r"(tools/dev (up|test)\b.*\n)+", block.code))  # The demonstration and this gate.
 
         equal([block for block in BLOCKS if block.language == "sh" and not is_run(block)], [], "run by no test")

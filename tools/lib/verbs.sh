@@ -47,6 +47,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   tidy --deep [FOLDER...]   run clang-tidy's bugprone checks on all or some folders of src/
   format                    format all sources
   manual                    generate the reference pages of the manual from the tables in the code
+  manual --serve [PORT]     serve the manual as a searchable site at http://127.0.0.1:8000/
   clean [--all]             remove build products (--all: also the toolchain and caches)
   help                      show this text
 Builds happen in build/, which git ignores. With --preset, these verbs use programs with sanitizers:
@@ -178,9 +179,28 @@ step_show_up() {
   PATH=$top/build/release/bin:$PATH python3 tools/demo/demo.py "$1"
 }
 
+manual_port=8000
+
 verb_manual() {
-  build_stage "building daemon and client" release starlingd starling
-  isolated python3 -B "$top/tools/manual/reference.py"
+  case ${1:-} in
+    "")
+      build_stage "building daemon and client" release starlingd starling
+      isolated python3 -B "$top/tools/manual/reference.py"
+      ;;
+    --serve) serve_manual "${2:-$manual_port}" ;;
+    *) give_up "unknown option '$1'; run tools/dev manual, or tools/dev manual --serve [PORT]" ;;
+  esac
+}
+
+has_mkdocs() { python3 -c 'import material, mkdocs' 2> /dev/null; }
+
+serve_manual() { # serve_manual PORT
+  has_mkdocs || [ "$STARLING_INSIDE" = native ] || { say "installing MkDocs" && need_packages mkdocs mkdocs-material; }
+  has_mkdocs || give_up "MkDocs or its theme is missing; run: apt-get install mkdocs mkdocs-material"
+  # The engine forwards the host's loopback port to the container's network interface, not to its loopback.
+  if [ "$STARLING_INSIDE" = container ]; then address=0.0.0.0; else address=127.0.0.1; fi
+  say "the manual will be at http://127.0.0.1:$1/ in a few seconds; press Ctrl-C to stop"
+  exec python3 -B -m mkdocs serve --quiet --config-file "$top/tools/manual/mkdocs.yml" --dev-addr "$address:$1"
 }
 
 verb_sim() {

@@ -144,6 +144,8 @@ terminal_option() {
   if [ -t 0 ] && [ -t 2 ]; then echo -t; fi
 }
 
+published_port= # A port of the container that is forwarded from the host's loopback address.
+
 run_in_container() {
   terminal=$(terminal_option)
   # NET_ADMIN lets tests cut connections in the container's own network. SYS_ADMIN lets them make more networks and
@@ -153,6 +155,7 @@ run_in_container() {
   # shellcheck disable=SC2086  # Nothing, or words.
   ${hand_over:-} docker run --rm -i $terminal --label starling.checkout="$top" --cap-add NET_ADMIN \
     --cap-add SYS_ADMIN --device-cgroup-rule 'b 7:* rwm' --device-cgroup-rule 'c 10:237 rwm' \
+    ${published_port:+-p "127.0.0.1:$published_port:$published_port"} \
     --security-opt apparmor=unconfined -v /tmp -v "$top:$top" "$image" "$@"
 }
 

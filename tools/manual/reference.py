@@ -59,7 +59,7 @@ described in its notes, or is **refused** with an error. To try a command, run `
 SETTINGS = """\
 `starlingd` reads its settings from the file given with `--config`, from the environment, and from flags. Flags override the
 environment, and the environment overrides the file. For example, `ack` under `[resp]` can also be set with `STARLING_RESP_ACK` or `--resp-ack`; all
-settings follow this pattern. [`starling.toml`](../../starling.toml) is a sample file.
+settings follow this pattern. `deploy/starling.toml` is a sample file.
 
 `starlingd --print-config` shows each value and where it came from, and `starlingd check-config` validates the configuration.
 `systemctl reload starlingd` applies the settings marked *reload*, except that removing the password requires a restart.
