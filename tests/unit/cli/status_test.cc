@@ -33,6 +33,7 @@ TEST_CASE("status leads with the worst finding") {
 
 TEST_CASE("status reports the node's own state even without the findings") {
   CHECK(verdict(R"("why_not_ready":"first sync")", "") == "NOT READY: a: first sync");
+  CHECK(verdict(R"("frozen":true)", "").ends_with("(the node is frozen)"));
   CHECK(verdict(in_sync + R"(,"refuses_writes":"disk full")", "") ==
         "PROBLEM: a refuses writes: disk full");
   CHECK(verdict(in_sync + R"(,"frozen":true)", "").starts_with("WARNING: a is frozen"));

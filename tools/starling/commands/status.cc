@@ -176,7 +176,7 @@ std::vector<std::vector<std::string>> summary_rows(const Json& status, const Out
   const auto others = other_members(status);
   auto members = grouped(count("members_alive")) + " of " + grouped(others + 1) + " alive";
   if (others > 0)
-    members += "; in sync with " + grouped(count("members_equal")) + " of " +
+    members += "; last seen in sync with " + grouped(count("members_equal")) + " of " +
                plural(others, "other", "others");
   if (const auto uncompared = count("members_not_compared"))
     members += "; " + grouped(uncompared) + " not compared";
@@ -242,9 +242,11 @@ StatusVerdict status_verdict(std::string_view status_json, std::string_view moni
   const auto status = parse_json(status_json);
   const auto monitor = parse_json(monitor_json);
   const auto name = text(status, "name");
-  if (!is_true(status, "ready")) return {"NOT READY", name + ": " + text(status, "why_not_ready")};
+  const auto* const frozen = is_true(status, "frozen") ? " (the node is frozen)" : "";
+  if (!is_true(status, "ready"))
+    return {"NOT READY", name + ": " + text(status, "why_not_ready") + frozen};
   if (const auto why = text(status, "refuses_writes"); !why.empty())
-    return {"PROBLEM", name + " refuses writes: " + why};
+    return {"PROBLEM", name + " refuses writes: " + why + frozen};
 
   const auto& findings = part(monitor, "findings");
   const Json* worst = nullptr;
