@@ -1,6 +1,7 @@
 // get: prints a key of any type, as it is or as it was.
 
 #include <algorithm>
+#include <variant>
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/past.h"
