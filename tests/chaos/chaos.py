@@ -26,11 +26,9 @@ import month.rules  # noqa: E402
 import month.trace  # noqa: E402
 import plans  # noqa: E402
 import report as reports  # noqa: E402
-from cluster import HarnessError  # noqa: E402
-from field import NODES_MAX, FieldError  # noqa: E402
+from field import BACKENDS, NODES_MAX  # noqa: E402
 from run import NotAvailable, Run  # noqa: E402
-
-TOP = pathlib.Path(__file__).resolve().parents[2]
+from support import BIN, TOP, HarnessError  # noqa: E402
 
 
 def parse():
@@ -41,7 +39,7 @@ def parse():
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
     parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, 3 for apps, 12 for a walk")
     parser.add_argument("--rate", type=int, metavar="OPS", help="calls per second of all clients together; default: 1000 / nodes")
-    parser.add_argument("--field", choices=("namespaces", "compose"), default=os.environ.get("STARLING_FIELD", "namespaces"),
+    parser.add_argument("--field", choices=BACKENDS, default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")
     parser.add_argument("--sanitized", action="store_true", default="STARLING_SANITIZED" in os.environ,
                         help="the programs in STARLING_BIN have a sanitizer: its reports are violations, time and memory are not judged")
@@ -98,7 +96,7 @@ def main():
         print(f"chaos: there is no plan '{options.plan}'; list the plans with tools/dev chaos --list", file=sys.stderr)
         return 2
     options.seed = random.SystemRandom().randrange(1_000_000) if options.seed is None else options.seed
-    options.bin_folder = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").resolve()
+    options.bin_folder = BIN
     second = options.bin_folder / "next"
     options.second_build = second if (second / "starlingd").exists() else None
     options.nodes = options.nodes or plan.nodes
@@ -114,7 +112,7 @@ def main():
         print(json.dumps({"verdict": "not available", "plan": plan.name, "why": str(reason)}) if options.json
               else f"{plan.name}: not available: {reason}")
         return 2
-    except (FieldError, HarnessError) as error:
+    except HarnessError as error:
         print(f"chaos: {error}\n{plan.name}, seed {options.seed}: UNKNOWN, the nodes could not be run", file=sys.stderr)
         return 2
 

@@ -7,8 +7,7 @@ import random
 import threading
 import time
 
-from field import TIMEOUT  # First: it knows the way to the rest.
-
+from field import TIMEOUT
 from history import NEVER, Operation
 from resp import ReplyError
 

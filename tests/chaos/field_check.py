@@ -13,14 +13,14 @@ import tempfile
 import time
 import traceback
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 
-from field import FAULTS, TIMEOUT, open_field  # noqa: E402
-from hosts import TOP, wait_until  # noqa: E402
-from resp import Connection, ReplyError  # noqa: E402
+from field import FAULTS, TIMEOUT, Field  # noqa: E402
+from resp import ReplyError  # noqa: E402
+from support import TOP, wait_until  # noqa: E402
 
-SETTINGS = {"*": {"resp.ack": "durable"}}
-DISK_MIB = {"edge-c": 48}
+SETTINGS = {"resp.ack": "durable"}
+DISK_MIB = [None, None, 48]
 
 
 class Check:
@@ -28,8 +28,7 @@ class Check:
         self.field = field
 
     def redis(self, node, *words):
-        with Connection(self.field.endpoint(node), TIMEOUT) as connection:
-            return connection.command(*words)
+        return self.field.cluster[node].redis(*words, timeout=TIMEOUT)
 
     def write(self, node, key, value):
         """The node may still refuse because of the fault before."""
@@ -95,7 +94,7 @@ class Check:
     def kill(self):
         self.write("edge-b", "kill", "1")
         self.field.kill("edge-b")
-        assert not self.field.is_running("edge-b") and not self.field.is_ready("edge-b")
+        assert not self.field.is_running("edge-b") and not self.field.cluster["edge-b"].is_ready()
         assert self.field.cli("edge-b", "status").returncode == 2
         self.field.start_node("edge-b")
         assert self.redis("edge-b", "GET", "kill") == b"1"
@@ -103,11 +102,11 @@ class Check:
         self.field.kill("edge-b")
         self.field.start_node("edge-b", wait=False, memory="none")
         wait_until(self.field.crashes, 60, "the report of a process that has ended by itself")
-        self.field.start_node("edge-b", memory="96MiB")
+        self.field.start_node("edge-b")
 
     def pause(self):
         self.field.pause("edge-b")
-        assert self.field.is_running("edge-b") and not self.field.is_ready("edge-b")
+        assert self.field.is_running("edge-b") and not self.field.cluster["edge-b"].is_ready()
         self.write("edge-a", "pause", "1")
         self.field.resume("edge-b")
         self.appears("edge-b", "pause")
@@ -125,10 +124,10 @@ class Check:
 
     def upgrade(self):
         self.write("edge-b", "upgrade", "1")
-        build = self.field.folder / "build"
+        build = self.field.cluster.folder / "build"
         build.mkdir()
         for program in ("starlingd", "starling"):
-            shutil.copy(self.field.bin_folder / program, build)
+            shutil.copy(self.field.cluster.bin_folder / program, build)
         self.field.upgrade("edge-b", build)
         assert self.redis("edge-b", "GET", "upgrade") == b"1"
 
@@ -178,21 +177,19 @@ class Check:
 def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # So that a field is removed all the same.
     kind, *only = sys.argv[1:] or ["namespaces"]
-    if kind == "namespaces":
-        os.unshare(os.CLONE_NEWNS)  # The root of a user namespace may mount only there.
     failed = 0
     # Where the engine sees it too.
     (TOP / "build/run").mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="field-", dir=TOP / "build/run") as folder:
         began = time.monotonic()
-        with open_field(kind, pathlib.Path(folder, "field")) as field:
+        with Field(kind, pathlib.Path(folder, "field")) as field:
             can = {fault: field.how(fault) for fault in FAULTS}
             field.start(3, SETTINGS, clocks=True, disk_mib=DISK_MIB)
-            print(f"ok    three nodes on {field.name}, {time.monotonic() - began:.1f} s", flush=True)
+            print(f"ok    three nodes on {kind}, {time.monotonic() - began:.1f} s", flush=True)
             check = Check(field)
-            assert field.status("edge-a")["resident_bytes"] > 1 << 20
+            assert field.cluster["edge-a"].json("/api/v1/status")["resident_bytes"] > 1 << 20
             wait_until(lambda: "ready to serve" in field.log("edge-a"), TIMEOUT, "a line in the log")
-            assert any(name.startswith("starling_") for name in field.metrics("edge-a"))
+            assert any(name.startswith("starling_") for name in field.cluster["edge-a"].metrics())
             for fault in FAULTS:
                 if only and fault not in only:
                     continue

@@ -10,7 +10,7 @@ import math
 import signal
 import time
 
-from field import FieldError
+from support import HarnessError
 
 # The faults of the field that each fault needs.
 NEEDS = {
@@ -188,7 +188,7 @@ class Nemesis:
             try:
                 self.field.wait_ready(node)
                 self.down.discard(node)
-            except FieldError as error:
+            except HarnessError as error:
                 self.recorder.event("died", nodes=[node], text=f"not ready after its start: …{str(error)[-600:]}")
 
     def _kill(self, victims):
@@ -284,7 +284,7 @@ class Nemesis:
         for victim in victims:
             try:
                 self.field.corrupt_sst(victim)
-            except FieldError:  # No table file yet: a start writes the log into one.
+            except HarnessError:  # No table file yet: a start writes the log into one.
                 self.field.start_node(victim)
                 self.field.kill(victim)
                 self.field.corrupt_sst(victim)
@@ -297,10 +297,10 @@ class Nemesis:
                 self.recorder.event("alone", nodes=[victim], text="it has left its cluster after the salvage")
 
     # ---- with commands ------------------------------------------------------------------------
-    def _starling(self, node, *words):
+    def _starling(self, node, command, *words):
         """Runs a command of `starling`, and records its output."""
-        done = self.field.cli(node, *words)
-        self.recorder.event("note", nodes=[node], text=f"starling {words[0]}: {done.returncode} {(done.stdout + done.stderr)[:400]}")
+        done = self.field.cli(node, *command.split(), *words)
+        self.recorder.event("note", nodes=[node], text=f"starling {command}: {done.returncode} {(done.stdout + done.stderr)[:400]}")
         return done
 
     def _members(self, node):
@@ -315,7 +315,7 @@ class Nemesis:
         while (yield):
             for member in self._members(asked) if self._to_forget else []:
                 if member["id"] in self._to_forget and member["state"] == "dead":
-                    if self._starling(asked, "forget", member["id"], "--yes", *(["--expel"] if expel else [])).returncode == 0:
+                    if self._starling(asked, "cluster forget", member["id"], "--yes", *(["--expel"] if expel else [])).returncode == 0:
                         self._to_forget.remove(member["id"])
         self.recorder.event("joining", fault="forget", nodes=victims)
         self._join(victims, asked)
@@ -323,9 +323,9 @@ class Nemesis:
     def _restore(self, victims):
         """A backup, later the loss of the disk, and the backup put where it was."""
         since = self.recorder.now()
-        folders = {victim: f"{self.field.data_dir(victim)}-backup-{int(since)}" for victim in victims}
+        folders = {victim: f"{self.field.cluster[victim].data_dir}-backup-{int(since)}" for victim in victims}
         for victim, folder in folders.items():
-            self._starling(victim, "backup", folder)
+            self._starling(victim, "backup create", folder)
         yield from until_over()
         self._take_down(victims, signal.SIGTERM)
         for victim, folder in folders.items():
@@ -348,18 +348,18 @@ class Nemesis:
         for node, status in statuses.items():
             if status["rescued_records"]:
                 self.recorder.event("rescued", nodes=[node], since=since, records=list(self._rescued(node)))
-                self._starling(node, "rescue", "discard", "--all", "--yes")
+                self._starling(node, "conflicts rescue discard", "--all", "--yes")
         self.forget_unused_ids()
 
     def forget_unused_ids(self):
         asked, in_use = self.field.nodes[0], {json.loads(self.field.ask(node, "STATUS"))["id"] for node in self.field.nodes}
         for member in self._members(asked):
             if member["id"] not in in_use and member["state"] in ("dead", "left"):
-                self._starling(asked, "forget", member["id"], "--yes")
+                self._starling(asked, "cluster forget", member["id"], "--yes")
 
     def _rescued(self, node):
         *entries, summary = map(json.loads, self.field.ask(node, "RESCUE", "LIST", "COUNT", 10_000))
         if summary["shown"] < summary["left"]:
-            raise FieldError(f"the rescue list of {node} is too long: {summary}")
+            raise HarnessError(f"the rescue list of {node} is too long: {summary}")
         # Clients cannot tell which item or entry a label names, so it stands for its key.
         return ([entry["key"], "" if entry.get("key_type") in ("list", "stream") else entry.get("element", "")] for entry in entries)

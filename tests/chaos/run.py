@@ -18,9 +18,10 @@ import picture
 import report as reports
 import workloads
 from clients import Clients
-from field import TIMEOUT, FieldError, open_field
+from field import TIMEOUT, Field
 from nemesis import Nemesis
 from resp import ReplyError
+from support import HarnessError
 from watch import Watcher
 
 CALM = 1.0  # Seconds of load between convergence and the next fault.
@@ -45,18 +46,18 @@ class Run:
         self.dead = set()
 
     def go(self, field=None):
-        """The report. NotAvailable, or FieldError where the nodes cannot even be started.
+        """The report. NotAvailable, or HarnessError where the nodes cannot even be started.
         `field` replaces the one that the options name."""
         clocks = "clock" in self.plan.kinds
         if clocks and self.options.sanitized:
             raise NotAvailable("a sanitizer does not work with a preloaded clock")
-        with field or open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
+        with field or Field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
-                self.field.start(self.options.nodes, {"*": {"keep_deletes": "0s", **dict(self.plan.settings)}}, clocks=clocks,
+                self.field.start(self.options.nodes, {"keep_deletes": "0s", **dict(self.plan.settings)}, clocks=clocks,
                                  disk_mib=self.plan.disk_mib)
                 try:
                     self._play()
-                except FieldError as error:
+                except HarnessError as error:
                     if self.recorder is None:
                         raise
                     self.recorder.event("failure", text=str(error))  # What was seen until now is kept, and judged.
@@ -81,7 +82,7 @@ class Run:
 
     def _keep_logs(self):
         for node in self.field.nodes:
-            with contextlib.suppress(FieldError, OSError):
+            with contextlib.suppress(HarnessError, OSError):
                 (self.folder / f"{node}.log").write_text(self.field.log(node))
 
     def _ask_why(self, report):
@@ -205,7 +206,7 @@ class Run:
     def _try_tidy_up(self, since):
         try:
             self.nemesis.tidy_up(since)
-        except FieldError as error:  # A node may be taking a new id.
+        except HarnessError as error:  # A node may be taking a new id.
             self.recorder.event("note", text=str(error))
             return False
         return True
@@ -213,7 +214,7 @@ class Run:
     def _release_entries(self):
         """Whether no entry of a stream waits. Entries of a lost disk's id may do so until that id is forgotten."""
         keys = [key for workload in self.clients.mix for key in workload.keys if key.startswith("stream:")]
-        with contextlib.suppress(FieldError):
+        with contextlib.suppress(HarnessError):
             backlogs = (self.field.ask(node, "BACKLOG", key) for node in self.field.nodes for key in keys)
             if not any(one[one.index(b"waiting") + 1] for one in backlogs if one):
                 return True
@@ -260,7 +261,7 @@ class Run:
 
     def _require(self, condition, what):
         if not self._until(condition, TIMEOUT):
-            raise FieldError(f"not within {TIMEOUT} s: {what}")
+            raise HarnessError(f"not within {TIMEOUT} s: {what}")
 
     def _until(self, condition, seconds):
         """Whether the condition became true in time. Meanwhile advances the faults, checks the nodes, prints progress."""
@@ -281,7 +282,7 @@ class Run:
             if node in self.nemesis.down or node in self.dead or self.field.is_running(node):
                 continue
             self.dead.add(node)  # Only once for each node.
-            with contextlib.suppress(FieldError):
+            with contextlib.suppress(HarnessError):
                 self.field.start_node(node, wait=False)
 
     # ---- telling ------------------------------------------------------------------------------

@@ -19,25 +19,26 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from network_hosts import NETWORK, Site  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from namespaces import NETWORK, Namespaces  # noqa: E402
 
 PAUSE = 120  # Seconds between two reboots.
 
 
 def reboot(host, dice, used):
     """Power off or shutdown, then the node starts before the host has an address."""
-    host.stop(dice.choice([signal.SIGKILL, signal.SIGTERM]))
+    host.kill(dice.choice([signal.SIGKILL, signal.SIGTERM]))
     host.set_address(None)
     time.sleep(dice.uniform(2, 10))
-    before = len(host.log())
-    host.start(wait=False)
+    before = len(host.log().splitlines())
+    host.start()
     time.sleep(dice.uniform(0, 40))  # DHCP is late.
     if used is not None and not host.router:
         host.address = f"{NETWORK}.{next(last for last in range(30, 90) if last not in used)}"
         used.add(int(host.address.rpartition('.')[2]))
     host.set_address(host.address, host.gateway)
     time.sleep(10)
-    host.lines_of_starts += len(host.log()) - before
+    host.lines_of_starts += len(host.log().splitlines()) - before
 
 
 def main():
@@ -49,8 +50,8 @@ def main():
     options = parser.parse_args()
     dice = random.Random(options.seed)
     print("seed", options.seed, flush=True)
-    with Site() as site:
-        hosts = [site.host(f"host-{index}", 10 + index, is_behind_nat=index % 2 == 1) for index in range(options.hosts)]
+    with Cluster(count=0, backend=Namespaces()) as site:
+        hosts = [site.add(f"host-{index}", 10 + index, is_behind_nat=index % 2 == 1) for index in range(options.hosts)]
         blocked = dice.sample(hosts, min(3, len(hosts)))
         for host in blocked:
             host.iptables("-A INPUT -i eth0 -p udp -j DROP")
@@ -66,13 +67,13 @@ def main():
 def night(hosts, options, dice):
     failures = []
     for host in hosts:
-        host.start()
+        host.start().wait_healthy()
     line = hosts[0].cli("invite", "--uses", len(hosts), check=True).stdout.split()[0]
     for host in hosts[1:]:
         host.cli("join", line, check=True)
     time.sleep(60)
     for host in hosts:
-        host.lines_of_starts = len(host.log())
+        host.lines_of_starts = len(host.log().splitlines())
     began = time.monotonic()
     used = set(range(10, 10 + len(hosts))) if options.new_addresses else None
     for number, host in enumerate(dice.sample(hosts, len(hosts))):
@@ -84,7 +85,7 @@ def night(hosts, options, dice):
     minutes = (time.monotonic() - began) / 60
     lines_max = minutes + len(hosts) * (PAUSE - options.pause) / 60
     for host in hosts:
-        lines = len(host.log()) - host.lines_of_starts
+        lines = len(host.log().splitlines()) - host.lines_of_starts
         done = host.cli("check", "--all", "--within", "60s")
         members = 1 + sum(other["in_roster"] for other in host.others())
         print(f"{host.name}: {lines / minutes:.2f} lines a minute, {members} members", *done.stdout.strip().splitlines(),

@@ -10,8 +10,8 @@ import sys
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import NETWORK, Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import NETWORK, Namespaces  # noqa: E402
 
 FOUND_WITHIN = 30
 
@@ -29,11 +29,11 @@ def wait_linked(hosts):
 
 def restart(hosts, addresses, how=signal.SIGTERM):
     for host in hosts:
-        host.stop(how)
+        host.kill(how)
     for host, address in zip(hosts, addresses):
         move(host, address)
     for host in hosts:
-        host.start()
+        host.start().wait_healthy()
 
 
 def run(hosts, checks):
@@ -84,15 +84,15 @@ def run(hosts, checks):
 
 def main():
     checks = Checks()
-    with Site() as site:
+    with Cluster(count=0, backend=Namespaces()) as site:
         for number, name in enumerate(("edge-a", "edge-b", "edge-c"), 11):
-            host = site.host(name, number)
+            host = site.add(name, number)
             move(host, number)
             for words in ("link add docker0 type bridge", "address add 172.17.0.1/16 dev docker0", "link set docker0 up"):
                 host.run("ip", *words.split())
-            host.start()
-        checks.nodes = site.hosts
-        run(site.hosts, checks)
+            host.start().wait_healthy()
+        checks.nodes = site.nodes
+        run(site.nodes, checks)
     checks.end()
 
 

@@ -8,7 +8,8 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from capture import Capture  # noqa: E402
 from checks import Checks, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 
 MARKS = (b"tell-no-key", b"tell-no-value", b"edge-a", b"edge-b", b"edge-c")
 checks = Checks()

@@ -4,9 +4,8 @@ import pathlib
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
-from resp import Connection  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from timing import timed  # noqa: E402
 
 
@@ -15,8 +14,8 @@ def view_of(host, other):
 
 
 def main():
-    with Site() as site:
-        hosts = [site.host(name, 11 + at).start() for at, name in enumerate("abcd")]
+    with Cluster(count=0, backend=Namespaces()) as site:
+        hosts = [site.add(name, 11 + at).start().wait_healthy() for at, name in enumerate("abcd")]
         first, last = hosts[0], hosts[-1]
         for host in hosts[1:]:
             host.join(first)
@@ -26,11 +25,11 @@ def main():
                 host.iptables(f"-A INPUT -s {peer.address} -j DROP")
         wait_until(lambda: not view_of(first, last)["linked"] and not view_of(last, first)["linked"], 60, "the end of the links")
         for host in first, last, first:
-            with Connection(host.folder / "s", 120) as connection:
+            with host.connect(120) as connection:
                 connection.command("SET", "writer", host.name)
                 assert connection.command("WAIT", 3, 100_000) == 3
             host.cli("check", "--all", "--within", "100s", check=True)
-        deaths = [line for host in hosts for line in host.log() if "-> dead" in line]
+        deaths = [line for host in hosts for line in host.log().splitlines() if "-> dead" in line]
         timed(not deaths, f"false deaths: {deaths}")
         last.stop()
         wait_until(lambda: view_of(first, last)["state"] in ("left", "dead"), 90, "news from the far end")

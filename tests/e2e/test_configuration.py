@@ -11,7 +11,7 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 
 from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
-from cluster import Cluster, Node, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from procedures import code_of  # noqa: E402
 
 checks = Checks()
@@ -102,7 +102,8 @@ def releases(office, peer, shop):
         contains(await_reply(shop, "prices", 10_000), "OK")
 
     with checks.case("a new shop goes offline as soon as it is ready"), contextlib.ExitStack() as cleanup:
-        new = Node(office.cluster, 3).start()
+        new = office.cluster.add().start()
+        cleanup.callback(office.cluster.nodes.remove, new)
         cleanup.callback(new.kill)
         new.wait_ready()
         new.cli("join", peer.invitation(), check=True)

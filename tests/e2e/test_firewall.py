@@ -18,8 +18,8 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from capture import peer_frames  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import BEHIND_NAT, NETWORK, Namespaces  # noqa: E402
 from procedures import code_of  # noqa: E402
 from timing import timed  # noqa: E402
 
@@ -60,13 +60,13 @@ def travels(writer, reader, size=10):
 
 
 def run(site):
-    hub, near = site.host("hub", 11), site.host("near", 12)
-    shops = [site.host(f"shop-{number}", number, is_behind_nat=True) for number in (21, 22)]
+    hub, near = site.add("hub", 11), site.add("near", 12)
+    shops = [site.add(f"shop-{number}", number, is_behind_nat=True) for number in (21, 22)]
     hub.settings |= {"peers.metered": "none"}  # Otherwise datagrams stop once the shops are found to be spokes.
     packets = []
     threading.Thread(target=record, args=(hub.cable, packets), daemon=True).start()
-    for host in site.hosts:
-        host.start()
+    for host in site.nodes:
+        host.start().wait_healthy()
 
     def wait_for_packets(count, what, is_meant):
         begin = len(packets)
@@ -114,23 +114,23 @@ def run(site):
         travels(hub, near)
         near.cli("check", "--all", "--within", f"{TIMEOUT}s", check=True)
     with checks.case("a member that is away is dialled again and again, and looked for with beacons of 22 bytes"):
-        near.process.kill()
+        near.kill()
         wait_for_packets(4, "dials", lambda one: one.is_syn and one.destination == near.address)
         equal(wait_until(lambda: {one.payload for one in packets if one.destination == f"{NETWORK}.255"}, TIMEOUT,
                          "a beacon", 0.2), {22})
     with checks.case("no packet had more than 1,200 bytes, and none was a fragment"):
         equal([one for one in packets if one.size > 1200 or one.is_fragment], [])
     with checks.case("another port, behind a router that forwards it: listen and advertise"):
-        inner, outer = site.host("inner", 31, is_behind_nat=True), site.host("outer", 32, is_behind_nat=True)
+        inner, outer = site.add("inner", 31, is_behind_nat=True), site.add("outer", 32, is_behind_nat=True)
         inner.settings |= {"peers.listen": "0.0.0.0:9000", "peers.advertise": f"{NETWORK}.31:9001"}
         inner.router.iptables(*(f"-t nat -A PREROUTING -i wan -p {protocol} --dport 9001 -j DNAT --to {BEHIND_NAT}:9000"
                                 for protocol in ("tcp", "udp")))
-        outer.start().join(inner.start())
+        outer.start().wait_healthy().join(inner.start().wait_healthy())
         contains(listening(inner), ("tcp", ":9000"), ("udp", ":9000"))
         travels(inner, outer)
 
 
-with Site() as hosts:
-    checks.nodes = hosts.hosts
+with Cluster(count=0, backend=Namespaces()) as hosts:
+    checks.nodes = hosts.nodes
     run(hosts)
 checks.end()

@@ -11,8 +11,9 @@ import sys
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import BIN, NETWORK, Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import NETWORK, Namespaces  # noqa: E402
+from support import BIN  # noqa: E402
 
 checks = Checks()
 
@@ -30,7 +31,7 @@ def run(a, b):
         equal(a.run(BIN / "starling", "help", "nope", check=False).returncode, 2)
     with checks.case("a join is no error in the log"):
         b.join(a)
-        equal([line for line in b.log() if "level=error" in line], [])
+        equal([line for line in b.log().splitlines() if "level=error" in line], [])
     with checks.case("rules are listed as soon as they are added, and each step can be repeated"):
         for _ in range(2):
             says("init", a.folder / "other", "--name", "other")
@@ -67,7 +68,7 @@ def run(a, b):
         contains(narrow.read_text(), '"127.0.0.1:7379","10.1.2.3:7379"')
         equal(stat.S_IMODE(password[1].stat().st_mode), 0o600)
         a.stop()
-        a.start().redis("SET", "k", "v")
+        a.start().wait_healthy().redis("SET", "k", "v")
         equal(get(b, a.address, *password, "--cacert", certificate), 0)
         equal((get(b, a.address, *password), get(b, a.address, "--cacert", certificate)), (2, 2))
         equal(get(a, "127.0.0.1", *password), 0)
@@ -76,12 +77,12 @@ def run(a, b):
         wait_until(lambda: "delete clients.crt" in a.cli("doctor").stdout, 30, "the advice", 0.3)
         equal(get(b, moved, *password, "--cacert", certificate), 2)
         certificate.unlink()
-        a.process.send_signal(signal.SIGHUP)
+        a.kill(signal.SIGHUP)
         wait_until(lambda: get(b, moved, *password, "--cacert", certificate) == 0, 30, "a new certificate", 0.3)
         contains(a.cli("doctor").stdout, "the certificate for clients is valid")
 
 
-with Site() as site:
-    checks.nodes = site.hosts
-    run(site.host("edge-a", 11).start(), site.host("edge-b", 12).start())
+with Cluster(count=0, backend=Namespaces()) as site:
+    checks.nodes = site.nodes
+    run(site.add("edge-a", 11).start().wait_healthy(), site.add("edge-b", 12).start().wait_healthy())
 checks.end()

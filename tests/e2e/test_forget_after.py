@@ -11,7 +11,9 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import CHAIN, PEER_PORT, Cluster, drop, iptables, make_chain, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from firewall import CHAIN, drop, iptables, make_chain  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 
 checks = Checks()
 
@@ -53,7 +55,7 @@ def partition(cluster):
         wait_until(lambda: all(member["counts_for_majority"] for member in a.members().values()), 30, "three voters")
         cluster.partition("ab", "cd")
         for node in (a, b):
-            drop("127.0.0.1", node.host)  # Unlike links, requests to seeds start at this address.
+            drop("127.0.0.1", node.address)  # Unlike links, requests to seeds start at this address.
         d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
         old = {node: node.status()["id"] for node in (c, d)}
         wait_for_members(a, 2)
@@ -148,7 +150,7 @@ def behind_nat(cluster):
         for node in (office, shop):
             wipe(node)
         make_chain()
-        iptables("-A", CHAIN, "-d", shop.host, "-p", "tcp", "--dport", str(PEER_PORT), "--syn", "-j", "DROP")
+        iptables("-A", CHAIN, "-d", shop.address, "-p", "tcp", "--dport", str(PEER_PORT), "--syn", "-j", "DROP")
         for node in (office, shop):
             node.start().wait_ready()
         wait_until(lambda: all(member["counts_for_majority"] for member in office.members().values()), 30, "two voters")

@@ -15,13 +15,15 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, drop, make_chain, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from firewall import drop, make_chain  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 
 checks = Checks()
 
 
 def publish_seeds(cluster):
-    (cluster.folder / "hosts").write_text("".join(f"{node.host} seeds.test\n" for node in cluster.nodes[:3]))
+    (cluster.folder / "hosts").write_text("".join(f"{node.address} seeds.test\n" for node in cluster.nodes[:3]))
 
 
 @contextlib.contextmanager
@@ -67,7 +69,7 @@ def in_any_order(cluster, seed):
             if dice.random() < 0.5:
                 make_chain()
                 for node in dice.sample(nodes, 2):  # Nothing reaches these two, except answers to their questions to seeds.
-                    drop("0.0.0.0/0", node.host)
+                    drop("0.0.0.0/0", node.address)
             victim = dice.choice([node for node in nodes if node.is_running()])
             victim.kill()
             victim.start().wait_running()
@@ -111,8 +113,7 @@ def life_of_a_cluster(cluster):
     with checks.case("all nodes get new addresses, are not ready while DNS is stale, and then find each other"):
         for node in cluster.nodes:
             node.kill()
-            node.host = f"127.0.0.{201 + node.index}"
-            node.peer_address = f"{node.host}:{PEER_PORT}"
+            node.address = f"127.0.0.{201 + node.index}"
             node.write_config()
         for node in cluster.nodes:
             node.start()

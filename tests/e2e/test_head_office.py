@@ -5,13 +5,12 @@ Needs the right to make network namespaces. With --purge, the deletes after the 
 import concurrent.futures
 import pathlib
 import shutil
-import signal
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from procedures import follow  # noqa: E402
 
 PAGE = "head-office.md"
@@ -21,7 +20,7 @@ checks = Checks()
 def destroy(host):
     """Returns the id that it had."""
     old = host.status()["id"]
-    host.stop(signal.SIGKILL)
+    host.kill()
     shutil.rmtree(host.folder / "data")
     (host.folder / "data").mkdir(mode=0o700)
     host.config_path.unlink()
@@ -34,9 +33,9 @@ def expect(hosts, *keys):
 
 
 def run(site):
-    office, second, moved = site.host("office", 11), site.host("office-2", 12), site.host("moved", 13)
-    shop, other = shops = [site.host(f"shop-{number}", 20 + number, is_behind_nat=True) for number in (1, 2)]
-    hosts, star = {host.name: host for host in site.hosts}, [office, *shops]
+    office, second, moved = site.add("office", 11), site.add("office-2", 12), site.add("moved", 13)
+    shop, other = shops = [site.add(f"shop-{number}", 20 + number, is_behind_nat=True) for number in (1, 2)]
+    hosts, star = {host.name: host for host in site.nodes}, [office, *shops]
     if "--purge" in sys.argv:
         for host in star:
             host.settings["keep_deletes"] = "0s"
@@ -55,7 +54,7 @@ def run(site):
     with checks.case("a restored office serves clients, invites nobody, and both sides advise that it joins"):
         old = destroy(office)
         office.cli("restore", backup, "--data-dir", office.folder / "data", check=True)
-        equal(office.start().redis("GET", "deleted"), b"1")
+        equal(office.start().wait_healthy().redis("GET", "deleted"), b"1")
         contains(office.cli("invite").stderr, "restored from a backup", "starling invite on a member")
         contains(office.cli("doctor").stdout, "starling join --keep-data INVITATION here")
         refusals = wait_until(lambda: shop.status()["refused_peers"], 60, "a refusal", 0.1)
@@ -76,18 +75,18 @@ def run(site):
         old = destroy(office)
         other.redis("SET", "settings", 1)
         office.settings["peers.join"] = shop.invitation()
-        office.start()
+        office.start().wait_healthy()
         expect(star, "kept", "settings")
         office.cli("forget", old, "--yes", check=True)
     with checks.case("with a second office, the shops exchange data while the first is down"):
         follow(hosts, PAGE, "Add a second office")
-        office.stop(signal.SIGKILL)
+        office.kill()
         other.redis("DEL", "settings")
         expect([second, *shops], "kept")
     with checks.case("a server with another address is let in with meet"), concurrent.futures.ThreadPoolExecutor() as pool:
-        second.stop(signal.SIGKILL)
+        second.kill()
         other.redis("SET", "moved", 1)
-        joined = pool.submit(moved.start().join, shop)
+        joined = pool.submit(moved.start().wait_healthy().join, shop)
         wait_until((moved.folder / "data/node.key.next").exists, 30, "the start of the join")
         meet = ("meet", f"{moved.address}:7381")
         wait_until(lambda: shop.cli(*meet).returncode == 0, 30, "a link", 0.2)
@@ -96,7 +95,7 @@ def run(site):
         expect([moved, *shops], "kept", "moved")
 
 
-with Site() as network:
-    checks.nodes = network.hosts
+with Cluster(count=0, backend=Namespaces()) as network:
+    checks.nodes = network.nodes
     run(network)
 checks.end()

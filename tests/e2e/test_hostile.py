@@ -15,7 +15,8 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import IS_SANITIZED, Checks, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 from timing import stretched, timed  # noqa: E402
 
 MEMORY_SLACK = 16 << 20
@@ -115,12 +116,12 @@ def attacks_on(node):
 
     def send(chance):
         with contextlib.suppress(OSError):
-            udp.sendto(datagram(chance), (node.host, PEER_PORT))
+            udp.sendto(datagram(chance), (node.address, PEER_PORT))
         time.sleep(0.0005)  # Slow enough that the kernel drops no datagrams.
 
     return [Attack("RESP", stream(("127.0.0.1", node.redis_port), resp), options.seed),
             Attack("HTTP", stream(("127.0.0.1", node.http_port), http), options.seed + 1),
-            Attack("handshake", stream((node.host, PEER_PORT), handshake), options.seed + 2),
+            Attack("handshake", stream((node.address, PEER_PORT), handshake), options.seed + 2),
             Attack("datagram", send, options.seed + 3)]
 
 
@@ -215,7 +216,7 @@ def besieged(cluster):
 def timeouts(cluster):
     victim = cluster["edge-a"]
     with checks.case("a silent connection to the peer port is closed"):
-        assert is_closed_after((victim.host, PEER_PORT), b"")
+        assert is_closed_after((victim.address, PEER_PORT), b"")
     with checks.case("a connection with an incomplete request is closed"):
         assert is_closed_after(("127.0.0.1", victim.http_port), b"GET /livez HT")
 

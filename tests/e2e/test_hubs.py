@@ -5,8 +5,8 @@ import sys
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
 from timing import timed  # noqa: E402
 
@@ -21,14 +21,14 @@ def failures_of(host):
 
 
 def main():
-    with Site() as site:
-        east, west = site.host("east", 11), site.host("west", 12)
-        shops = [site.host(f"shop{number}", 20 + number, is_behind_nat=True) for number in range(8)]
+    with Cluster(count=0, backend=Namespaces()) as site:
+        east, west = site.add("east", 11), site.add("west", 12)
+        shops = [site.add(f"shop{number}", 20 + number, is_behind_nat=True) for number in range(8)]
         odd, clock = shops[-1], Clock(east.folder)
         odd.wrapper = clock.wrapper()
-        east.start()
+        east.start().wait_healthy()
         for host in west, *shops:
-            host.start().join(east)
+            host.start().wait_healthy().join(east)
         roles = {"east": "hub", "west": "hub"} | {shop.name: "spoke" for shop in shops[1:]}
         wait_until(lambda: {name: one["role"] for name, one in view_of(shops[0]).items()} == roles, 180, "roles", interval=1)
         wait_until(lambda: all(one["linked"] for host in (east, west) for one in host.others()), 60, "links to both offices")

@@ -12,7 +12,8 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from capture import Capture  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster, copy_unnoticed, iptables, wait_until  # noqa: E402
+from cluster import Cluster, copy_unnoticed, wait_until  # noqa: E402
+from firewall import iptables  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from timing import timed  # noqa: E402
 
@@ -150,7 +151,7 @@ def clean_stop(a, b, c):
 def late_members(a, b, c):
     first_id = a.status()["id"]
     with checks.case("a node keeps its id if it changes its key during a handshake"):
-        rule = f"INPUT -s {a.host} -d {c.host} -p tcp -m length --length 200:65535 -j DROP".split()
+        rule = f"INPUT -s {a.address} -d {c.address} -p tcp -m length --length 200:65535 -j DROP".split()
         c.stop()
         iptables("-I", *rule)
         try:

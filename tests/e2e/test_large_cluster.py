@@ -14,14 +14,13 @@ import itertools
 import json
 import pathlib
 import re
-import signal
 import subprocess
 import threading
 import time
 
-from cluster import wait_until
-from network_hosts import BIN, Site
-from resp import Connection
+from cluster import Cluster, wait_until
+from namespaces import Namespaces
+from support import BIN
 
 ETHERNET_HEAD = 14
 
@@ -55,7 +54,7 @@ class Load(threading.Thread):
         for number, host in enumerate(itertools.cycle(self.hosts)):
             if self.is_over.wait(0.05):
                 return
-            with contextlib.suppress(Exception), Connection(host.folder / "s") as connection:
+            with contextlib.suppress(Exception), host.connect() as connection:
                 connection.command("STARLING", "ACK", "durable")
                 if connection.command("SET", f"load:{number}", host.name) in ("OK", b"OK"):
                     self.written[f"load:{number}"] = host.name.encode()
@@ -107,9 +106,9 @@ def measure(hosts):
         others = [host for host in hosts if host is not victim]
         wait_for_states(others, others)
         times.append(time.monotonic() - began)
-        victim.stop(signal.SIGKILL)
+        victim.kill()
         victim.iptables("-F")
-        victim.start()
+        victim.start().wait_healthy()
         wait_for_states(hosts, hosts)
         wait_until(lambda: links(victim) >= 4, 60, "the links of a host that has returned")
     real.append(("deaths", "a dead node is known to all after: longest of five", max(times)))
@@ -131,13 +130,13 @@ def use_it(hosts):
     wait_until(lambda: any(member["distant"] for member in here.others()), 90, "a member that is no neighbour")
     name = next(member["name"] for member in here.others() if member["distant"])
     there = next(host for host in hosts if host.name == name)
-    with Connection(there.folder / "s") as subscriber:
+    with there.connect() as subscriber:
         subscriber.command("SUBSCRIBE", "news")
         here.redis("SET", "story", "written")
         here.redis("PUBLISH", "news", "story")
         assert subscriber.receive() == [b"message", b"news", b"story"]
     assert there.redis("GET", "story") == b"written", "a message follows the writes before it"
-    with Connection(here.folder / "s", 7) as connection:
+    with here.connect(7) as connection:
         connection.command("SET", "awaited", 1)
         before = links(here)
         holders = connection.command("WAIT", len(hosts) - 1, 3_600_000)  # It must not wait for the others.
@@ -169,9 +168,9 @@ def main():
     parser.add_argument("--nodes", type=int, default=12)
     parser.add_argument("--measure", action="store_true")
     options = parser.parse_args()
-    with Site() as site, concurrent.futures.ThreadPoolExecutor(8) as pool:
-        hosts = [site.host(f"shop-{number:02}", 11 + number) for number in range(options.nodes)]
-        list(pool.map(lambda host: host.start(), hosts))
+    with Cluster(count=0, backend=Namespaces()) as site, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        hosts = [site.add(f"shop-{number:02}", 11 + number) for number in range(options.nodes)]
+        list(pool.map(lambda host: host.start().wait_healthy(), hosts))
         line = hosts[0].cli("invite", "--uses", len(hosts) - 1, check=True).stdout.split()[0]
         list(pool.map(lambda host: host.cli("join", line, check=True), hosts[1:]))
         wait_for_states(hosts, hosts)
@@ -179,10 +178,10 @@ def main():
 
         load = Load(hosts)
         load.start()
-        hosts[1].stop(signal.SIGKILL)
+        hosts[1].kill()
         rest = [host for host in hosts if host is not hosts[1]]
         wait_for_states(rest, rest)
-        hosts[1].start()
+        hosts[1].start().wait_healthy()
         sides = hosts[::2], hosts[1::2]
         for host in sides[0]:
             host.iptables(*(f"-A {way} {end} {other.address} -j DROP" for other in sides[1] for way, end in (("INPUT", "-s"), ("OUTPUT", "-d"))))
@@ -193,7 +192,7 @@ def main():
         wait_for_states(hosts, hosts)
         for host in hosts:
             host.stop()
-            host.start()
+            host.start().wait_healthy()
         wait_for_states(hosts, hosts)
         wait_until(lambda: all(links(host) >= 2 and all(member["state"] == "alive" for member in host.others()) for host in hosts),
                    60, "links of all hosts after their restarts")

@@ -111,7 +111,7 @@ def operations(a, b):
     with checks.case("differences are looked for"):
         a.cluster.wait_equal()
         type_in(a, "troubleshooting.md", "Nodes stay different", {"edge-d": b.name})
-        type_in(a, "network.md", "Addresses", {"10.0.0.4": b.host})
+        type_in(a, "network.md", "Addresses", {"10.0.0.4": b.address})
     with checks.case("an invitation is revoked"):
         type_in(a, "members.md", "Invitations", {"5d0c7e21a9b34f68": a.invitation()})
     with checks.case("a specification is applied, and a report is verified"):

@@ -23,10 +23,10 @@ checks = Checks()
 
 def sees_refusal(node, other, reason):
     """The node shows the address of the other one in its log, its status and its list of members. The name is not proven."""
-    wait_until(lambda: f"no link to {other.host}" in node.log(), 60, f"{other.host} in the log of {node.name}")
+    wait_until(lambda: f"no link to {other.address}" in node.log(), 60, f"{other.address} in the log of {node.name}")
     contains(node.log(), reason)
-    contains(node.cli("status").stdout, other.host, reason)
-    contains(node.cli("members").stderr, other.host, reason)
+    contains(node.cli("status").stdout, other.address, reason)
+    contains(node.cli("members").stderr, other.address, reason)
     assert other.name not in node.cli("status").stdout + node.cli("members").stderr
 
 

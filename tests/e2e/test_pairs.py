@@ -19,7 +19,9 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import CHAIN, PEER_PORT, Cluster, iptables, make_chain, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from firewall import CHAIN, iptables, make_chain  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
 
@@ -337,7 +339,7 @@ def separate_nodes(folder, count, behind_routers=0):
         for node in cluster.nodes[count - behind_routers:]:
             make_chain()
             for kind in (("tcp", "--syn"), ("udp",)):
-                iptables("-A", CHAIN, "-d", node.host, "-p", *kind, "--dport", str(PEER_PORT), "-j", "DROP")
+                iptables("-A", CHAIN, "-d", node.address, "-p", *kind, "--dport", str(PEER_PORT), "-j", "DROP")
         yield cluster.start(wait=False).wait_ready()
 
 

@@ -12,7 +12,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster, Node, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from procedures import follow  # noqa: E402
 
 checks = Checks()
@@ -37,7 +37,7 @@ def expect(nodes, *prices):
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 3, {"keep_deletes": "0s"} if "--purge" in sys.argv else {}) as cluster:
-    cluster.nodes.append(Node(cluster, 3))
+    cluster.add()
     a, b, c, spare = checks.nodes = cluster.nodes
     hosts = {"edge-a": a, "edge-b": b, "edge-c": c, "spare": spare}
     with checks.case("a restored host gets the writes and deletes that followed the backup"):

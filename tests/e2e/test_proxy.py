@@ -15,9 +15,10 @@ import sys
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import BIN, Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from procedures import code_of  # noqa: E402
+from support import BIN  # noqa: E402
 
 TIMEOUT = 60
 PASSWORD = "sesame"
@@ -48,7 +49,7 @@ def exchange(*pair):
 
 
 def wait_for_log(host, text):
-    wait_until(lambda: any(text in line for line in host.log()), TIMEOUT, f"'{text}' in the log", 0.1)
+    wait_until(lambda: any(text in line for line in host.log().splitlines()), TIMEOUT, f"'{text}' in the log", 0.1)
 
 
 def connections(host):
@@ -56,7 +57,7 @@ def connections(host):
 
 
 def run(site):
-    office, proxy, shop = site.host("office", 11), site.host("proxy", 12), site.host("shop", 13)
+    office, proxy, shop = site.add("office", 11), site.add("proxy", 12), site.add("shop", 13)
     (proxy.folder / "hosts").write_text(f"{office.address} office.test\n")
     office.settings["peers.advertise"] = "office.test:7381"
     shop.iptables(f"-A INPUT -s {office.address} -j DROP", "-A OUTPUT -p udp -j REJECT")
@@ -65,14 +66,14 @@ def run(site):
     proxy.iptables("-N MISTAKEN", *(f"-A INPUT -d {proxy.address} -p {protocol} --dport 7381 -j MISTAKEN" for protocol in ("tcp", "udp")))
     variables = code_of("network.md", "HTTP proxies", "text", {"proxy.example": proxy.address, "PASSWORD": PASSWORD}).split()
     shop.wrapper = ["env", *variables]
-    office.start()
-    shop.start()
+    office.start().wait_healthy()
+    shop.start().wait_healthy()
     with tinyproxy(proxy):
         with checks.case("a shop joins an office whose name only the proxy can resolve, and keeps one connection"):
             shop.join(office)
             exchange(shop, office)
             shop.cli("check", "--all", "--within", f"{TIMEOUT}s", check=True)
-            contains("\n".join(proxy.log()), "CONNECT office.test:7381")
+            contains(proxy.log(), "CONNECT office.test:7381")
             wait_until(lambda: connections(shop) == [f"{proxy.address}:3128"], TIMEOUT, "one connection", 0.1)
     meeting = concurrent.futures.ThreadPoolExecutor().submit(shop.cli, "meet", "nowhere.test:7381")  # It takes 10 s.
     with checks.case("the log and doctor say that the proxy is down"):
@@ -83,7 +84,7 @@ def run(site):
     with checks.case("the log says that the port is forbidden"), tinyproxy(proxy, allowed_port=443):
         wait_for_log(shop, "HTTP 403: access denied")
     with checks.case("each error is logged once"):
-        equal(sum("3128: Connection refused" in line for line in shop.log()), 1)
+        equal(sum("3128: Connection refused" in line for line in shop.log().splitlines()), 1)
     with tinyproxy(proxy):
         with checks.case("meet shows the error of the proxy"):
             contains(meeting.result().stderr, f"proxy {proxy.address}:3128")
@@ -92,12 +93,12 @@ def run(site):
             office.stop()
             del office.settings["peers.advertise"]
             office.write_config()
-            exchange(shop, office.start())
+            exchange(shop, office.start().wait_healthy())
         with checks.case("the office has never looked for the shop at the proxy's address"):
             equal([one["address"] for one in office.others()], [f"{shop.address}:7381"])
             equal([line.split()[0] for line in proxy.run("iptables", "-nvxL", "INPUT").stdout.splitlines()[2:]], ["0", "0"])
         with checks.case("the password is in no log, report or file"):
-            shown = [*shop.log(), *office.log(), str(shop.status()), str(shop.redis("CONFIG", "GET", "*")), str(shop.redis("INFO")),
+            shown = [shop.log(), office.log(), str(shop.status()), str(shop.redis("CONFIG", "GET", "*")), str(shop.redis("INFO")),
                      shop.cli("doctor").stdout,
                      shop.run(*shop.wrapper, BIN / "starlingd", "--config", shop.config_path, "--print-config").stdout]
             shop.stop()
@@ -106,13 +107,13 @@ def run(site):
                 equal([text[:200] for text in shown if secret in text], [])
 
         (proxy.folder / "hosts").write_text("")
-        near = site.host("near", 14)
+        near = site.add("near", 14)
         near.iptables("-A INPUT -p tcp --syn -j DROP")
         always = "STARLING_PEERS_USE_PROXY=always"
         with checks.case("a host falls back to the proxy if a firewall drops its packets"):
             office.iptables(f"-A INPUT -s {near.address} -j DROP")
             near.wrapper = ["env", *variables]
-            near.start().join(office)
+            near.start().wait_healthy().join(office)
             exchange(near, office)
             office.iptables("-F INPUT")
         for title, more, is_direct in [("a direct connection is preferred", [], True), ("use_proxy = always skips it", [always], False),
@@ -120,11 +121,11 @@ def run(site):
             with checks.case(title):
                 near.stop()
                 near.wrapper = ["env", *variables, *more]
-                exchange(near.start(), office)
+                exchange(near.start().wait_healthy(), office)
                 equal(f"{office.address}:7381" in connections(near), is_direct)
 
 
-with Site() as hosts:
-    checks.nodes = hosts.hosts
+with Cluster(count=0, backend=Namespaces()) as hosts:
+    checks.nodes = hosts.nodes
     run(hosts)
 checks.end()

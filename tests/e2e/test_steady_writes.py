@@ -12,16 +12,15 @@ import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
-from resp import Connection  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from timing import timed  # noqa: E402
 
 RECORD_BYTES = 100  # On the line.
 
 
 def overwrite(host, keys, rate, stopping):
-    with Connection(host.folder / "s", 60) as connection:
+    with host.connect(60) as connection:
         began = time.monotonic()
         for count, key in enumerate(itertools.cycle(keys)):
             if stopping.wait(began + count / rate - time.monotonic()):
@@ -30,7 +29,7 @@ def overwrite(host, keys, rate, stopping):
 
 
 def holders_of_a_write(host, key, seconds):
-    with Connection(host.folder / "s", seconds + 60) as connection:
+    with host.connect(seconds + 60) as connection:
         connection.command("SET", key, time.time())
         return connection.command("WAIT", 2, seconds * 1000)
 
@@ -40,7 +39,7 @@ def status(host):
 
 
 def check_messages(north, south):
-    with Connection(south.folder / "s", 60) as subscriber:
+    with south.connect(60) as subscriber:
         subscriber.command("SUBSCRIBE", "news")
         north.redis("PUBLISH", "news", "hello")
         assert subscriber.receive() == [b"message", b"news", b"hello"]
@@ -63,7 +62,7 @@ def check_progress(hosts, keys, options):
     print(f"purged after {purged_after:.0f} s; the other shop is {lag:.1f} s behind")
     timed(purged_after <= 150, "a late purge")
     timed(lag <= 10 + 2 * options.keys * RECORD_BYTES / (options.kbit * 125), "the other shop is too far behind")
-    warnings = [line for host in hosts for line in host.log() if "level=warning" in line]
+    warnings = [line for host in hosts for line in host.log().splitlines() if "level=warning" in line]
     timed(not warnings, f"warnings: {warnings}")
 
 
@@ -87,13 +86,13 @@ def main():
     parser.add_argument("--compression", action="store_true", help="needs a higher rate to fill the line, since record headers shrink")
     options = parser.parse_args()
     keys = [f"sensor:{number}" for number in range(options.keys)]
-    with Site() as site:
-        hosts = [site.host(name, 11 + at, is_behind_nat=at > 0) for at, name in enumerate(["office", "north", "south"])]
+    with Cluster(count=0, backend=Namespaces()) as site:
+        hosts = [site.add(name, 11 + at, is_behind_nat=at > 0) for at, name in enumerate(["office", "north", "south"])]
         office, north, south = hosts
         north.settings["peers.compression"] = options.compression
         for host in hosts:
             host.settings["keep_deletes"] = "0s"
-            host.start()
+            host.start().wait_healthy()
         for shop in north, south:
             shop.join(office)
         wait_until(lambda: all(len(host.others()) == 2 for host in hosts), 60, "three members")

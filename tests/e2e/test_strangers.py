@@ -21,7 +21,8 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from node import PEER_PORT  # noqa: E402
 from timing import timed  # noqa: E402
 
 ADDRESS = "127.0.0.200"  # Of the stranger. Each host gets few handshakes, so the many connections come from the next one.
@@ -143,7 +144,7 @@ class Stranger:
             elif kind == 2:
                 datagram = self.chance.randbytes(self.chance.randrange(1400))
             with contextlib.suppress(OSError):
-                self.udp.sendto(datagram, (self.chance.choice(self.nodes).host, PEER_PORT))
+                self.udp.sendto(datagram, (self.chance.choice(self.nodes).address, PEER_PORT))
         time.sleep(0.02)  # A thousand a second.
 
     def connect(self):
@@ -155,7 +156,7 @@ class Stranger:
             stream.setblocking(False)
             with contextlib.suppress(OSError):
                 stream.bind((NEXT_ADDRESS, 0))
-                stream.connect((self.chance.choice(self.nodes).host, PEER_PORT))
+                stream.connect((self.chance.choice(self.nodes).address, PEER_PORT))
             self.open.append(stream)
             while len(self.open) > 500:
                 with contextlib.suppress(OSError), self.open.popleft() as oldest:

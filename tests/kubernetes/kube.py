@@ -9,14 +9,15 @@ import os
 import re
 import secrets
 import select
-import shlex
 import shutil
 import subprocess
 import threading
 import urllib.request
 
-from cluster import REDIS_PORT, TOP, HarnessError, wait_until
+import support
+from node import REDIS_PORT, are_in_sync, parse_metrics
 from resp import Connection, ReplyError
+from support import TOP, HarnessError, wait_until
 
 CHART = TOP / "deploy/helm/starling"
 LOCAL_CLUSTER = TOP / "tests/kubernetes/local-cluster"
@@ -55,12 +56,8 @@ def wait_for(condition, timeout, what):
     return wait_until(attempt, timeout, lambda: (what() if callable(what) else what) + last_error, interval=0.5)
 
 
-def run(*words, input=None, check=True, timeout=2 * ROLLOUT_SECONDS, **options):
-    words = [str(word) for word in words]
-    done = subprocess.run(words, input=input or "", capture_output=True, text=True, errors="replace", timeout=timeout, **options)
-    if check and done.returncode:
-        raise HarnessError(f"{shlex.join(words)}: exit code {done.returncode}\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
-    return done
+def run(*words, timeout=2 * ROLLOUT_SECONDS, **options):
+    return support.run(*words, timeout=timeout, **options)
 
 
 def merged(base, changes):
@@ -285,15 +282,13 @@ class Release:
         """Waits until all pods have the same root, at cuts that cover every write so far."""
         pods = self.pods()
         newest_write = max(pod.time_ms() for pod in pods) // 1000
-        roots = {}
+        statuses = []
 
         def are_equal():
-            for pod in pods:
-                status = pod.status()
-                roots[pod.name] = status["root"] and status["cut"] > newest_write and status["root"]["digest"]
-            return all(roots.values()) and len(set(roots.values())) == 1
+            statuses[:] = [pod.status() for pod in pods]
+            return are_in_sync(statuses, newest_write)
 
-        wait_for(are_equal, timeout, lambda: f"one root: {roots}")
+        wait_for(are_equal, timeout, lambda: f"one root: {[(one['name'], one['root'], one['cut']) for one in statuses]}")
 
     def cluster_id(self):
         """All pods must have the same id. Only invitations show it, in their first letters."""
@@ -353,9 +348,7 @@ class Pod:
         return int(self.status()["hlc"].partition("+")[0])
 
     def metrics(self):
-        """{'name{labels}': number}"""
-        lines = (line for line in self.http("/metrics").splitlines() if line and line[0] != "#")
-        return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines)}
+        return parse_metrics(self.http("/metrics"))
 
     # ---- connections, which arrive on the pod's loopback interface --------------------------------
     def port(self, remote=REDIS_PORT):

@@ -9,8 +9,8 @@ import json
 import subprocess
 import threading
 
-from cluster import REDIS_PORT
 from kube import CONTAINER, HTTP_PORT, container_statuses
+from node import REDIS_PORT
 from resp import Connection
 
 

@@ -23,8 +23,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
 sys.path[1:1] = [str(HERE.parents[1] / folder) for folder in ("tools/harness", "tests/e2e", "tests/chaos")]
 
-from cluster import HOST_PROXY, TOP, HarnessError  # noqa: E402
+from cluster import TOP  # noqa: E402
 from kube import LOCAL_CLUSTER, SCENARIOS, Namespace, Skipped, run  # noqa: E402
+from support import HOST_PROXY, HarnessError  # noqa: E402
 
 EXIT_SKIPPED = 77
 DEV_IMAGE = "starling:dev"

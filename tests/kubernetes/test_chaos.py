@@ -5,12 +5,13 @@ import types
 
 import report as reports
 from cluster import TOP
-from field import TIMEOUT, FieldError
+from field import TIMEOUT
 from kube import scenario, wait_for
 from nemesis import Nemesis, until_over
 from plans import Plan, fault, step
 from pod_watch import PodWatch
 from resp import ReplyError
+from support import HarnessError
 
 Run = runpy.run_path(str(TOP / "tests/chaos/run.py"))["Run"]  # An import would find run.py of this folder.
 
@@ -76,7 +77,7 @@ class PodField:
             with self.connect(node) as connection:
                 return connection.command("STARLING", *words)
         except (OSError, ReplyError) as error:
-            raise FieldError(f"STARLING {words[0]} on {node}: {error}") from error
+            raise HarnessError(f"STARLING {words[0]} on {node}: {error}") from error
 
 
 class PodNemesis(Nemesis):

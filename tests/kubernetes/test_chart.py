@@ -3,9 +3,9 @@ import json
 import urllib.parse
 
 from checks import contains, equal
-from cluster import HarnessError
 from kube import CHART, scenario, wait_for
 from resp import Connection
+from support import HarnessError
 
 OFFLINE = {"founders": [], "token": {"existingSecret": "t"}, "clients": {"passwordSecret": "p", "tlsSecret": "c"}}
 

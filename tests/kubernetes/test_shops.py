@@ -8,11 +8,10 @@ import socketserver
 import threading
 import time
 
-import network_hosts
 from checks import equal
-from cluster import config_text
 from kube import DATA_DIR, run, scenario, wait_for
-from network_hosts import BEHIND_NAT, ROUTER
+from namespaces import BEHIND_NAT, ROUTER, Namespace
+from node import config_text
 from resp import Connection
 
 # The network of the hosts: see local-cluster.
@@ -34,8 +33,8 @@ class Shop:
         run("docker", "run", "--detach", "--name", self.container, "--network=none", "--no-healthcheck", "--tmpfs=/tmp",
             f"--volume={config}:/shop.toml:ro", space.options.image, "--config", "/shop.toml")
         self.pid = run("docker", "inspect", "--format={{.State.Pid}}", self.container).stdout.strip()
-        self.router = network_hosts.Namespace()
-        space.cleanup.callback(self.router.holder.communicate)
+        self.router = Namespace()
+        space.cleanup.callback(self.router.close)
         self._wire(public_address, [seed.partition(":")[0] for seed in seeds])
 
     def _remove(self, log_path):

@@ -22,7 +22,7 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
-from cluster import Cluster, Node, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from redis_compare import row_of_benchmark  # noqa: E402
 
 COMMANDS = {**{name: ("-t", name) for name in ("SET", "GET", "INCR", "HSET")}, "HGET": ("HGET", "myhash", "element:__rand_int__")}
@@ -37,8 +37,9 @@ WITHOUT_FREE_PAGES = ("env", "MALLOC_CONF=dirty_decay_ms:0,muzzy_decay_ms:0,tcac
 def cluster_of(build, indexes, **options):
     """A running cluster. The ports of a node follow from its index."""
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "node"), bin_folder=build, **options)
-        cluster.nodes = [Node(cluster, index) for index in indexes]
+        cluster = Cluster(pathlib.Path(folder, "node"), 0, bin_folder=build, **options)
+        for index in indexes:
+            cluster.add(index=index)
         with cluster:
             if "RocksDB is a debug build" in cluster.nodes[0].log():
                 sys.exit(f"cannot compare: the daemon in {build} uses Debian's debug build of RocksDB.\n"
@@ -87,8 +88,7 @@ def hub_kib_per_link(build, settings):
         line = hub.invitation(MANY_SPOKES)
         for spokes in (FEW_SPOKES, MANY_SPOKES):
             while len(cluster.nodes) <= spokes:
-                spoke = Node(cluster, len(cluster.nodes))
-                cluster.nodes.append(spoke)
+                spoke = cluster.add()
                 spoke.start(peers__role="spoke", peers__site=spoke.name).wait_ready().cli("join", line, check=True)
             for node in cluster.nodes:
                 row_of_benchmark(node.redis_port, 50, "-c", "1", "-t", "SET", keys=100)

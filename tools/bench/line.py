@@ -18,10 +18,11 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 
 import demo  # noqa: E402
 import indexes  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from line_parts import report  # noqa: E402
 from line_parts.systems import make_system  # noqa: E402
 from line_parts.workloads import PARTS, Workloads  # noqa: E402
-from network_hosts import Site  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 
 
 def main():
@@ -34,7 +35,7 @@ def main():
     if index.is_generated:
         sys.exit("compression must be measured on real text; download it with: tools/dev run -- python3 tools/demo/demo.py fetch")
     commit = report.measured_commit()
-    with Site() as site:
+    with Cluster(count=0, backend=Namespaces()) as site:
         systems = [make_system(site, name) for name in options.systems]
         with concurrent.futures.ThreadPoolExecutor(len(systems)) as pool:
             runs = {system.title(): pool.submit(Workloads(system, index).run, options.parts) for system in systems}

@@ -30,7 +30,9 @@ from netfilterqueue import COPY_PACKET, NetfilterQueue
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
-from cluster import Cluster, iptables  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from firewall import iptables  # noqa: E402
+from node import are_in_sync  # noqa: E402
 
 VALUE = 1000
 QUEUE_SECONDS = 0.5  # A full queue delays packets by so much, but it has room for some.
@@ -107,8 +109,7 @@ def sent(node):
 
 
 def is_equal(nodes, newest):
-    states = [node.status() for node in nodes]
-    return all(one["root"] and one["cut"] > newest for one in states) and states[0]["root"] == states[1]["root"]
+    return are_in_sync([node.status() for node in nodes], newest)
 
 
 def fill(node, count, prefix="key:"):

@@ -96,7 +96,7 @@ def knocking():
         node = cluster.nodes[0]
         os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
         before = latencies(node, 5)
-        strangers = multiprocessing.Process(target=knock, args=((node.host, 7381), client_hello(), 8))
+        strangers = multiprocessing.Process(target=knock, args=((node.address, 7381), client_hello(), 8))
         strangers.start()
         time.sleep(2)  # The first hundred handshakes are accepted at once.
         meanwhile = latencies(node, 5)

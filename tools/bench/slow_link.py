@@ -23,7 +23,8 @@ from netfilterqueue import COPY_PACKET, NetfilterQueue
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
-from cluster import Cluster, iptables, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from firewall import iptables  # noqa: E402
 
 KEYS = 50_000
 VALUE_BYTES = 1000

@@ -20,7 +20,7 @@ sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
 import expiry  # noqa: E402
 import redis_compare  # noqa: E402
-from cluster import Cluster, Node, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from other_client import OtherClient  # noqa: E402
 
 MANY_KEYS, FEW_KEYS = 3_000_000, 100_000
@@ -42,8 +42,8 @@ class Table:
 def one_node(name, index=0):
     """Nodes that run side by side need different indexes, from which their ports follow."""
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, name))
-        cluster.nodes = [Node(cluster, index)]
+        cluster = Cluster(pathlib.Path(folder, name), 0)
+        cluster.add(index=index)
         with cluster:
             yield cluster.nodes[0]
 

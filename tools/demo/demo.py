@@ -13,12 +13,12 @@ import sys
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 
-import compose_cluster  # noqa: E402
 import indexes  # noqa: E402
 from assurance import AssuranceStory  # noqa: E402
-from cluster import HOST_PROXY, Cluster, HarnessError  # noqa: E402
-from engine import EngineError  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from containers import Compose  # noqa: E402
 from story import Mismatch, Story  # noqa: E402
+from support import HOST_PROXY, HarnessError  # noqa: E402
 from teller import Teller  # noqa: E402
 
 CACHE = TOP / "build/demo"
@@ -36,11 +36,10 @@ def fetch():
 
 
 def five_nodes():
-    cluster = compose_cluster.running_here(FOLDER)
-    if not cluster:
-        cluster = Cluster(FOLDER, 5)
-        if any(node.is_running() for node in cluster.nodes):
-            sys.exit("these nodes are running already; stop them with tools/dev down")
+    project = os.environ.get("STARLING_PROJECT")  # Set if tools/dev has started containers.
+    cluster = Cluster(FOLDER, 5, backend=project and Compose(project))
+    if not project and any(node.is_running() for node in cluster.nodes):
+        sys.exit("these nodes are already running; stop them with tools/dev down")
     print("Starling: five replicas without a leader")
     return cluster
 
@@ -79,7 +78,7 @@ def main():
     parser.add_argument("act", choices=acts)
     try:
         acts[parser.parse_args().act]()
-    except (Mismatch, HarnessError, EngineError, OSError) as error:
+    except (Mismatch, HarnessError, OSError) as error:
         sys.exit(f"\nthe demonstration failed. Expected: {error}")
 
 

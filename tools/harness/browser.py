@@ -20,7 +20,7 @@ import signal
 import tempfile
 import time
 
-from cluster import HarnessError
+from support import HarnessError
 from timing import stretched
 
 PROGRAMS = ("chromium-headless-shell", "chromium")  # Names of the program in Debian.

@@ -3,7 +3,7 @@ import collections
 import socket
 import threading
 
-from cluster import PEER_PORT
+from node import PEER_PORT
 
 ETH_P_ALL, PACKET_OUTGOING = 3, 4
 

@@ -6,11 +6,13 @@ import socket
 import subprocess
 import urllib.parse
 
+from support import HarnessError
+
 API = "/v1.40"  # Supported by every engine since 2019.
 SOCKET = "/var/run/docker.sock"
 
 
-class EngineError(Exception):
+class EngineError(HarnessError):
     pass
 
 
@@ -115,11 +117,6 @@ class Engine:
         told = self._call("POST", "/build", {"t": name, "rm": "1"}, context, timeout=300).decode(errors="replace")
         if '"error"' in told:
             raise EngineError(f"building {name}: {told[-2000:]}")
-
-    def resident_bytes(self, container):
-        titles, processes = (self._json("GET", f"/containers/{container}/top", {"ps_args": "-o pid,rss"})[key]
-                             for key in ("Titles", "Processes"))
-        return max(int(process[titles.index("RSS")]) for process in processes) * 1024
 
     # ---- the wire -----------------------------------------------------------------------------
     def _json(self, *words, **named):

@@ -3,7 +3,7 @@ import mmap
 import subprocess
 import time
 
-from cluster import TOP
+from support import TOP
 
 SECOND_NS = 1_000_000_000
 DAY_NS = 86_400 * SECOND_NS

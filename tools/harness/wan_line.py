@@ -1,4 +1,4 @@
-"""Turns the uplink of a router from network_hosts.py into a slow line that counts its IP packets, as a carrier does."""
+"""Turns the uplink of a router from namespaces.py into a slow line that counts its IP packets, as a carrier does."""
 import collections
 import multiprocessing
 import select
@@ -6,8 +6,8 @@ import time
 
 from netfilterqueue import NetfilterQueue
 
-from cluster import HarnessError
-from network_hosts import GATEWAY, NETWORK
+from namespaces import GATEWAY, NETWORK
+from support import HarnessError
 
 PACKETS_MAX = 20_000
 PREROUTING = 0  # The number of netfilter's hook.

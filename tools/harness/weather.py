@@ -1,6 +1,6 @@
 """Faults for the packets that reach one host from its peers: partitions, loss, delay, reordering, limited bandwidth.
 
-The rules are set in the host's own network (a namespace, a container) through a given function `run`. Their effects are
+The rules are set in the host's own network (a namespace, a container). Their effects are
 read from the kernel's counters, or from the program that delays packets (delay_queue.py).
 """
 import dataclasses
@@ -8,9 +8,9 @@ import json
 import pathlib
 import shlex
 
-from cluster import wait_until
+from firewall import CHAIN, MAKE_CHAIN
+from support import wait_until
 
-CHAIN = "STARLING"
 DEVICE = "eth0"
 QUEUE = 7381
 DELAY_QUEUE = pathlib.Path(__file__).with_name("delay_queue.py")
@@ -51,23 +51,21 @@ class Delay:
 class Weather:
     """The network faults of one host. Use from one thread at a time."""
 
-    def __init__(self, run, spawn, peers, folder, how):
-        """`run(words)` runs a command in the host's network as root and returns its output; `spawn(words)` starts one
-        there. `peers`: the network of all hosts, such as 10.0.0.64/26, without the test program. `folder`: visible to
-        the test program and the host. `how`: the result of means()."""
-        self.run, self.spawn, self.peers, self.folder, self.how = run, spawn, peers, pathlib.Path(folder), how
+    def __init__(self, node, peers, how):
+        """`node` must have its own network. `peers` is a subnet that contains all nodes but not the test program, such as
+        10.0.0.64/26. `how` is the result of means()."""
+        self.node, self.peers, self.folder, self.how = node, peers, node.folder, how
         self.partitions, self.lost, self.late, self.kbit = [], 0.0, None, 0
         self.rules = []  # The fault that each rule of the chain implements.
         self.gone = dict.fromkeys(("partition", "loss", "delay", "reorder", "rate"), 0)  # Packets counted by rules that were removed.
         self.is_queue_running, self.is_shaped = False, False
-
-    def prepare(self):
-        """Once per network."""
-        self.rules, self.is_queue_running, self.is_shaped = [], False, False
-        self.run(["sh", "-c", f"iptables -w -N {CHAIN} && iptables -w -I INPUT -j {CHAIN}"])
+        self.run(["sh", "-c", MAKE_CHAIN])
         # BBR hardly slows down when packets are lost. Where it is the default, it would hide the fault.
         self.run(["sh", "-c", f"route=$(ip route show dev {DEVICE} scope link | head -n 1) && "
                   f"ip route change $route dev {DEVICE} congctl reno || :"])
+
+    def run(self, words):
+        return self.node.run(*words).stdout
 
     # ---- faults -------------------------------------------------------------------------------
     def partition(self, addresses):
@@ -87,7 +85,7 @@ class Weather:
         (self.folder / "delay.partial").write_text(wanted)
         (self.folder / "delay.partial").rename(self.folder / "delay.json")
         if self.late and not self.is_queue_running:
-            self.spawn(["python3", str(DELAY_QUEUE), str(self.folder), str(QUEUE)])
+            self.node.spawn("python3", DELAY_QUEUE, self.folder, str(QUEUE))
             self.is_queue_running = True
         if self.is_queue_running:
             wait_until(lambda: self._read("delay.seen") == wanted, 180, "delay_queue.py doing what is wanted")
@@ -116,7 +114,7 @@ class Weather:
 
     # ---- proof --------------------------------------------------------------------------------
     def counters(self):
-        """Packets, by fault, since the first prepare()."""
+        """The packets affected so far, by fault."""
         total = dict(self.gone)
         if self.partitions or self.lost:
             for fault, count in self._counts_of(self.run(["iptables", "-w", "-vxnL", CHAIN])):

@@ -1,15 +1,16 @@
 """What happens on each day. The seed chooses how each host boots and shuts down, and what its application writes."""
 import contextlib
-import pathlib
 import random
 import shutil
 import signal
 import sys
 
-import network_hosts
+import support
+from cluster import Cluster
 from month.fleet import Aborted, Fleet
 from month.trace import DAY, HOUR, STOCK, Audit, End, Notice, Trace
 from month.workload import Workload
+from namespaces import Namespaces
 from resp import ReplyError
 from shifted_clock import Timeline
 
@@ -25,7 +26,7 @@ TRACE_FILE = "trace.jsonl"
 def run(seed, folder, is_quiet):
     """Plays the month, and returns its Trace. Saves it in `folder`, with the logs."""
     trace = Trace(seed)
-    with network_hosts.Site() as site, in_memory(pathlib.Path(site.folder.name)) as scratch:
+    with Cluster(count=0, backend=Namespaces()) as site, in_memory(site.folder) as scratch:
         fleet = Fleet(site, Timeline(scratch), trace)
         try:
             Month(fleet, random.Random(seed)).play(is_quiet)
@@ -46,11 +47,11 @@ def run(seed, folder, is_quiet):
 @contextlib.contextmanager
 def in_memory(folder):
     """Mounts a tmpfs. While time is skipped, a real disk would seem to need seconds for each sync."""
-    network_hosts.run("mount", "-t", "tmpfs", "-o", "size=8g,mode=700", "tmpfs", folder)
+    support.run("mount", "-t", "tmpfs", "-o", "size=8g,mode=700", "tmpfs", folder)
     try:
         yield folder
     finally:
-        network_hosts.run("umount", "--lazy", folder)
+        support.run("umount", "--lazy", folder)
 
 
 class Month:

@@ -9,7 +9,7 @@ from datetime import datetime
 
 from field import TIMEOUT
 from month.trace import DAY, Condition, Failure, Notice
-from resp import Connection
+from node import are_in_sync
 from shifted_clock import SECOND_NS, Clock
 
 # Time advances by one tick whenever all daemons have answered, so a busy machine slows it down instead of causing timeouts.
@@ -25,15 +25,15 @@ class Aborted(Exception):
 
 
 class Machine:
-    """One host. `node` is its network_hosts.Host."""
+    """One host. `node` is its NamespaceNode."""
 
     def __init__(self, node, timeline, trace):
         self.node, self.name, self.timeline, self.trace = node, node.name, timeline, trace
         self.clock = Clock(node.folder)
         node.settings["keep_deletes"] = "0s"  # The default would outlast the month, and no purge would be tested.
         node.wrapper = timeline.wrapper(self.clock)
-        (node.folder / "log").touch()
-        self.log = open(node.folder / "log", errors="replace")
+        node.log_path.touch()
+        self.log = open(node.log_path, errors="replace")
         self.connection = None  # Only while the daemon answers.
         self.is_online = True
         self.conditions = {}
@@ -55,13 +55,13 @@ class Machine:
         if self.audited_at is not None:  # A new host gets the time from its inviter.
             self.behind = min(max(-clock_error, 0), self.timeline.now() - self.audited_at)
         self.note("apart", self.behind > CATCH_UP_MAX)
-        self.node.start(wait=False)
+        self.node.start()
 
     def connect(self):
         """Whether the daemon accepts clients."""
         if not self.connection:
             with contextlib.suppress(FileNotFoundError, ConnectionRefusedError):
-                self.connection = Connection(self.node.settings["resp.socket"], TIMEOUT)
+                self.connection = self.node.connect(TIMEOUT)
                 self.note("away", not self.is_online)
         return self.connection is not None
 
@@ -80,17 +80,17 @@ class Machine:
 
     def power_off(self, how):
         self._disconnect()
-        self.node.stop(how)
+        self.node.kill(how)
         self.read_log()
 
     def suspend(self):
         self._disconnect()
-        self.node.process.send_signal(signal.SIGSTOP)
+        self.node.kill(signal.SIGSTOP)
 
     def resume(self):
         stopping = 5  # Seconds for which the daemon may have run after the signal. Its monotonic clock must not go back.
         self.clock.add_suspend(round((self.timeline.now() - self.stopped_at - stopping) * SECOND_NS))
-        self.node.process.send_signal(signal.SIGCONT)
+        self.node.kill(signal.SIGCONT)
         self.connect()
 
     def _disconnect(self):
@@ -130,7 +130,7 @@ class Fleet:
         self.circumstances = collections.Counter()
 
     def add(self, name, is_behind_nat):
-        node = self.site.host(name, 11 + len(self.machines), is_behind_nat)
+        node = self.site.add(name, 11 + len(self.machines), is_behind_nat=is_behind_nat)
         self.machines.append(Machine(node, self.timeline, self.trace))
         return self.machines[-1]
 
@@ -174,19 +174,15 @@ class Fleet:
         """Waits in real time, because a start needs the processor. A first start is over when the socket is open."""
         until = time.monotonic() + TIMEOUT
         while not (machine.connect() and (is_first or machine.ask("STATUS")["ready"])):
-            if machine.node.process.poll() is not None or time.monotonic() > until:
+            if not machine.node.is_running() or time.monotonic() > until:
                 self.abort("refused", f"{machine.name} does not start: {machine.node.log_tail(3)}")
             time.sleep(0.01)
 
     def wait_until_equal(self, machines):
         """Waits for one root, at cuts that include every write so far."""
         newest = max(milliseconds(machine.ask("STATUS")["hlc"]) for machine in machines) // 1000
-
-        def are_equal():
-            states = [machine.ask("STATUS") for machine in machines]
-            return all(state["root"] and state["root"] == states[0]["root"] and state["cut"] > newest for state in states)
-
-        self.wait_for(are_equal, "unequal", f"equal roots on {', '.join(machine.name for machine in machines)}")
+        self.wait_for(lambda: are_in_sync([machine.ask("STATUS") for machine in machines], newest),
+                      "unequal", f"equal roots on {', '.join(machine.name for machine in machines)}")
         if any(machine.behind == 0 for machine in machines):
             for machine in machines:
                 machine.behind = 0.0

@@ -18,8 +18,8 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[3]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
 from checks import Checks, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 
 # `file` holds `source`. `worker` and `producer` are commands. The producer enqueues a job for each further argument,
 # which appends that number to the file "ran".
@@ -148,19 +148,19 @@ def outages(app, shops):
         app.give(cut_off, 500)
         app.give(linked, 500)
         app.await_jobs(app.given - 500)
-        cut_off.stop(signal.SIGKILL)
-        cut_off.start()
+        cut_off.kill()
+        cut_off.start().wait_healthy()
         cut_off.iptables("-F")
 
 
 def main():
     checks = Checks()
     libraries = ACROSS_HOSTS | ON_ONE_HOST
-    with Site() as site:
-        checks.nodes = office, *shops = [site.host(name, number) for number, name in enumerate(("office", "shop-1", "shop-2"), 11)]
+    with Cluster(count=0, backend=Namespaces()) as site:
+        checks.nodes = office, *shops = [site.add(name, number) for number, name in enumerate(("office", "shop-1", "shop-2"), 11)]
         office.settings["resp.allow_pops"] = [""]
         for host in checks.nodes:
-            host.start()
+            host.start().wait_healthy()
         for shop in shops:
             shop.join(office)
             shop.run(*"tc qdisc add dev eth0 root tbf rate 1mbit burst 16kb latency 200ms".split())

@@ -23,8 +23,8 @@ import dns.message  # noqa: E402
 import dns.query  # noqa: E402
 import redis  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import wait_until  # noqa: E402
-from network_hosts import Site  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
 from procedures import code_of  # noqa: E402
 
 
@@ -221,12 +221,12 @@ def tools(office, _):
 def main():
     checks = Checks()
     programs = {one.__name__: one for one in (unbound, kamailio, nginx, rspamd, freeradius, failover, tools)}
-    with Site() as site:
-        checks.nodes = office, shop = site.host("office", 11), site.host("shop", 12)
+    with Cluster(count=0, backend=Namespaces()) as site:
+        checks.nodes = office, shop = site.add("office", 11), site.add("shop", 12)
         shop.settings |= {"resp.sentinel_name": "shop", "resp.answer_cluster": True}
         for host in office, shop:
             host.settings["resp.listen"] = ["127.0.0.1:6379"]
-            host.start()
+            host.start().wait_healthy()
         shop.join(office)
         for name in sys.argv[1:] or programs:
             with checks.case(f"{name}: {programs[name].__doc__}"):

@@ -6,7 +6,7 @@ import re
 from matplotlib import pyplot
 
 from cluster import TOP
-from network_hosts import run
+from support import run
 
 PAGE = TOP / "deploy/manual/operations/bandwidth.md"
 IN_README = ("idle", "first sync", "SET of 100 B", "outage")

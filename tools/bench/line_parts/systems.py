@@ -4,12 +4,11 @@ import itertools
 import json
 import re
 import socket
-import subprocess
 import time
 
-from cluster import HarnessError, wait_until
-from network_hosts import BIN, run
-from resp import Connection, ReplyError
+from cluster import wait_until
+from resp import ReplyError
+from support import BIN, HarnessError, run
 from wan_line import WanLine
 
 ROUND_TRIP = 0.060  # NATS does not compress below 10 ms.
@@ -38,8 +37,8 @@ class System:
 
     def __init__(self, site, name):
         self.name, self.writer, self.other_shops = name, None, []
-        self.office = site.host(f"{name}-office", next(free_numbers))
-        self.shop = site.host(f"{name}-shop", next(free_numbers), is_behind_nat=True)
+        self.office = site.add(f"{name}-office", next(free_numbers))
+        self.shop = site.add(f"{name}-shop", next(free_numbers), is_behind_nat=True)
         self.line = WanLine(self.shop.router, ROUND_TRIP, BYTES_PER_SECOND)
 
     def write(self, commands):
@@ -62,10 +61,6 @@ class System:
         """The traffic according to the shop itself, if it counts packets."""
         return 0
 
-    def spawn(self, host, *words):
-        with open(host.folder / "log", "ab") as log:
-            host.process = subprocess.Popen([*host.enter, *map(str, words)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-
     def credentials(self):
         key, certificate = self.office.folder / "key", self.office.folder / "certificate"
         if not key.exists():
@@ -80,25 +75,25 @@ class Starling(System):
     def __init__(self, site, name):
         super().__init__(site, name)
         self.members = 2 if name == "starling" else int(name.removeprefix("star"))
-        self.other_shops = [site.host(f"{name}-shop{number}", next(free_numbers), is_behind_nat=True)
+        self.other_shops = [site.add(f"{name}-shop{number}", next(free_numbers), is_behind_nat=True)
                             for number in range(2, self.members)]
 
     def title(self):
         return f"Starling, {self.members} members" if self.other_shops else f"Starling {version_of(BIN / 'starlingd')}"
 
     def start_office(self):
-        self.writer = Connection(self.office.start().folder / "s", TIMEOUT)
+        self.writer = self.office.start().wait_healthy().connect(TIMEOUT)
         for shop in self.other_shops:
             self.start_invited(shop)
         for shop in self.other_shops:
-            shop.wait_ready()
+            shop.wait_healthy()
 
     def start_shop(self):
         self.start_invited(self.shop)
 
     def start_invited(self, shop):
         shop.settings["peers.join"] = self.office.invitation()
-        shop.start(wait=False)
+        shop.start()
 
     def write_at_shop(self, key):
         self.shop.redis("SET", key, "1")
@@ -116,14 +111,14 @@ class Valkey(System):
 
     def start(self, host, *options):
         key, certificate = self.credentials()
-        self.spawn(host, "valkey-server", "--port", 0, "--tls-port", 6379, "--tls-cert-file", certificate, "--tls-key-file", key,
-                   "--tls-ca-cert-file", certificate, "--tls-replication", "yes", "--protected-mode", "no",
-                   "--unixsocket", host.folder / "s", "--dir", host.folder / "data", "--appendonly", "yes", "--save", "", *options)
+        host.launch("valkey-server", "--port", 0, "--tls-port", 6379, "--tls-cert-file", certificate, "--tls-key-file", key,
+                    "--tls-ca-cert-file", certificate, "--tls-replication", "yes", "--protected-mode", "no",
+                    "--unixsocket", host.socket_path, "--dir", host.folder / "data", "--appendonly", "yes", "--save", "", *options)
         retry(lambda: host.redis("PING"), f"the start of {host.name}")
 
     def start_office(self):
         self.start(self.office)
-        self.writer = Connection(self.office.folder / "s", TIMEOUT)
+        self.writer = self.office.connect(TIMEOUT)
 
     def start_shop(self):
         self.start(self.shop, "--replicaof", self.office.address, 6379)
@@ -178,7 +173,7 @@ class Nats(System):
         config = {"server_name": domain, "listen": "127.0.0.1:4222", "ping_max": 10, "leafnodes": leafnodes,
                   "jetstream": {"store_dir": str(host.folder / "data"), "domain": domain}}
         (host.folder / "config").write_text(json.dumps(config, indent=1))
-        self.spawn(host, "nats-server", "-c", host.folder / "config")
+        host.launch("nats-server", "-c", host.folder / "config")
         client = retry(lambda: NatsClient(host, domain), f"the start of {host.name}")
         time.sleep(3)  # The leaf node connects, and chooses its compression by the round trip.
         client.request("CREATE", self.BUCKET | bucket)

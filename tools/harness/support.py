@@ -1,0 +1,45 @@
+"""Paths, the harness's error type, and helpers that run commands and wait for conditions."""
+import os
+import pathlib
+import shlex
+import subprocess
+import time
+
+from timing import stretched
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+BIN = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").resolve()
+
+# tools/dev passes the host's proxy on for downloads. Nodes must not inherit it: their traffic stays on the test's own networks.
+HOST_PROXY = {name: os.environ.pop(name) for name in ("https_proxy", "HTTPS_PROXY") if name in os.environ}
+
+
+class HarnessError(Exception):
+    """A command failed, a wait timed out, or a node is in the wrong state for the call."""
+
+
+def wait_until(condition, timeout, what, interval=0.02):
+    """Polls condition() and returns its first true value. `what`, a string or a function, describes it if the wait times out."""
+    timeout = stretched(timeout)
+    deadline = time.monotonic() + timeout
+    while not (value := condition()):
+        if time.monotonic() > deadline:
+            raise HarnessError(f"not within {timeout} s: {what() if callable(what) else what}")
+        time.sleep(interval)
+    return value
+
+
+def run(*words, check=True, timeout=180, input=None, errors="replace", **options):
+    """Runs a command and returns its CompletedProcess, with the output as text. A timeout is an error even without `check`."""
+    try:
+        done = subprocess.run([str(word) for word in words], capture_output=True, encoding="utf-8", errors=errors, timeout=timeout,
+                              input=input, stdin=subprocess.DEVNULL if input is None else None, **options)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise HarnessError(str(error)) from error
+    return checked(done, check)
+
+
+def checked(done, check=True):
+    if check and done.returncode:
+        raise HarnessError(f"{shlex.join(done.args)}: exit code {done.returncode}\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
+    return done
