@@ -25,7 +25,7 @@ inline core::Result<void> check_format_version(const std::string& path, std::str
       core::Errc::format_unknown,
       "the store at " + path + " has format " + std::string{is_number ? found : "(unreadable)"} +
           "; this version of starlingd supports format " + std::string{format_version} +
-          ". To keep its data, start the version that wrote it and run `starling kv export FILE`; "
+          ". To keep its data, start the version that wrote it and run `starling export FILE`; "
           "then start this version with an empty directory and run `starling kv import FILE`. See "
           "operations/upgrade.md in the manual");
 }

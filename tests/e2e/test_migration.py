@@ -77,7 +77,7 @@ def check_refused(node, data_dir, reason):
     node.start(data_dir=data_dir)
     wait_until(lambda: not node.is_running(), 30, "the daemon exits")
     equal(node.exit_code(), 78)
-    contains(node.log_tail(1), reason, "starling kv export FILE", "starling kv import FILE")
+    contains(node.log_tail(1), reason, "starling export FILE", "starling kv import FILE")
     assert files_in(data_dir) == before, f"{data_dir} has changed"
 
 

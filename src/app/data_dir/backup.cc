@@ -381,7 +381,7 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
     return core::fail(core::Errc::format_unknown,
                       "its format is " + words["format"] + ", but this version supports format " +
                           format + ". Restore it with starlingd " + words["version"] +
-                          ", which wrote it, and run `starling kv export FILE` there; then run "
+                          ", which wrote it, and run `starling export FILE` there; then run "
                           "`starling kv import FILE` here");
   }
   const auto cluster = core::from_hex(words["cluster"]);
