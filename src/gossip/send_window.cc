@@ -62,10 +62,11 @@ std::optional<RumourEcho> SendWindow::on_burst_ended(bool is_blocked, core::Inst
   } else if (now >= *full_since_ + limits::behind_after) {
     if (!is_coalescing(now)) {
       const bool has_failed = now < coalesces_until_ + limits::round_trip_measured_every;
-      thins_for_ = std::clamp<core::Duration>(has_failed ? 2 * thins_for_ : core::Duration{},
-                                              limits::coalescing_min, limits::coalescing_max);
+      coalesces_for_ =
+          std::clamp<core::Duration>(has_failed ? 2 * coalesces_for_ : core::Duration{},
+                                     limits::coalescing_min, limits::coalescing_max);
     }
-    coalesces_until_ = now + thins_for_;
+    coalesces_until_ = now + coalesces_for_;
   }
   if (unasked() >= limits::send_window_least) return ask(now);
   return std::nullopt;

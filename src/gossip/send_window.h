@@ -70,7 +70,7 @@ class SendWindow {
   core::Instant measured_at_{};
   std::optional<core::Instant> full_since_;
   core::Instant coalesces_until_{};
-  core::Duration thins_for_{};
+  core::Duration coalesces_for_{};
 };
 
 }

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "merkle/index_inside.h"
+#include "merkle/index_impl.h"
 
 namespace starling::merkle {
 

@@ -5,7 +5,7 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
-#include "merkle/index_inside.h"
+#include "merkle/index_impl.h"
 
 namespace starling::merkle {
 
