@@ -1030,11 +1030,6 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
           notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
   if (!is_thief(host)) look_for_intruder(notice.text);
-  for (const auto& other : hosts_) {
-    if (notice.text.contains("the key of an expelled node") &&
-        notice.text.contains(core::to_text(other->id())))
-      forgotten_with_expelled_.insert(other->id());
-  }
   if (has_story_) tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }
 
@@ -1075,8 +1070,7 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  const bool is_forgotten =
-      retired_.contains(at(host).id()) || forgotten_with_expelled_.contains(at(host).id());
+  const bool is_forgotten = retired_.contains(at(host).id());
   if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) {

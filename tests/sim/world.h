@@ -368,12 +368,11 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
-  bool has_repaired_values_ = false;                // Records that no delete explains.
-  stability::MembershipHistory last_history_;       // At the end of the run.
-  std::set<core::NodeId> forgotten_with_expelled_;  // By the members themselves.
-  std::set<std::size_t> separate_;                  // Hosts that have warned of separate rosters.
-  std::set<core::NodeId> retired_;                  // Ids that no host uses any more.
-  std::set<std::size_t> expelled_;                  // Hosts that the operator does not let in.
+  bool has_repaired_values_ = false;           // Records that no delete explains.
+  stability::MembershipHistory last_history_;  // At the end of the run.
+  std::set<std::size_t> separate_;             // Hosts that have warned of separate rosters.
+  std::set<core::NodeId> retired_;             // Ids that no host uses any more.
+  std::set<std::size_t> expelled_;             // Hosts that the operator does not let in.
   std::set<std::size_t> founders_;  // Hosts that run a cluster of their own until they are invited.
   std::optional<std::size_t> leaving_;  // Its clients have stopped, and it waits to be removed.
   core::NodeId departed_;  // The host that has left. It is forgotten, but not expelled.
