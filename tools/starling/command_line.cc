@@ -190,7 +190,9 @@ class CommandLine {
     for (; at < words_.size() && words_[at].starts_with('-') && words_[at] != "-"; ++at) {
       if (words_[at] == "--") return at + 1;
       if (words_[at] == "-h" || words_[at] == "--help") continue;
-      const auto* const option = find_option(words_[at]);
+      // All short options are flags, so the first of a bundle such as -qx stands for the rest.
+      const auto* const option =
+          find_option(words_[at].starts_with("--") ? words_[at] : words_[at].substr(0, 2));
       if (option == nullptr) return words_.size();
       if (!option->is_flag() && !words_[at].contains('=')) ++at;
     }
@@ -290,6 +292,32 @@ class CommandLine {
     return {};
   }
 
+  // Rewrites the words that CLI11 would misread. It takes the word after "--value=" as the value,
+  // reads "--yes=" as consent, and still accepts global options after "--".
+  Outcome<Arguments> unambiguous_words() const {
+    Arguments result;
+    bool is_in_list = false;  // After an option such as "--prefer A B", which "--" ends.
+    auto word = words_.begin();
+    for (; word != words_.end() && *word != "--"; ++word) {
+      result.push_back(masked(*word));
+      const auto* const option = word->starts_with('-') ? find_option(*word) : nullptr;
+      if (option == nullptr) continue;
+      is_in_list = option->syntax.ends_with("...");
+      const bool needs_value = !option->is_flag() && !option->syntax.ends_with(']');
+      if (*word == option->name() + "=") {
+        if (option->is_flag()) return failure(*word + ": expected true or false");
+        result.back().pop_back();
+        result.emplace_back();
+      } else if (needs_value && !word->contains('=') && word + 1 != words_.end()) {
+        result.push_back(masked(*++word));
+      }
+    }
+    if (word == words_.end()) return result;
+    if (is_in_list) result.push_back(*word);
+    while (++word != words_.end()) result.push_back('\0' + *word);
+    return result;
+  }
+
   Outcome<Parsed> parse_options(std::size_t first) {
     // "spec remove ID --version 2" must fail, instead of printing the program's version.
     if (path_.size() > 1)
@@ -304,9 +332,10 @@ class CommandLine {
       invocation_.path += " " + path_[depth]->name;
     }
     invocation_.command = chosen();
+    const auto words = unambiguous_words();
+    if (!words) return std::unexpected(words.error());
     try {
-      Arguments reversed;
-      std::transform(words_.rbegin(), words_.rend(), std::back_inserter(reversed), masked);
+      Arguments reversed{words->rbegin(), words->rend()};
       program.parse(reversed);
       auto stored = store_options(root_, program);
       if (stored && chosen().run) stored = store_options(invocation_.command, *app);
@@ -316,14 +345,14 @@ class CommandLine {
     } catch (const CLI::ParseError& error) {
       auto extras = program.remaining(true);
       std::erase(extras, "--");
-      if (!extras.empty()) return unexpected_argument(unmasked(extras.front()));
+      if (!extras.empty()) return unexpected_argument(extras.front());
       return failure(escaped(error.what()));
     }
     return finish();
   }
 
   std::unexpected<Failure> unexpected_argument(const std::string& word) const {
-    const auto what = "unexpected argument: " + escaped(word);
+    const auto what = "unexpected argument: " + escaped(unmasked(word));
     if (!possible_typo_.empty()) return failure(what + possible_typo_);
     if (!word.starts_with('-')) return failure(what);
     for (const auto& one : named_->subcommands) {

@@ -139,6 +139,8 @@ TEST_CASE("values are converted and checked") {
   CHECK(access("health --timeout 1m").timeout == Milliseconds{60'000});
   CHECK(access("kv --db 15 scan").database == 15);
   CHECK(meaning("health --spec --in 1h") == "health --spec= --in=1h");
+  CHECK(meaning("invite --valid 30d") == "invite --valid=30d");
+  CHECK(meaning("invite --valid 31d").ends_with("up to 30d"));
   CHECK(meaning("adopt --yes=false") == "node adopt");
   CHECK(meaning("voters propose --guard meet,adopt a") ==
         "policy voters propose VOTER=a --guard=meet --guard=adopt");
@@ -200,6 +202,19 @@ TEST_CASE("set takes its value from an argument or from standard input, and need
 
 TEST_CASE("a key that looks like an option may follow two dashes") {
   CHECK(meaning("get -- --json") == "get KEY=--json");
+  CHECK(meaning("kv del a -- -b --db 3") == "kv del KEY=a KEY=-b KEY=--db KEY=3");
+  CHECK(meaning("get k -- --json") == "error: unexpected argument: --json");
+  CHECK(meaning("kv scan --prefix -- --limit 1") == "kv scan --prefix=-- --limit=1");
+  CHECK(meaning("conflicts rules add --prefix p --prefer a b -- prefer") ==
+        "conflicts rules add RULE=prefer --prefix=p --prefer=a --prefer=b");
+}
+
+TEST_CASE("an unset shell variable after = neither swallows the next word nor gives consent") {
+  CHECK(meaning("conflicts restore k --value= --json") == "conflicts restore KEY=k --value=");
+  CHECK(meaning("set k -- --ttl=") == "set KEY=k VALUE=--ttl=");
+  for (const auto* const line : {"history undo --prefix a --prefix= --dry-run --since 1m --yes",
+                                 "history erase --prefix= --yes", "cluster forget n --yes="})
+    CHECK_MESSAGE(meaning(line).starts_with("error"), std::string{line});
 }
 
 TEST_CASE("every usage error says what to type next") {
@@ -246,6 +261,7 @@ TEST_CASE("redis takes options before its command, and leaves all later words un
   CHECK_FALSE(std::get<Invocation>(*parse({"redis", "PING"})).has_timeout);
   CHECK(std::holds_alternative<HelpText>(*parse({"help", "redis", "FLUSHALL"})));
   CHECK(mistake({"redis", "DEL", "k", "--db", "3"}).what.ends_with("nothing was sent"));
+  CHECK(meaning("redis -qx DEL k --db 3").ends_with("nothing was sent"));
   CHECK(mistake({"redis"}).remedy == "starling redis PING");
   CHECK_FALSE(parse({"redis", "--jsno", "del", "k"}).has_value());
   CHECK_FALSE(parse({"redis", "--db"}).has_value());

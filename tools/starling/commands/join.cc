@@ -326,8 +326,9 @@ can also read it from the join setting under [peers], or from STARLING_PEERS_JOI
   auto& uses = command.add("--uses N", options.uses, "How many hosts can use it");
   uses.default_value = "1";
   uses.range = {1, 4096};
-  auto& valid = command.add("--valid TIME", options.valid_for, "How long it is valid, up to 7d");
+  auto& valid = command.add("--valid TIME", options.valid_for, "How long it is valid, up to 30d");
   valid.default_value = "1h";
+  valid.duration_max = std::chrono::days{30};
   auto& list =
       command.add("--list", options.lists, "List this node's invitations and who used them");
   list.excludes = {"--uses", "--valid"};
