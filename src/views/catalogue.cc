@@ -470,7 +470,7 @@ constexpr Metric rows[] = {
     // Faults of data.
     total("future_records", "Records rejected because their stamps were ahead of node time.",
           counter<&Counters::future_records>),
-    total("conflicts", "Writes that lost to a concurrent write; see `starling conflicts`.",
+    total("conflicts", "Writes that lost to a concurrent write; see `starling conflicts list`.",
           counter<&Counters::conflicts>),
     total("conflicts_combined", "Conflicts in which a conflict rule kept both writes.",
           counter<&Counters::conflicts_combined>),

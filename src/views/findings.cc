@@ -244,7 +244,8 @@ void conditions(const Status& status, Findings& findings) {
       return member.state == MemberState::alive && (member.condition & flag) != 0;
     });
     if (names.empty()) continue;
-    findings.push_back({"member", Level::warning, std::string{words} + ": " + names,
+    findings.push_back({"member", Level::warning,
+                        names + " reported a problem: " + std::string{words},
                         "on that host: starling doctor"});
   }
 }

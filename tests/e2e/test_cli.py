@@ -317,7 +317,7 @@ def recovery(node):
         contains(cli(node, "adopt").decode(), "nothing to do: edge-a is up to date")
         equal(lines(cli(node, "adopt", "--yes", "--json"))[0]["adopted"], False)
     with checks.case("status, INFO and metrics show that the node is current and the rescue list empty"):
-        contains(cli(node, "status", "--verbose").decode(), "horizon", "current: it holds every record below the horizon")
+        contains(cli(node, "status", "--verbose").decode(), "horizon", "up to date: has every record older than the horizon")
         status = node.status()
         equal((status["current"], status["rescued_records"], status["rejoining"]), (True, 0, False))
         contains(node.redis("INFO", "starling").decode(), "current:1\r\n", "rescued_records:0\r\n")

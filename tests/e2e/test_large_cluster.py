@@ -150,7 +150,7 @@ def use_it(hosts):
     here.redis("SET", "missed", 1)
     checked = here.cli("check", "--all", "--within", "10s")
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
-    assert f"frozen: {name}" in here.cli("doctor").stdout
+    assert f"{name} reported a problem: frozen" in here.cli("doctor").stdout
     told = here.cli("why", "missed")
     assert told.returncode == 1 and re.search(name + r"\s.*missing, frozen", told.stdout), told.stdout
     assert f"and {len(hosts) - 4} more" in told.stdout, told.stdout

@@ -50,9 +50,9 @@ def main(folder):
 
         with checks.case("a second trial of the same document does not show the answers to the first"):
             document.write_text('id = "DISK"\n[check.disk]\nmin = "1%"\n')
-            wait_until(lambda: a.cli("spec", "test", document).stdout.count("would follow it") == 3, 30, "three answers")
+            wait_until(lambda: a.cli("spec", "test", document).stdout.count("would comply") == 3, 30, "three answers")
             c.stop()
-            assert a.cli("spec", "test", document).stdout.count("would follow it") <= 2
+            assert a.cli("spec", "test", document).stdout.count("would comply") <= 2
             c.start().wait_ready()
             cluster.wait_linked()
 
@@ -62,7 +62,7 @@ def main(folder):
                        lambda: a.cli("spec", "test", document).stdout)
             done = a.cli("spec", "apply", document, "--yes")
             equal(done.returncode, 0, done.stderr)
-            contains(done.stdout, "edge-c", "would follow it", f"{ID} version 1 is being replicated")
+            contains(done.stdout, "edge-c", "would comply", f"{ID} version 1 is being replicated")
             follow(cluster, 1)
             wait_until(lambda: c.cli("health", "--spec").returncode == 0, 30, lambda: c.cli("health", "--spec").stdout)
             contains(c.cli("health", "--spec").stdout, "staleness", "pass", "100.0 %")
@@ -83,7 +83,7 @@ def main(folder):
                                 .replace("threshold = 0.8", "threshold = 0.99"))
             equal(b.cli("spec", "test", document).returncode, 1)
             contains(b.cli("spec", "apply", document).stderr, "pass --yes")
-            contains(b.cli("spec", "apply", document, "--yes").stdout, "would keep it out: disk: ")
+            contains(b.cli("spec", "apply", document, "--yes").stdout, "would reject it: disk: ")
             wait_until(lambda: [row["refuses"] for row in members(a).values()] == [2, 2, 2], 40,
                        lambda: f"three refusals: {members(a)}")
             follow(cluster, 1)

@@ -38,7 +38,7 @@ AliasSteps init_edge_sync(const std::string& id, const std::string& nodes) {
 AliasSteps deploy_quantum_sync(const std::string&, const std::string& pairs) {
   return {{{"policy", "spec", "apply", "QUANTUM_ENTANGLEMENT_SYNC_V1"},
            {"cluster", "pairs", "plan", "--count", pairs}},
-          "Clusters have no names, so --network is ignored. To let replies wait for a second host, "
+          "Clusters have no names, so --network is ignored. To make writes wait for a second node, "
           "set ack = \"2\" under [resp] on each node."};
 }
 
@@ -56,7 +56,8 @@ AliasSteps health_check(const std::string&, const std::string& compliance) {
 AliasSteps generate_sync_report(const std::string& format, const std::string& verification) {
   AliasSteps steps{{{"audit", "report", "--format", format == "regulatory" ? "html" : format,
                      "--period", "30d"}},
-                   "The report says what this node has seen. It claims to meet no regulation."};
+                   "The report shows what this node observed. It does not certify compliance with "
+                   "any regulation."};
   if (verification == "full") steps.commands.front().emplace_back("--full");
   return steps;
 }
@@ -127,7 +128,7 @@ Outcome<AliasSteps> expand_alias(std::string_view name, const std::vector<std::s
                                                 : "";
     if (has_allowed_value(*option)) continue;
     return failure(
-        option->name + "=" + escaped(option->value) + ": write " + allowed_values(*option),
+        option->name + "=" + escaped(option->value) + ": expected " + allowed_values(*option),
         "starling " + alias.name + " --help");
   }
   auto steps = alias.steps(alias.options[0].value, alias.options[1].value);

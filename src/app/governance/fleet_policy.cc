@@ -512,7 +512,7 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
   const auto known = documents_.precedents.find(id);
   if (known == documents_.precedents.end() || known->second.revoked_ms != 0) {
     return answered(
-        {false, "there is no active conflict rule " + id + "; see starling conflicts rules"});
+        {false, "there is no active conflict rule " + id + "; see starling conflicts rules list"});
   }
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);

@@ -60,8 +60,9 @@ std::string verdict_of_hour(const Json& anchors, const Json& hour) {
            (agrees.size() == 1 ? "only " + others + " has signed" : others + " differ");
   const bool differs_here =
       hour.contains("own_root") && part(hour, "own_root") != part(hour, "root");
-  return "confirmed by " + equal + (others.empty() ? "" : "; " + others + " held other data") +
-         (differs_here ? "; this node has another root" : "");
+  return "confirmed by " + equal +
+         (others.empty() ? "" : "; " + others + " signed different data") +
+         (differs_here ? "; this node's data differs" : "");
 }
 
 std::string newest_anchor_of(const Json& anchors, const std::string& key) {

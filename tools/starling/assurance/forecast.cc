@@ -19,7 +19,7 @@ std::string forecast_score(const Json& forecast) {
 
 std::string disk_trend(const Json& disk) {
   if (!disk.contains("full_in_hours_least"))
-    return is_true(disk, "slope_known") ? "does not grow" : "needs the values of 3 days";
+    return is_true(disk, "slope_known") ? "not growing" : "needs 3 days of data";
   const auto least = number_field(disk, "full_in_hours_least");
   if (least > 365 * 24) return "not full within a year";
   const std::uint64_t step = least < 48 ? 1 : 24;
@@ -31,8 +31,8 @@ std::string disk_trend(const Json& disk) {
 
 std::string deletes_trend(const Json& deletes) {
   if (!deletes.contains("held_by")) return "–";
-  return size_text(number_field(deletes, "per_day")) + " more each day, while " +
-         escaped(text_field(deletes, "held_by")) + " holds the purge back";
+  return size_text(number_field(deletes, "per_day")) + " more per day while " +
+         escaped(text_field(deletes, "held_by")) + " blocks purging";
 }
 
 std::string tuned_text(const Json& row, const char* name) {

@@ -48,7 +48,7 @@ std::string compliance_text(const Json& member) {
   }
   const auto result = text_field(member, "result");
   const auto seen = list_of(part(member, "seen_failing"));
-  const auto from_here = seen.empty() ? "" : "; seen from here, it violates: " + seen;
+  const auto from_here = seen.empty() ? "" : "; violations seen by this node: " + seen;
   if (result == "pass") return "complies" + from_here;
   return (result == "fail" ? "violates: " + list_of(part(member, "failing")) : "?") + from_here;
 }
@@ -201,9 +201,9 @@ bool show_trial(const Json& trial, Output& output) {
     const bool complies = is_true(member, "complies");
     do_all_comply = do_all_comply && complies;
     rows.push_back({escaped(text_field(member, "name")), share_text(part(member, "score")),
-                    !is_true(member, "answered") ? "no answer"
-                    : complies                   ? "would follow it"
-                               : "would keep it out: " + list_of(part(member, "failing"))});
+                    !is_true(member, "answered") ? "no response"
+                    : complies                   ? "would comply"
+                               : "would reject it: " + list_of(part(member, "failing"))});
   }
   output.table({"MEMBER", "SCORE", "RESULT"}, rows);
   return do_all_comply;

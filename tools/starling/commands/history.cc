@@ -129,7 +129,7 @@ class HistoryView {
                                                         : preview_text(part(key, "present"))});
         });
     if (!done) return std::unexpected(done.error());
-    finish({"KEY", "CHANGE", "WITHOUT IT", "NOW"});
+    finish({"KEY", "CHANGE", "IF UNDONE", "NOW"});
     if (past_.obstacle().is_null()) return Exit::yes;
     output_.note("the list may be incomplete. " + past_.obstacle_failure().what);
     return Exit::no;

@@ -19,9 +19,9 @@ std::string text(const Json& object, const char* name) { return escaped(text_fie
 
 std::string root_text(const Json& status) {
   const auto& root = part(status, "root");
-  if (!root.is_object()) return "unknown until the first complete cut";
+  if (!root.is_object()) return "not computed yet";
   return text(root, "digest").substr(0, 16) + "… over " +
-         plural(number_field(root, "count"), "record", "records") + " at cut " +
+         plural(number_field(root, "count"), "record", "records") + " as of " +
          clock_text(number_field(status, "cut") * 1000, false);
 }
 
@@ -30,33 +30,34 @@ std::string members_text(const Json& status) {
   const auto others = all == 0 ? 0 : all - 1;
   const auto uncompared = number_field(status, "members_not_compared");
   return grouped(number_field(status, "members_alive")) + " of " + grouped(all) +
-         " alive; equal with " + grouped(number_field(status, "members_equal")) + " of " +
+         " alive; in sync with " + grouped(number_field(status, "members_equal")) + " of " +
          plural(others, "other", "others") +
          (uncompared == 0 ? "" : "; " + grouped(uncompared) + " not compared");
 }
 
 std::string age_of(std::uint64_t ms) { return age_text(Milliseconds{ms}); }
 
-// "12:04:00, held back 9 s by edge-e (311 tombstones wait)   fix: …"
+// "12:04:00, held back 9 s by edge-e (311 tombstones waiting)   fix: …"
 std::string horizon_text(const Json& status, const Output& output) {
   const auto ms = milliseconds_of_stamp(text(status, "horizon")).value_or(0);
-  auto shown = ms == 0 ? std::string{"has not moved yet"} : clock_text(ms, false);
+  auto shown = ms == 0 ? std::string{"has not advanced yet"} : clock_text(ms, false);
   const auto& held = part(status, "horizon_held_by");
   if (held.is_object()) {
     const auto name = text(held, "name");
     shown += ", " + output.painted(Paint::bad, "held back") + " " +
              age_of(number_field(held, "held_ms")) + " by " + name + " (" +
-             plural(number_field(status, "tombstones"), "tombstone waits", "tombstones wait") + ")";
+             plural(number_field(status, "tombstones"), "tombstone waiting", "tombstones waiting") +
+             ")";
     const auto advice = text(held, "advice");
     return advice.empty() ? shown : shown + "   fix: " + advice;
   }
   if (const auto& restored = part(status, "restored"); restored.is_object()) {
-    return shown + ", and cannot move: this node was restored from a backup   fix: " +
+    return shown + ", and cannot advance because this node was restored from a backup   fix: " +
            text(restored, "advice");
   }
   if (is_true(status, "rejoining")) {
     return shown +
-           ", and cannot move before this node has found its cluster   fix: start another member; "
+           ", and cannot advance until this node finds its cluster   fix: start another member; "
            "if it has a new address: starling cluster meet ADDRESS";
   }
   if (ms != 0) shown += ", " + age_of(number_field(status, "horizon_age_ms")) + " old";
@@ -80,12 +81,13 @@ std::string currency_text(const Json& status, const Output& output) {
     return output.painted(Paint::bad, "first sync") + ": " +
            text(part(status, "first_sync"), "progress");
   }
-  if (is_true(status, "current")) return "current: it holds every record below the horizon";
+  if (is_true(status, "current")) return "up to date: has every record older than the horizon";
   const auto ms = milliseconds_of_stamp(text(status, "completeness")).value_or(0);
-  return output.painted(Paint::bad, "behind") + ", complete up to " +
-         (ms == 0 ? std::string{"no point yet"} : clock_text(ms, false)) +
-         ": it receives records, but sends none from below the horizon until it has caught up with "
-         "all members   fix, only if no current member is left: starling node adopt";
+  return output.painted(Paint::bad, "behind") +
+         (ms == 0 ? "" : ", complete up to " + clock_text(ms, false)) +
+         ": this node receives records, but will not send any older than the horizon until it "
+         "catches up with all members   fix, only if no up-to-date member is left: starling node "
+         "adopt";
 }
 
 // "reaches back 6 h 2 min to the second, 1 d 3 h to the hour, 21 d to the day; 212 MiB"
@@ -100,7 +102,7 @@ std::string history_reach_text(const Json& status) {
   if (const auto gaps = number_field(status, "history_gaps"))
     shown += ", with " + plural(gaps, "gap", "gaps");
   if (const auto step = number_field(status, "history_step_ms"); step > 1000)
-    shown += "; under load, it keeps one moment every " + age_of(step);
+    shown += "; downsampled under load to one version every " + age_of(step);
   return shown + "; " + size_text(number_field(status, "history_bytes"));
 }
 
@@ -119,7 +121,7 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
                         " set aside until you decide   fix: starling conflicts rescue list"});
   }
   if (const auto former = text(status, "former_id"); !former.empty()) {
-    rows.push_back({"former", "this store had the id " + former +
+    rows.push_back({"former", "this store previously had the id " + former +
                                   ", which is still a member   fix, if no other host runs under "
                                   "that id: starling cluster forget " +
                                   former});
@@ -128,7 +130,7 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
     rows.push_back(
         {"lost",
          output.painted(Paint::bad, plural(lost, "record", "records")) +
-             " below the horizon were missing here and came back from peers: data was lost"});
+             " older than the horizon had to be recovered from peers: this node lost data"});
   }
 }
 
@@ -151,7 +153,7 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
       {"members", members_text(status)},
       {"repair",
        is_true(status, "frozen")
-           ? output.painted(Paint::bad, "frozen") + ": no repair, no rumours"
+           ? output.painted(Paint::bad, "frozen") + ": replication and repair are paused"
            : plural(number_field(status, "sessions_open"), "session", "sessions") + " open"},
       {"writes",
        refusal.empty() ? "accepted" : output.painted(Paint::bad, "refused") + ": " + refusal},
@@ -201,6 +203,7 @@ void add_internals(std::vector<std::vector<std::string>>& rows, const Json& stat
                    const Output& output) {
   for (auto& row : rows_of(status, output)) {
     if (row[0] == "keys") row[0] = "store";
+    if (row[0] == "standing") row[0] = "sync";
     const auto is_same = [&](const auto& shown) { return shown[0] == row[0]; };
     if (std::ranges::none_of(rows, is_same)) rows.push_back(std::move(row));
   }
