@@ -57,7 +57,7 @@ def aliases(cluster):
         shown = wait_until(lambda: (done := a.cli(*HEALTH.split())).returncode == 0 and done, 60, lambda: a.cli(*HEALTH.split()), 1)
         contains(shown.stdout, "EDGE_SYNC_SPEC_V2", "QUANTUM_ENTANGLEMENT_SYNC_V1", "TIME_CRYSTAL_SYNC_V3")
     with checks.case("each line of the monitor has a counterpart"):
-        labels = set(re.findall(r"`(.*?)`", MANUAL.split("| in `top` |")[1])) - {"Voters alive"}
+        labels = set(re.findall(r"`(.*?)`", MANUAL.split("| In `top` |")[1])) - {"Voters alive"}
         wait_until(lambda: all(label in run(a, MONITOR).stdout for label in labels), 30, lambda: run(a, MONITOR).stdout, 1)
         contains(run(a, "tuning").stdout, "repair rate", "anchor pace", "partner", "edge-")
     with checks.case("the report has the signatures of the anchors"):

@@ -54,9 +54,9 @@ def type_in(node, page, heading, placeholders=None):
         return re.search(r"staleness|in an hour|confirmed", said(node))
 
     for line in script_of(page, heading, placeholders).splitlines():
-        if re.match(r"starling (health|anchors$)", line):  # Their exit code is a verdict on this machine, or on this moment.
+        if re.match(r"starling (health|audit anchors$)", line):  # Their exit code is a verdict on this machine, or on this moment.
             wait_until(lambda: is_answered(line), 60, lambda: said(node), 0.5)
-        elif re.match(r"starling (why|spec|anchors)", line):  # A write may be on its way, and a busy machine may fail a trial.
+        elif re.match(r"starling (why|policy spec|audit anchors)", line):  # A write may be on its way, and a busy machine may fail a trial.
             wait_until(lambda: start(node, line).wait() == 0, 60, lambda: said(node), 0.5)
         else:
             equal(start(node, line).wait(stretched(120)), 0, said(node))
@@ -129,12 +129,12 @@ def operations(a, b):
             return [hour for hour in anchors().get("hours", []) if len(hour["anchors"]) == 3]
 
         a.redis("SET", "figures:2026-12-21", 4711)
-        type_in(a, "evidence.md", "Start")
+        type_in(a, "evidence.md", "Enable anchors")
         hour = wait_until(confirmed, 120, "a confirmed hour", 0.5)[0]
         moment = time.strftime("%FT%TZ", time.gmtime(hour["hour_ms"] // 1000))
         hashes = {one["key"]: one["hash"] for one in hour["anchors"]}
         keys = {one["name"]: one["key"] for one in anchors()["witnesses"]}
-        type_in(a, "evidence.md", "Give evidence",
+        type_in(a, "evidence.md", "Create and verify evidence",
                 {"yesterday 18:00": moment, "HASH": hashes[keys[a.name]], "OTHER_KEY": keys[b.name], "KEY": keys[a.name]})
 
 

@@ -23,7 +23,7 @@ def amount_text(amount):
 
 def table(results, rows):
     """The least amount of each row is bold."""
-    lines = [["workload", "unit", *results], ["---", "---", *["---:"] * len(results)]]
+    lines = [["Workload", "Unit", *results], ["---", "---", *["---:"] * len(results)]]
     for row in rows:
         least = amount_text(min(amounts.get(row, math.inf) for amounts in results.values()))
         cells = [amount_text(amounts[row]) if row in amounts else "" for amounts in results.values()]
@@ -62,10 +62,10 @@ def measured_commit():
 def publish(results, commit):
     rows = rows_of(results)
     plot(results, PAGE.with_suffix(".svg"))
-    replace_section(PAGE, "Results", f"Measured on {datetime.date.today()}, at commit {commit}. The lowest figure of each row is bold.\n\n"
+    replace_section(PAGE, "Results", f"Measured on {datetime.date.today()}, at commit {commit}. The lowest value in each row is in bold.\n\n"
                     f"{table(results, rows)}\n\n![The same results as bar charts]({PAGE.stem}.svg)")
     replace_section(TOP / "README.md", "Bandwidth",
-                    "The traffic of one shop behind NAT, in both directions and with IP headers. "
-                    f"[Bandwidth]({PAGE.relative_to(TOP)}) has the setup, all results and the trade-offs.\n\n"
+                    "The table shows the traffic to and from one shop behind NAT, including IP headers. "
+                    f"See [Bandwidth]({PAGE.relative_to(TOP)}) for the setup, full results and trade-offs.\n\n"
                     + table(results, [row for row in rows if row[0].startswith(IN_README)]))
     print(f"written: README.md, {PAGE.relative_to(TOP)} and its plot")

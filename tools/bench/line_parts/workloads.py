@@ -73,7 +73,7 @@ class Workloads:
         """Returns {(workload, unit): amount}."""
         self.start(fills="fill" in parts and not self.system.other_shops)
         if "idle" in parts:
-            with self.measured("idle", "MB a month", 1e6 * IDLE / MONTH):
+            with self.measured("idle", "MB/month", 1e6 * IDLE / MONTH):
                 time.sleep(IDLE)
         commands = [name for name in ("SET", "HSET", "XADD") if name.lower() in parts]
         if commands:
@@ -136,7 +136,7 @@ class Workloads:
                 sleep_until(next(moments))
 
         write_for(WARM_UP)
-        with self.measured(f"{name} of {size:,} B, {rate}/s", "bytes a write", WRITING * rate):
+        with self.measured(f"{name} of {size:,} B, {rate}/s", "bytes/write", WRITING * rate):
             write_for(WRITING)
 
     def change_document(self):
