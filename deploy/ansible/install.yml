@@ -1,4 +1,4 @@
-- name: Install Starling, and make all hosts members of one cluster
+- name: Install Starling and join all hosts into one cluster
   hosts: starling
   become: true
   gather_facts: false

@@ -1,4 +1,4 @@
-- name: Upgrade one host after another, and stop at the first one that is not well
+- name: Upgrade one host at a time, stopping at the first failure
   hosts: starling
   become: true
   gather_facts: false

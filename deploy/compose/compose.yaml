@@ -1,8 +1,8 @@
-# Five nodes, each with its own disk and address. `tools/dev up` uses this file. By hand:
+# Five nodes, each with its own disk and address. `tools/dev up` uses this file. To run it manually:
 #   export STARLING_TOKEN=$(openssl rand -hex 32)
 #   docker compose -f deploy/compose/compose.yaml up -d        (docker-compose with version 1)
-# Node i answers Redis clients on 127.0.0.1:(7379 + 100 i), HTTP on 127.0.0.1:(7380 + 100 i).
-# The nodes form one cluster with that join token. All are founders, so a node that loses its volume rejoins any other.
+# Node i serves Redis clients on 127.0.0.1:(7379 + 100 i), HTTP on 127.0.0.1:(7380 + 100 i).
+# The nodes form one cluster with that join token. All are founders, so a node that loses its volume rejoins through any other.
 # Clients are not authenticated, because only this host can reach the published ports.
 x-node: &node
   image: ${STARLING_IMAGE:-starling:dev}
@@ -17,7 +17,7 @@ x-settings: &settings
   STARLING_RESP_INSECURE_CLIENTS: "true"
   STARLING_ADMIN_LISTEN: 0.0.0.0:7380
   STARLING_PEERS_USE_PROXY: never  # Docker may pass the host's proxy into containers.
-  STARLING_PEERS_TOKEN: "${STARLING_TOKEN:?export a random join token, as from openssl rand -hex 32}"
+  STARLING_PEERS_TOKEN: "${STARLING_TOKEN:?export a random join token, for example from openssl rand -hex 32}"
   STARLING_PEERS_FOUNDERS: edge-a,edge-b,edge-c,edge-d,edge-e
   STARLING_PEERS_SEEDS: "${STARLING_NET:-10.213.79}.101:7381,\
     ${STARLING_NET:-10.213.79}.102:7381,\

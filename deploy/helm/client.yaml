@@ -1,4 +1,4 @@
-# An example of a client. It can run in any namespace that has the Secret starling-client,
+# An example client. It can run in any namespace that has the Secret starling-client,
 # and meets the Pod Security Standard `restricted`.
 apiVersion: v1
 kind: Pod

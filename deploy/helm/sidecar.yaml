@@ -1,4 +1,4 @@
-# Values for the chart: an application with a Starling node in each of its pods. Replace this container by yours.
+# Values for the chart: an application with a Starling node in each of its pods. Replace this container with your own.
 application:
   containers:
     - name: application

@@ -61,7 +61,7 @@ def large_backup(space):
     shop.wait_equal(600)
 
     # containerd keeps the pipe open, so this backup stays blocked until its timeout.
-    with start_in(shop[0], "starling", "backup", "-") as lost:
+    with start_in(shop[0], "starling", "backup", "create", "-") as lost:
         assert lost.stdout.read(1)
         lost.kill()
     equal(shop[0].exec("ls", f"{DATA_DIR}/backup-for-client").stdout, "")
@@ -78,8 +78,8 @@ def large_backup(space):
     equal(done.returncode, 2)
     contains(done.stderr, "truncated")
     equal(restorer.exec("ls", "-A", DATA_DIR, container="restore").stdout, "")
-    assert restorer.exec("starling", "adopt", "--yes", check=False).returncode, "an empty cluster has begun"
-    with start_in(restorer, "starling", "restore", "-", "--data-dir", DATA_DIR, container="restore") as lost, archive.open("rb") as file:
+    assert restorer.exec("starling", "node", "adopt", "--yes", check=False).returncode, "an empty cluster has begun"
+    with start_in(restorer, "starling", "backup", "restore", "-", "--data-dir", DATA_DIR, container="restore") as lost, archive.open("rb") as file:
         lost.stdin.write(file.read(1_000_000))
         wait_for(lambda: restorer.exec("ls", f"{DATA_DIR}/RESTORING", container="restore"), 60, "the restore has begun")
         lost.kill()
@@ -87,8 +87,8 @@ def large_backup(space):
         shell(f"{restore} < backup.tar")
 
     copy[0].wait_ready()
-    copy[0].cli("adopt", "--yes")
-    copy[0].cli("token", "add", "/etc/starling/token")
+    copy[0].cli("node", "adopt", "--yes")
+    copy[0].cli("cluster", "token", "add", "/etc/starling/token")
     copy.wait_ready(2)
     copy.wait_equal(600)
     assert copy.cluster_id() != shop.cluster_id()

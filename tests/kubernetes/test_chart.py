@@ -36,7 +36,7 @@ def refused_values(space):
     contains(render(space, {"memory": "1GiB"}), "memory: 2112Mi")
     equal(render(space, {"settings": {"peers": None, "resp": {"ack": None}}}), render(space, {}), "null removes a setting")
     for name in ("1st", "a.b", "a" * 53):
-        contains(error_of(space.helm, "template", name, CHART, "--values", "-", input=json.dumps(OFFLINE)), "name of the release")
+        contains(error_of(space.helm, "template", name, CHART, "--values", "-", input=json.dumps(OFFLINE)), "release name must")
     for values, reason in (
             ({"founders": "auto"}, "cannot tell whether the cluster exists"),
             ({"founders": ["shop-0"]}, "must be shop-0,shop-1,shop-2"),

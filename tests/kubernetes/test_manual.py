@@ -45,7 +45,7 @@ def check_greeting(release, count):
 
 def check_is_no_operator(redis):
     equal(redis("set", "greeting", "hello").strip(), "OK")
-    for command in ("starling invite", "starling cluster token list", "starling cluster forget x", "starling node freeze", "acl list", "monitor"):
+    for command in ("STARLING INVITE", "STARLING TOKEN LIST", "STARLING FORGET x", "STARLING FREEZE", "ACL LIST", "MONITOR"):
         contains(redis(*command.split()), "NOPERM")
 
 
@@ -74,7 +74,7 @@ def manual(space):
 
     page.run("Upgrade")
     equal(release[0].get()["spec"]["containers"][0]["resources"]["limits"]["memory"], "320Mi")
-    tokens = release[0].cli("token", "list", "--plain").stdout.splitlines()
+    tokens = release[0].cli("cluster", "token", "list", "--plain").stdout.splitlines()
     equal(sorted(line.split("\t")[1] for line in tokens), ["revoked", "valid"])
     page.run("Head office in Kubernetes")
     equal((space.folder / "token").read_text(), token, "upgrades keep the new token")

@@ -10,7 +10,7 @@ from witness import Witness, check_readiness_stays, wait_for_members
 
 
 def tokens(pod):
-    return {token["id"]: token["state"] for token in json.loads(pod.cli("token", "list", "--json").stdout)["tokens"]}
+    return {token["id"]: token["state"] for token in json.loads(pod.cli("cluster", "token", "list", "--json").stdout)["tokens"]}
 
 
 def set_clocks_ahead(release, days):
@@ -48,8 +48,8 @@ def new_token(space):
     shop = space.install("shop", {"replicas": 2})
     witness, token = Witness(shop), secrets.token_hex(32)
     [old_id] = tokens(shop[0])
-    shop[0].cli("token", "add", "-", input=token)
-    shop[0].cli("token", "revoke", old_id)
+    shop[0].cli("cluster", "token", "add", "-", input=token)
+    shop[0].cli("cluster", "token", "revoke", old_id)
     wait_for(lambda: tokens(shop[1])[old_id] == "revoked", 60, "shop-1 hears of the revocation")
 
     shop.upgrade({"replicas": 3}, wait=False)

@@ -21,7 +21,7 @@ def scale_away(release, ordinal):
 
 
 def forget(release, pod):
-    wait_for(lambda: release[0].cli("forget", pod.name, "--yes"), 120, f"{pod.name} is forgotten")
+    wait_for(lambda: release[0].cli("cluster", "forget", pod.name, "--yes"), 120, f"{pod.name} is forgotten")
 
 
 @scenario

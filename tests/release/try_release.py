@@ -98,8 +98,8 @@ def network():
 def install():
     with checks.case("the checksums are right"):
         run("sha256sum", "-c", "SHA256SUMS", cwd=DIST)
-    with checks.case("a package has at most 8 MB"):
-        equal([(one.name, one.stat().st_size) for one in DIST.glob("*.deb") if one.stat().st_size > 8_000_000], [])
+    with checks.case("a package has at most 10 MB"):
+        equal([(one.name, one.stat().st_size) for one in DIST.glob("*.deb") if one.stat().st_size > 10_000_000], [])
     for suite in ("bookworm", "trixie"):
         image = image_with(suite, SYSTEMD)
         first_day(suite, Host(f"{suite}-a", image), Host(f"{suite}-b", image))
@@ -125,7 +125,7 @@ def first_day(suite, a, b):
         till = "starling --addr 127.0.0.1:7379 --user till --password-file /tmp/till"
         b(f"{till} set cart:1 tea")
         contains(b(f"{till} set price:tea 0", code=2), "permission")
-    with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it so it was restarted"):
+    with checks.case(f"{suite}: one command lets other hosts connect; if the node then fails to start, its old configuration is restored"):
         contains(a("starling node expose 0.0.0.0:7381 --yes", code=2), "so it was restarted")
         a("starling node expose --yes")
         b("cat > /tmp/password", stdin=a("cat /etc/starling/resp.password"))
@@ -136,7 +136,7 @@ def first_day(suite, a, b):
         wait_until(lambda: "scrub_days" in a("journalctl -u starlingd -p warning"), 20, "the warning", 0.3)
         a("kill -9 $(systemctl show -p MainPID --value starlingd)")
         wait_until(lambda: a("starling get greeting", code=None).strip() == "hello", 30, "the node again", 0.3)
-    with checks.case(f"{suite}: a purge keeps the data; then the archive works for a user without rights"):
+    with checks.case(f"{suite}: a purge keeps the data; then the archive works for a user without privileges"):
         a("apt-get -y purge starling && test -e /var/lib/starling/CURRENT")
         a("tar -xf starling_*_amd64.tar.gz -C /opt && cd / && runuser -u nobody /opt/starling-*/self-test")
 

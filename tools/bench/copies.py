@@ -50,7 +50,7 @@ def replacing(node, hashes, fields=100, then=()):
 def export_busy(node, hashes, fields=100):
     """(exit code, hashes that are one version, other hashes) of an export."""
     wait_until(lambda: node.redis("EXISTS", *(f"busy:{i}" for i in range(hashes))) == hashes, 60, "the hashes")
-    done = node.cli("export", "-", "--prefix", "busy:", "--db", 0, timeout=600)
+    done = node.cli("kv", "export", "-", "--prefix", "busy:", "--db", 0, timeout=600)
     found = [re.findall(r"^v\d+$", text, re.M) for text in done.stdout.split("\nDEL\n")[1:]]
     whole = sum(values == values[:1] * fields for values in found)
     return done.returncode, whole, len(found) - whole

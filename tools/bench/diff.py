@@ -33,7 +33,7 @@ def scattered(cluster, _):
     a, b = cluster.nodes
     fill(a, range(20_000), "old value.")
     cluster.wait_equal()
-    b.cli("freeze", check=True)
+    b.cli("node", "freeze", check=True)
     fill(a, range(0, 20_000, 40), "new")
     time.sleep(3)  # The rumours of these writes are no part of the comparison.
     before = link_bytes(a)
@@ -45,7 +45,7 @@ def scattered(cluster, _):
 
 def empty(cluster, options):
     a, b = cluster.nodes
-    b.cli("freeze", check=True)
+    b.cli("node", "freeze", check=True)
     fill(a, range(options.keys), "ten bytes.")
     for node, other in (a, b), (b, a):
         for each in a, b:

@@ -73,7 +73,7 @@ def fill(cluster, records, has_clients):
             f"{metric(giver, 'peer_bytes_total') / records:.0f} bytes; peaks {giver.peak_bytes() >> 20} and {taker.peak_bytes() >> 20} MiB{p99}")
     cluster.wait_equal()
     taker.stop()
-    wait_until(lambda: giver.cli("forget", taker.name, "--yes").returncode == 0, 60, "the taker is forgotten", interval=0.5)
+    wait_until(lambda: giver.cli("cluster", "forget", taker.name, "--yes").returncode == 0, 60, "the taker is forgotten", interval=0.5)
     giver.stop()
     shutil.rmtree(taker.folder)
     return text

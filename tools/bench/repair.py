@@ -48,11 +48,11 @@ def beside_clients(differing):
         time.sleep(8)
         before = worst_p99(users)
         frozen = cluster.nodes[2]
-        frozen.cli("freeze", check=True)
+        frozen.cli("node", "freeze", check=True)
         expiry.load(cluster.nodes[0], range(differing))
         users = [OtherClient(node.redis_port, use) for node in cluster.nodes]
         began = time.monotonic()
-        frozen.cli("thaw", check=True)
+        frozen.cli("node", "thaw", check=True)
         wait_until(lambda: frozen.redis("DBSIZE") >= differing, 600, "the repair", interval=0.2)
         took = time.monotonic() - began
         return before, worst_p99(users), took
@@ -72,14 +72,14 @@ def scattered(records, settings):
         expiry.load(writer, range(records))
         cluster.wait_equal(timeout=600)
         for differing in (1, 10, 1000):
-            frozen.cli("freeze", check=True)
+            frozen.cli("node", "freeze", check=True)
             expiry.load(writer, random.sample(range(records), differing))
             time.sleep(5)  # Until the writes are in a cut.
             metrics = ("descent_bytes", 'peer_bytes_total{direction="out"')
             before = [total(cluster, metric) for metric in metrics]
             repaired = total(cluster, 'result="repaired"')
             began = time.monotonic()
-            frozen.cli("thaw", check=True)
+            frozen.cli("node", "thaw", check=True)
             wait_until(lambda: total(cluster, 'result="repaired"') > repaired, 120, "the repair", interval=0.05)
             took = time.monotonic() - began
             yield differing, *(total(cluster, metric) - was for metric, was in zip(metrics, before)), took

@@ -32,10 +32,10 @@ def transfer(records):
 
         def has(count):
             return lambda: b.redis("DBSIZE") >= count
-        b.cli("freeze", check=True)
+        b.cli("node", "freeze", check=True)
         expiry.load(a, range(records))
         began = time.monotonic()
-        b.cli("thaw", check=True)
+        b.cli("node", "thaw", check=True)
         wait_until(has(records), 300, "the repair", interval=0.05)
         repair = time.monotonic() - began
         cluster.wait_equal()

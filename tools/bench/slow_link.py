@@ -112,7 +112,7 @@ def main():
             Cluster(pathlib.Path(folder, "c"), 2) as cluster:
         full, empty = cluster.nodes
         cluster.wait_linked()
-        empty.cli("freeze", check=True)
+        empty.cli("node", "freeze", check=True)
         with full.connect(timeout=60) as client:
             for first in range(0, KEYS, 1000):
                 client.pipeline([["SET", f"key:{number}", os.urandom(VALUE_BYTES)] for number in range(first, first + 1000)])
@@ -120,7 +120,7 @@ def main():
         other = OtherConnection(options.congestion)
         other.rate(5)  # Until it has found its speed.
         alone = other.rate(options.seconds)
-        empty.cli("thaw", check=True)
+        empty.cli("node", "thaw", check=True)
         wait_until(lambda: empty.redis("DBSIZE") > 0, 60, "the repair has begun")
         before = empty.redis("DBSIZE")
         beside = other.rate(options.seconds)

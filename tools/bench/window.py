@@ -100,7 +100,7 @@ class Comparison:
         print(f"{self.workload.__name__}: a new host receives {received / 2**20:.1f} MiB, and is ready after {time.monotonic() - began:.0f} s")
         self.newcomer.kill()
         self.seconds_of_download = processor_seconds(self.full) - seconds_before
-        wait_until(lambda: self.full.cli("forget", self.newcomer.name, "--yes").returncode == 0, 60, "the removal of the new host", 1)
+        wait_until(lambda: self.full.cli("cluster", "forget", self.newcomer.name, "--yes").returncode == 0, 60, "the removal of the new host", 1)
 
 
 def main():

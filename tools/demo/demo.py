@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""What `tools/dev up` shows: five nodes receive different data while a partition separates them, then become equal.
+"""What `tools/dev up` shows: five nodes receive different data while a partition separates them, then get back in sync.
 
     demo.py fetch    downloads the package indexes that are used as data, if there is a network
     demo.py up       runs the demonstration, and leaves the five nodes running
-    demo.py assurance    likewise, with a vote, an anchor, evidence and an undo
+    demo.py assurance    demonstrates voting, anchors, audit evidence and undo instead
 """
 import argparse
 import os
@@ -30,9 +30,9 @@ def fetch():
     try:
         os.environ.update(HOST_PROXY)  # For apt. This command starts no nodes.
         indexes.fetch(CACHE)
-        print(f"package indexes of {' and '.join(indexes.RELEASES)}: in {CACHE.relative_to(TOP)}/")
+        print(f"the {' and '.join(indexes.RELEASES)} package indexes are cached in {CACHE.relative_to(TOP)}/")
     except indexes.NotInReach as reason:
-        print(f"no package indexes ({reason}): the demonstration will use generated data", file=sys.stderr)
+        print(f"could not download the package indexes ({reason}); the demo will use generated data", file=sys.stderr)
 
 
 def five_nodes():
@@ -40,7 +40,7 @@ def five_nodes():
     cluster = Cluster(FOLDER, 5, backend=project and Compose(project))
     if not project and any(node.is_running() for node in cluster.nodes):
         sys.exit("these nodes are already running; stop them with tools/dev down")
-    print("Starling: five replicas without a leader")
+    print("Starling demo: five nodes, no leader")
     return cluster
 
 
@@ -60,7 +60,7 @@ def up():
 
 
 def leave(cluster, key):
-    print("\nThe cluster stays up. On this host's loopback:")
+    print("\nThe cluster is still running. You can connect to it from this host:")
     for node in cluster.nodes:
         print(f"   {node.name}   Redis 127.0.0.1:{node.redis_port}   HTTP 127.0.0.1:{node.http_port}")
     first, last = cluster.nodes[0], cluster.nodes[-1]
@@ -68,7 +68,7 @@ def leave(cluster, key):
    tools/dev shell -- redis-cli -p {last.redis_port} GET {key}
    tools/dev shell -- starling --addr 127.0.0.1:{first.redis_port} diff {last.name}
    curl http://127.0.0.1:{first.http_port}/api/v1/status
-Stop it, and remove its data:
+To stop the cluster and delete its data:
    tools/dev down""")
 
 

@@ -36,7 +36,7 @@ def fetch(folder):
         if not _file_of(folder, release):
             _update(folder, release)
         if not _file_of(folder, release):
-            raise NotInReach(f"apt knows no package index of {release}")
+            raise NotInReach(f"apt found no package index for {release}")
 
 
 def load(folder):
@@ -92,7 +92,7 @@ def _update(folder, release):
     own = [(uri, key) for uri, key, kind in targets
            if kind == "deb" and "security" not in uri]
     if not own:
-        raise NotInReach("this system has no source of Debian packages")
+        raise NotInReach("this system has no Debian package source")
     uri, key = own[0]
     here = pathlib.Path(folder) / release
     for part in ("lists/partial", "cache/archives/partial"):

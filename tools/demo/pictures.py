@@ -23,7 +23,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     for node, prefix in zip(cluster.nodes, ("cart", "device", "price", "session", "stock")):
         write(node, prefix, range(8000, 9000), "old")
     cluster.wait_equal()
-    cluster["edge-d"].cli("freeze", check=True)
+    cluster["edge-d"].cli("node", "freeze", check=True)
     write(cluster["edge-d"], "cart", range(8123, 8126), "new")
     write(cluster["edge-b"], "price", range(8200, 8390, 5), "new")
     for name, screen in PICTURES.items():

@@ -53,33 +53,32 @@ class Story:
     # ---- chapters -----------------------------------------------------------------------------
     def partition(self):
         teller = self.teller
-        teller.chapter("Five nodes, partitioned in two")
+        teller.chapter("Split the network in two")
         self.cluster.wait_linked()
         self.cluster.partition(WEST, EAST)
         self.partitioned_at = time.monotonic()
-        teller.fact(f"{' '.join(WEST)}  |  {' '.join(EAST)}    no packet passes between the two")
+        teller.fact(f"{' '.join(WEST)}  |  {' '.join(EAST)}    All traffic between the two sides is blocked.")
 
     def load(self):
         teller = self.teller
         if self.indexes[0].is_generated:
-            teller.chapter("Each side loads different data: generated, because the package indexes of two Debian "
-                           "releases are not available")
+            teller.chapter("Load different data on each side (generated, because Debian's package indexes are not available)")
         else:
-            teller.chapter("Each side loads the package index of another Debian release")
+            teller.chapter("Load the package index of a different Debian release on each side")
         for step, (node, side, index) in enumerate(
                 [("edge-a", self.west, self.indexes[0]), ("edge-d", self.east, self.indexes[1])]):
             took = self.write(node, [(b"SET", *pair) for pair in index.records.items()],
-                              f"{index.release} into {node}")
+                              f"loading the {index.release} index into {node}")
             side.set(step, index.records)
-            again = f"; {index.repeated} names occur twice, the later stanza counts" if index.repeated else ""
-            teller.fact(f"{index.release} into {node} by redis-cli --pipe: {len(index.records):,} keys, "
-                        f"{megabytes(index.size())}, {took:.1f} s{again}")
+            again = f" ({index.repeated} duplicates overwritten)" if index.repeated else ""
+            teller.fact(f"Loaded the {index.release} index into {node} with redis-cli --pipe: {len(index.records):,} keys, "
+                        f"{megabytes(index.size())} in {took:.1f} s{again}.")
         self.await_sides()
-        teller.fact("edge-b, edge-c have received it from edge-a, and edge-e from edge-d: one root on each side")
+        teller.fact("edge-a replicated its data to edge-b and edge-c, and edge-d replicated to edge-e.")
 
     def change(self):
         teller = self.teller
-        teller.chapter("Each side deletes and overwrites keys that the other side has too")
+        teller.chapter("Make conflicting changes on both sides")
         for step, node, side, removed, noted in [
                 (2, "edge-b", self.west, REMOVED_WEST, NOTED_WEST),
                 (3, "edge-e", self.east, REMOVED_EAST, NOTED_EAST)]:
@@ -91,50 +90,50 @@ class Story:
             self.write(node, [(b"SET", *pair) for pair in changed.items()], f"overwrites on {node}")
             side.delete(step, gone)
             side.set(step, changed)
-            teller.fact(f"{node} deletes {' and '.join(removed)} ({len(gone):,}), "
-                        f"overwrites {' and '.join(noted)} ({len(changed):,})")
+            teller.fact(f"{node} deleted {len(gone):,} packages ({', '.join(removed)}) "
+                        f"and overwrote {len(changed):,} ({', '.join(noted)}).")
         self.await_sides()
-        teller.fact("the nodes of each side are equal again")
+        teller.fact("The changes have replicated within each side.")
         while any(self.cluster[a].members()[b]["state"] != "dead" for a, b in self.across()):
             teller.progress("waiting until each side has declared the other dead")
             demand(time.monotonic() - self.partitioned_at < 120, "a node that cannot be reached is found dead")
             time.sleep(0.1)
-        teller.fact(f"{time.monotonic() - self.partitioned_at:.0f} s after the partition each side has declared the other dead, "
-                    "and still serves its clients")
+        teller.fact(f"{time.monotonic() - self.partitioned_at:.0f} s into the partition, each side considers the other dead "
+                    "but continues to serve its clients.")
 
     def compare(self):
         teller = self.teller
-        teller.chapter("The partition ends, but all nodes are frozen first, so that repair waits")
+        teller.chapter("Freeze replication, reconnect the network, and see what differs")
         for node in self.cluster.nodes:
-            self.cli(node.name, "freeze")
+            self.cli(node.name, "node", "freeze")
         self.cluster.heal()
         self.cluster.wait_linked()
         self.quote("edge-a", "diff", "edge-d", "--limit", "3", exit_code=1)
         summary, entries = self.cluster["edge-a"].diff("edge-d")
         truth = self.truth = Difference(self.west, self.east)
-        teller.fact(f"by comparing all loaded keys, {len(truth.keys):,} keys differ:")
+        teller.fact(f"To check this result, the demo compared everything it wrote. It expects {len(truth.keys):,} keys to differ:")
         teller.table(["", "keys"], [
             [f"only on {WEST[0]}'s side", truth.kinds["only_a"]],
             [f"only on {EAST[0]}'s side", truth.kinds["only_b"]],
             ["deleted on one side, live on the other", truth.kinds["deleted"]],
-            ["other value", truth.kinds["value"]],
-            ["reads the same on both sides: the larger stamp wins", truth.kinds["invisible"]]])
+            ["different values"]],
+            ["same value, different timestamps"]]])
         self.demand_found(summary, entries)
-        teller.fact(f"diff lists exactly these: {len(entries):,} keys of {self.total():,}, and for each "
-                    f"the side that wins; {summary['questions']:,} questions, "
-                    f"{megabytes(summary['bytes'])}, {summary['took_ms'] / 1000:.1f} s")
+        teller.fact(f"starling diff found exactly these {len(entries):,} keys out of {self.total():,}, each with the correct "
+                    f"winner ({summary['questions']:,} requests, "
+                    f"{megabytes(summary['bytes'])}, {summary['took_ms'] / 1000:.1f} s).")
 
     def heal(self):
         teller = self.teller
-        teller.chapter("Thaw")
+        teller.chapter("Resume replication and let the nodes repair the differences")
         before = self.counters()
         began = time.monotonic()
         for node in self.cluster.nodes:
-            self.cli(node.name, "thaw")
+            self.cli(node.name, "node", "thaw")
         self.check_all(began)
         self.healed_after = time.monotonic() - began
-        teller.fact(f"all five are equal {self.healed_after:.1f} s after the first thaw "
-                    "(starling check --all, on each of them)")
+        teller.fact(f"All five nodes were in sync after {self.healed_after:.1f} s "
+                    "(confirmed by starling check --all on each node).")
         # A session updates the counters when it ends, which is a cut after its last record.
         wait_until(lambda: not any(node.status()["sessions_open"] for node in self.cluster.nodes), 60,
                    "the end of every session")
@@ -142,15 +141,15 @@ class Story:
 
     def prove(self):
         teller = self.teller
-        teller.chapter("Proof")
+        teller.chapter("Verify the result")
         self.quote("edge-a", "diff", "edge-d", exit_code=0)
         for name in WEST[1:] + EAST:
             summary, entries = self.cluster["edge-a"].diff(name)
             demand(summary["equal"] and not entries, f"edge-a and {name} are equal for diff")
         for node in self.cluster.nodes:
             self.demand_content(node)
-        teller.fact(f"on all five nodes every one of the {self.total():,} keys has the version with the larger stamp: "
-                    f"{self.truth.live_count():,} live, {self.total() - self.truth.live_count():,} deleted, read by MGET")
+        teller.fact(f"Read back all {self.total():,} keys with MGET. Every node has the latest version of each: "
+                    f"{self.truth.live_count():,} live, {self.total() - self.truth.live_count():,} deleted.")
         self.show_conflicts()
 
     def show_conflicts(self):
@@ -167,8 +166,8 @@ class Story:
         demand(not missed and not invented, f"the conflict journals name each key with a lost write and no other; "
                f"{len(missed)} are missing {sorted(missed)[:3]}, {len(invented)} had none {sorted(invented)[:3]}")
         self.quote("edge-a", "conflicts", "list", "--limit", "3", exit_code=0)
-        self.teller.fact(f"{len(lost):,} writes lost to a side that had never seen them: the journals name them all, "
-                         "and keep the values")
+        self.teller.fact(f"{len(lost):,} writes lost a conflict with the other side. The conflict journals list all of them "
+                         "and keep their values.")
 
     # ---- talking to nodes ---------------------------------------------------------------------
     def write(self, name, commands, what):
@@ -206,14 +205,14 @@ class Story:
                       for node in self.cluster.nodes]
             while concurrent.futures.wait(checks, timeout=0.2).not_done:
                 keys = " ".join(f"{node.redis('DBSIZE'):,}" for node in self.cluster.nodes)
-                self.teller.progress(f"{time.monotonic() - began:.0f} s, keys on the nodes: {keys}")
+                self.teller.progress(f"{time.monotonic() - began:.0f} s, keys per node: {keys}")
         for node, check in zip(self.cluster.nodes, checks):
             demand(check.result().returncode == 0,
                    f"check --all on {node.name} within {TIMEOUT} s; it says\n{check.result().stdout}{check.result().stderr}")
 
     def await_sides(self):
         for names, side in ((WEST, self.west), (EAST, self.east)):
-            self.teller.progress(f"waiting for one root on {' '.join(names)}")
+            self.teller.progress(f"waiting for {', '.join(names)} to sync")
             for state in self.cluster.wait_equal(names):
                 demand(state["keys"] == side.live_count() and state["root"]["count"] == len(side.versions),
                        f"{state['name']} holds {side.live_count():,} keys and {len(side.versions):,} records; "
@@ -242,14 +241,14 @@ class Story:
                  megabytes(gained[node.name]["descent_bytes"]),
                  megabytes(gained[node.name]["exchange_bytes_in"] + gained[node.name]["exchange_bytes_out"])]
                 for node in self.cluster.nodes]
-        self.teller.table(["node", "keys", "records lacked", "received", "sessions opened", "descent", "exchange"], rows)
+        self.teller.table(["node", "keys", "records needed", "received", "repairs started", "comparison", "transfer"], rows)
         descent = sum(counters["descent_bytes"] for counters in gained.values())
         exchange = sum(counters["exchange_bytes_in"] + counters["exchange_bytes_out"] for counters in gained.values())
         truth = self.truth
         needed = truth.to_a * len(WEST) + truth.to_b * len(EAST)
-        self.teller.fact(f"{megabytes(truth.bytes)} differed; the total for all nodes that lacked it is {megabytes(needed)}")
-        self.teller.fact(f"moved: {megabytes(exchange)} of exchange ({percent(exchange, needed)} of that), "
-                         f"{megabytes(descent)} of descent ({percent(descent, needed)})")
+        self.teller.fact(f"The two sides differed by {megabytes(truth.bytes)}, so the five nodes needed {megabytes(needed)} in total.")
+        self.teller.fact(f"Repair transferred {megabytes(exchange)} ({percent(exchange, needed)} of that), "
+                         f"plus {megabytes(descent)} ({percent(descent, needed)}) to find the differences.")
 
     # ---- demands ------------------------------------------------------------------------------
     def demand_found(self, summary, entries):

@@ -24,7 +24,7 @@ class Teller:
         for line in lines[:lines_max]:
             self._print(f"   {shortened(line, 140)}")
         if len(lines) > lines_max:
-            self._print(f"   … {len(lines) - lines_max:,} lines more")
+            self._print(f"   … {len(lines) - lines_max:,} more lines")
 
     def table(self, header, rows):
         rows = [header, *[[f"{cell:,}" if isinstance(cell, int) else str(cell) for cell in row]

@@ -37,7 +37,7 @@ need_debootstrap() {
 make_tree() {
   keys=/usr/share/keyrings/debian-archive-keyring.gpg
   proxy=${http_proxy:-$(apt_proxy)}
-  slowly "making a Debian base (about half a minute)" "$top/build/log/debootstrap.log" \
+  slowly "creating a Debian base system (about half a minute)" "$top/build/log/debootstrap.log" \
     env ${proxy:+"http_proxy=$proxy"} debootstrap --variant=minbase \
     $([ ! -e "$keys" ] || echo --keyring="$keys") "${2:-trixie}" "$1" \
     "${MIRROR:-$(debian_mirror | grep . || echo http://deb.debian.org/debian)}" &&
@@ -59,7 +59,7 @@ base_image() {
     return
   fi
   need_debootstrap && [ "$(id -u)" = 0 ] ||
-    give_up "no image to build on: $image cannot be pulled" \
+    give_up "no base image is available because $image could not be pulled" \
       "load it (docker load), or run once as root with debootstrap installed (apt-get install debootstrap)"
   import_tree trixie
 }

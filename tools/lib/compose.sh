@@ -38,17 +38,17 @@ why_no_compose() {
   if [ "${STARLING_CLUSTER:-}" = namespaces ]; then
     echo "STARLING_CLUSTER=namespaces is set"
   elif ! engine_answers; then
-    echo "no container engine answers"
+    echo "Docker is not available"
   elif ! compose_name > /dev/null; then
-    echo "neither docker compose nor docker-compose answers"
+    echo "neither docker compose nor docker-compose is available"
   elif ! engine_socket > /dev/null; then
-    echo "the engine is not on this host"
+    echo "the Docker Engine is on another host"
   fi
 }
 
 need_local_engine() {
-  engine_answers || give_up "no container engine answers; start one, so that \"docker version\" works"
-  engine_socket > /dev/null || give_up "the container engine runs on another host; a local one is needed"
+  engine_answers || give_up "cannot connect to Docker; start it and check that \"docker version\" works"
+  engine_socket > /dev/null || give_up "the Docker Engine is on another host, but this command needs a local one"
 }
 
 # Builds the image starling:dev from the present sources.
@@ -79,7 +79,7 @@ step_client_image() {
   cp "$top/deploy/toolchain/install" "$context"
   printf '%s\n' "FROM $base" 'ARG MIRROR' 'ARG APT_OPTIONS' 'COPY install /' \
     'RUN echo redis-tools | sh /install /dev/stdin' > "$context/Dockerfile"
-  slowly "making an image with redis-cli" "$top/build/log/client-image.log" build_image starling/client:1 "$context"
+  slowly "building an image with redis-cli" "$top/build/log/client-image.log" build_image starling/client:1 "$context"
 }
 
 build_image() { # build_image NAME CONTEXT: with the package sources of this host, on $base.
@@ -99,7 +99,7 @@ verb_image() {
 # Makes the runtime image from what step_prepare_image has collected.
 make_image() {
   base=$(base_image) || return 1
-  slowly "making the runtime image on $base" "$top/build/log/runtime-image.log" \
+  slowly "building the runtime image on $base" "$top/build/log/runtime-image.log" \
     build_image starling:dev "$top/build/image" || return
   for litter in $(unnamed_images); do
     docker image rm "$litter" > /dev/null 2>&1 || true # A container may still use it.

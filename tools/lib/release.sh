@@ -3,13 +3,13 @@
 verb_release() {
   pinned=/dev/null
   if [ $# -gt 0 ]; then
-    [ $# = 2 ] && [ "$1" = --packages ] || give_up "type: tools/dev release, or tools/dev release --packages LIST"
-    grep -qs '^amd64 ' "$2" && grep -qs '^arm64 ' "$2" || give_up "$2 is not the file build-packages.txt of a release"
+    [ $# = 2 ] && [ "$1" = --packages ] || give_up "usage: tools/dev release [--packages LIST]"
+    grep -qs '^amd64 ' "$2" && grep -qs '^arm64 ' "$2" || give_up "$2 is not a build-packages.txt file from a release"
     pinned=$2
   fi
   pinned=$(cat "$pinned") # It may lie in the folder that is emptied below.
-  engine_answers || give_up "a release is built in containers; start an engine, so that \"docker version\" works"
-  [ -z "$(git -C "$top" status --porcelain)" ] || say "changes that are not committed are not part of the release"
+  engine_answers || give_up "releases are built in containers; start Docker and check that \"docker version\" works"
+  [ -z "$(git -C "$top" status --porcelain)" ] || say "uncommitted changes will not be included in the release"
   work=$top/build/dist-work out=$top/build/dist
   rm -rf "$out" "$work/sources" "$work/manuals"
   mkdir -p "$out" "$work/sources" "$work/manuals"
@@ -24,7 +24,7 @@ verb_release() {
   done
   (cd "$out" && sums=$(sha256sum -- *) && echo "$sums" | LC_ALL=C sort -k 2 > SHA256SUMS && du -h --apparent-size -- *)
   tell_stages
-  say "release $version is in $out; to try it: tools/dev test release"
+  say "release $version is in $out; to test it, run: tools/dev test release"
 }
 
 write_release_notes() {
@@ -43,7 +43,7 @@ make_builder() {
   cp -r "$work/sources/tools/release" "$work/builder"
   cp "$work/sources/deploy/toolchain/rocksdb" "$work/builder"
   echo "$pinned" | sed -n "s/^$architecture //p" > "$work/builder/pinned"
-  slowly "$architecture: packages and RocksDB" "$top/build/log/builder-$architecture.log" \
+  slowly "$architecture: installing packages and building RocksDB" "$top/build/log/builder-$architecture.log" \
     docker build --force-rm -t "$builder" --build-arg BASE="$base" --build-arg ARCHITECTURE="$architecture" --build-arg DAY="$(date +%F)" \
     --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
     --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$work/builder"
@@ -53,7 +53,7 @@ make_builder() {
 build_release() {
   rm -rf "${work:?}/$architecture"
   mkdir "$work/$architecture"
-  slowly "$architecture: programs and their packages" "$top/build/log/release-$architecture.log" \
+  slowly "$architecture: building and packaging Starling" "$top/build/log/release-$architecture.log" \
     docker run --rm --init --network none -e OWNER="$(id -u):$(id -g)" -e SOURCE_DATE_EPOCH="$(git -C "$top" log -1 --format=%ct)" \
     -v "$work/sources:/starling:ro" -v "$work/$architecture:/build" -v "$work/manuals:/manuals" -v "$out:/out" \
     "$builder" sh /starling/tools/release/build
@@ -61,8 +61,8 @@ build_release() {
 
 # Tries the files in build/dist on hosts that have never seen a compiler.
 test_release() {
-  [ -e "$top/build/dist/SHA256SUMS" ] || give_up "there is no release in build/dist; type: tools/dev release"
-  need_debootstrap && [ "$(id -u)" = 0 ] || give_up "this test makes Debian roots: run it as root, with debootstrap installed"
+  [ -e "$top/build/dist/SHA256SUMS" ] || give_up "there is no release in build/dist; run: tools/dev release"
+  need_debootstrap && [ "$(id -u)" = 0 ] || give_up "this test creates Debian root file systems; run it as root, with debootstrap installed"
   for suite in bookworm trixie; do
     has_image "starling/base:$suite" || import_tree "$suite" > /dev/null
   done

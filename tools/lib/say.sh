@@ -55,7 +55,7 @@ tell_stages() {
   sort -n "$stages" | awk -v now="$(date +%s)" '
     function clock(seconds) { return sprintf("%d:%02d", seconds / 60, seconds % 60) }
     function row(from, to, what) { printf "%7s %7s   %s\n", clock(from - began), clock(to - from), what }
-    NR == 1 { began = $1; printf "\n%7s %7s   %s\n", "from", "took", "stage (minutes:seconds)"; next }
+    NR == 1 { began = $1; printf "\n%7s %7s   %s\n", "start", "took", "stage (minutes:seconds)"; next }
     { from = $1; to = $2; sub(/^[0-9]+ [0-9]+ /, ""); row(from, to, $0) }
     END { row(began, now, "total") }' >&2
 }

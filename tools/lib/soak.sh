@@ -7,38 +7,38 @@
 # Name, lane, minutes at full length (an estimate, where the steps take no --minutes), and what it runs.
 soak_parts() {
   cat <<'TEXT'
-model      computing  10  fresh random walks of the model of deletes
-mutants    computing   2  the checkers notice the wrong algorithms of tests/support/mutants.py
-properties computing   5  the laws of codecs, merges and the index, with fresh inputs
-power      computing  30  a power loss at every step of the work of 200 stores
-scenes     computing  15  simulations of 1,250 hosts, of halves that unite, and of a whole day
-large      computing  15  fresh simulations of 9 to 100 hosts
-sim-asan   computing  10  fresh simulations under ASan and UBSan
-sim        computing  20  fresh simulations of 2 to 8 hosts
-profiles   computing  24  fresh simulations of each fault profile, also with stars, steady writes and pairs
-pairs      computing  10  fresh simulations of writes that wait for a second host
-votes      computing   3  fresh simulations of voters, of which some lie
-queues     computing  20  fresh simulations of lists and streams
-steady     computing  20  fresh simulations with writers that never pause
-stars      computing  15  fresh simulations of two offices and their shops, 12 to 60 hosts
+model      computing  10  new random walks through the delete model
+mutants    computing   2  verify that the checkers catch the bugs injected by tests/support/mutants.py
+properties computing   5  property tests for codecs, merges and the index, with new inputs
+power      computing  30  a power loss at every step of 200 store workloads
+scenes     computing  15  simulations of 1,250 hosts, two cluster halves merging, and a full day
+large      computing  15  random simulations of 9 to 100 hosts
+sim-asan   computing  10  random simulations under ASan and UBSan
+sim        computing  20  random simulations of 2 to 8 hosts
+profiles   computing  24  random simulations of each fault profile, also with stars, steady writes and pairs
+pairs      computing  10  random simulations of writes that wait for a second node
+votes      computing   3  random simulations of votes with dishonest voters
+queues     computing  20  random simulations of lists and streams
+steady     computing  20  random simulations with writers that never pause
+stars      computing  15  random simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
-month      chaos      15  three months of an office and its shops, with nightly power cuts and old dates
-tsan       chaos      10  daemons under TSan, with faults and typed load
+month      chaos      15  an office and its shops over three months, with nightly power cuts and stale clocks
+tsan       chaos      10  daemons under TSan, with faults and load on all data types
 walk       chaos      30  random faults on 12 nodes, in compose
 kubernetes chaos      70  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
-clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
-valkey     daemons     5  the test suite of Valkey
+clients    daemons    10  libraries, job queues and servers that use Redis; Kubernetes schema validation
+valkey     daemons     5  the Valkey test suite
 crash      daemons    10  200 kills under load
-counters   daemons    10  1,000 restarts of a host that increments a counter while a member is away
+counters   daemons    10  1,000 restarts of a host that increments a counter while a member is offline
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
 founding   daemons     3  ten clusters of eight nodes form from a token, with crashes and partitions
-memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
+memory     daemons    40  peak memory use of every command, with 1 and with 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
-timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
+timed      alone      30  the end-to-end tests one at a time, with wall-clock thresholds enforced
 TEXT
 }
 
@@ -147,7 +147,7 @@ read_soak_options() {
   while [ $# -gt 0 ]; do
     case $1 in
       --list | --help | -h)
-        echo "tools/dev soak [PART...] [--minutes N] [--seed N]: all parts, or these. Builds do not count for --minutes."
+        echo "tools/dev soak [PART...] [--minutes N] [--seed N]: runs all parts by default. Build time does not count towards --minutes."
         echo "part       lane  minutes  what it runs"
         soak_parts
         exit
@@ -158,7 +158,7 @@ read_soak_options() {
         shift
         ;;
       *)
-        soak_parts | cut -d ' ' -f 1 | grep -qxF -e "$1" || give_up "soak has no part or option '$1'; type: tools/dev soak --list"
+        soak_parts | cut -d ' ' -f 1 | grep -qxF -e "$1" || give_up "unknown part or option '$1'; run: tools/dev soak --list"
         wanted_parts="$wanted_parts $1"
         ;;
     esac
@@ -245,9 +245,9 @@ tell_soak() {
     [ ! -e "$results/failed" ] || cat "$results/failed"
     echo
     echo "soak of $(git describe --always --dirty 2> /dev/null), seed $seed, $((($(date +%s) - began_soak + 30) / 60)) min"
-    soak_row part result steps time "summary of its last step, or of the last that failed"
+    soak_row part result steps time "summary of the last step, or of the last failure"
     parts_of . | while read -r part _; do
-      cat "$results/$part.row" 2> /dev/null || soak_row "$part" FAILED - - "it did not run to its end"
+      cat "$results/$part.row" 2> /dev/null || soak_row "$part" FAILED - - "did not finish"
     done
   } | tee "$results/table"
   ! grep -q FAILED "$results/table"

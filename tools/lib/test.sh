@@ -7,8 +7,8 @@ verb_test() {
   shift
   case $kind in
     quick | unit | e2e | suite | clients | manifests | valkey) "test_$kind" "$@" ;;
-    *) give_up "unknown test '$kind'; type tools/dev test, or add one of:" \
-      "  quick, unit, e2e, suite, clients, manifests, valkey, release" ;;
+    *) give_up "unknown test '$kind'; run tools/dev test, or add one of:" \
+      "  quick, unit, e2e, suite, clients, manifests, valkey, kubernetes, release" ;;
   esac
 }
 
@@ -26,23 +26,23 @@ together() {
   return "$outcome"
 }
 
-check_sources() { slowly "rules for sources" "$top/build/log/tidy.log" python3 "$top/tools/tidy/tidy.py"; }
+check_sources() { slowly "source checks" "$top/build/log/tidy.log" python3 "$top/tools/tidy/tidy.py"; }
 
 # ---- quick
 
 test_quick() {
-  [ $# -eq 0 ] || give_up "\"test quick\" takes no arguments; for other folders, type: tools/dev test unit FOLDER..."
+  [ $# -eq 0 ] || give_up "\"test quick\" takes no arguments; to choose directories, run: tools/dev test unit DIR..."
   begin_stages
   folders=$(changed_folders)
   together quick_units quick_others || return
   tell_stages
-  echo "passed: rules for sources, 20 simulations, unit tests of: ${folders:-no folder, because none has changed}"
+  echo "passed: source checks, 20 simulations, unit tests (${folders:-none affected by the changes})"
 }
 
 # Prints the folders of tests/unit that uncommitted changes concern. If there are no such changes, the last commit counts.
 changed_folders() {
   changed=$(git diff --name-only --no-renames HEAD && git ls-files --others --exclude-standard) ||
-    give_up "git cannot tell what has changed; type: tools/dev test unit FOLDER..."
+    give_up "git cannot tell what changed; run: tools/dev test unit DIR..."
   [ -n "$changed" ] || changed=$(git show --first-parent --name-only --no-renames --format=)
   for folder in $(ls tests/unit | grep -vF .); do
     case $folder in
@@ -127,11 +127,11 @@ test_stage() { # test_stage WHAT PRESET CTEST_OPTION...
 
 # ---- single tests
 
-test_unit() { # test_unit [FOLDER...]: folders of src/, or "cli" for the command line client.
+test_unit() { # test_unit [DIR...]: folders of src/, or "cli" for the command line client.
   targets= names=
   for folder; do
     [ -d "tests/unit/$folder" ] ||
-      give_up "no unit tests for '$folder'; these folders have some: $(ls tests/unit | grep -vF . | xargs)"
+      give_up "no unit tests for '$folder'; choose from: $(ls tests/unit | grep -vF . | xargs)"
     targets="$targets starling_${folder}_test" names="${names:+$names|}^unit.$folder\$"
   done
   export UBSAN_OPTIONS=print_stacktrace=1
@@ -148,7 +148,7 @@ need_packages_of() { need_packages $(sed -n 's/^Packages: //p' "$@"); }
 
 test_e2e() {
   program=tests/e2e/test_${1:-}.py
-  [ -e "$program" ] || give_up "no end-to-end test is called '${1:-}'; these exist: $(e2e_names | xargs)"
+  [ -e "$program" ] || give_up "unknown end-to-end test '${1:-}'; choose from: $(e2e_names | xargs)"
   build_for_e2e
   need_packages_of "$program"
   [ "$1" != demonstration ] || fetch
@@ -160,7 +160,7 @@ test_e2e() {
 test_suite() {
   case ${1:-} in
     contract | golden | model | mutants | property | sim) program=starling_$1_test ;;
-    *) give_up "no suite is called '${1:-}'; these exist: contract golden model mutants property sim" ;;
+    *) give_up "unknown suite '${1:-}'; choose from: contract golden model mutants property sim" ;;
   esac
   shift
   build_stage "building" "$chosen" "$program"
@@ -201,7 +201,7 @@ install_libraries() {
 test_valkey() {
   build_stage "building daemon and client" "$chosen" starlingd starling || return
   need_packages tcl
-  [ -d build/valkey/tests ] || slowly "getting the source of Valkey" "$top/build/log/valkey.log" get_valkey || return
+  [ -d build/valkey/tests ] || slowly "downloading the Valkey source" "$top/build/log/valkey.log" get_valkey || return
   watched isolated python3 tests/e2e/clients/valkey_suite.py build/valkey "$@"
 }
 

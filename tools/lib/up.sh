@@ -9,7 +9,7 @@ verb_up() {
   case $* in
     "") story=up ;;
     --assurance) story=assurance ;;
-    *) give_up "up knows no '$*': tools/dev up, or tools/dev up --assurance" ;;
+    *) give_up "unknown option '$*'; run tools/dev up, or tools/dev up --assurance" ;;
   esac
   down_quietly
   mkdir -p "$up_folder"
@@ -17,13 +17,13 @@ verb_up() {
   reason=$(why_no_compose)
   if [ -z "$reason" ]; then
     if ! make_image; then
-      reason="the runtime image cannot be made"
+      reason="the runtime image could not be built"
     elif start_composed; then
-      say "started five containers of starling:dev with $(compose_name); set STARLING_CLUSTER=namespaces for processes"
+      say "started five starling:dev containers with $(compose_name) (set STARLING_CLUSTER=namespaces to use plain processes)"
       demonstrate enter_composed
       return
     else
-      reason="the containers do not start: $(grep -i error "$top/build/log/compose.log" | tail -n 1)"
+      reason="the containers did not start: $(grep -i error "$top/build/log/compose.log" | tail -n 1)"
     fi
   fi
   say "starting five processes $where instead of containers: $reason"
@@ -48,7 +48,7 @@ verb_down() {
   down_quietly
   ! engine_answers || remove_labelled "starling.field=$top" # Left over from "dev chaos" runs that were killed.
   [ ! -e "$top/build/kubernetes/state" ] || STARLING_KUBERNETES='' "$top/tests/kubernetes/local-cluster" down
-  say "the cluster is removed; images and build products stay"
+  say "removed the cluster; images and build output were kept"
 }
 
 down_quietly() {
@@ -100,7 +100,7 @@ start_keeper() {
     if ! is_up || [ $tries -ge 300 ]; then
       docker logs "$up_name" >&2 2> /dev/null || cat "$up_folder/keeper.log" >&2
       down_quietly
-      give_up "the cluster's network could not be set up; the output above says why"
+      give_up "could not set up the cluster's network; see the output above"
     fi
     sleep 0.1
   done
@@ -114,7 +114,7 @@ keeper_by_container() {
   docker run -d --name "$up_name" --label starling.up="$top" --label starling.checkout="$top" \
     --cap-add NET_ADMIN -v "$top:$top" "$@" > /dev/null || {
     docker rm -f "$up_name" > /dev/null 2>&1 || true
-    give_up "the cluster's container did not start. Another cluster may be running, or another program may use" \
+    give_up "the cluster's container did not start. Another cluster may be running, or another program may be using" \
       "one of the local ports $up_ports"
   }
 }
@@ -172,12 +172,12 @@ among() { # The keeper's child is the first process inside. The file "ready" nam
 verb_clean() {
   case ${1:-} in
     "" | --all) ;;
-    *) give_up "clean knows no '$1': tools/dev clean, or tools/dev clean --all" ;;
+    *) give_up "unknown option '$1'; run tools/dev clean, or tools/dev clean --all" ;;
   esac
   verb_down
   [ "${1:-}" = --all ] || {
     for folder in release debug asan tsan image dist-work log; do rm -rf "${top:?}/build/$folder"; done
-    say "build products are removed; the toolchain and caches stay (--all removes them as well)"
+    say "removed the build output; add --all to remove the toolchain and caches too"
     return
   }
   if [ -e "$top/build/installed-debootstrap" ] && [ "$(id -u)" = 0 ]; then
@@ -185,7 +185,7 @@ verb_clean() {
   fi
   rm -rf --one-file-system "$top/build"
   ! engine_answers || remove_images
-  say "everything that this project has put on this machine is removed"
+  say "removed everything that this project installed on this machine"
 }
 
 remove_images() {

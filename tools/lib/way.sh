@@ -40,16 +40,16 @@ choose_way() {
   [ -z "${way:-}" ] || return 0
   mkdir -p "$top/build/log" "$top/build/run"
   if is_native; then
-    way=native where="on this Debian 13"
+    way=native where="on this Debian 13 host"
   elif engine_answers; then
     ensure_image
-    way=container where="in a container of $image"
+    way=container where="in a container ($image)"
   elif can_make_root; then
     ensure_root
-    way=root where="in build/root, a Debian 13 of its own (no container engine answers)"
+    way=root where="in a Debian 13 chroot in build/root (Docker is not available)"
   else
-    give_up "cannot build here: this host is not a Debian 13 with the needed packages, no Docker Engine answers," \
-      "and a Debian 13 can be made here only by root. Any one of these helps:" \
+    give_up "cannot build here: this host is not Debian 13 with the required packages, Docker is not available," \
+      "and only root can create a Debian 13 chroot. Do one of the following:" \
       "  on Debian 13:  apt-get install$(packages | tr -s '\n' ' ')" \
       "  anywhere:      install Docker Engine and get permission to use it (\"docker version\" must work)" \
       "  on Debian or Ubuntu:  apt-get install debootstrap util-linux, and run this as root"

@@ -1,29 +1,29 @@
 # deploy/manual/operations/kubernetes.md explains how to use these values.
 
 kind: StatefulSet      # Or DaemonSet, for one node on each host.
-replicas: 3            # Of a StatefulSet.
+replicas: 3            # Number of pods (StatefulSet only).
 
 image:
   repository: starling
-  tag: ""              # By default, the version of the chart.
+  tag: ""              # Defaults to the chart's appVersion.
   pullPolicy: IfNotPresent
 helperImage: busybox:1.37  # Runs the chart's scripts, because Starling's image has no shell.
 imagePullSecrets: []
 
-# The daemon's memory budget, in MiB or GiB. The container's request and limit follow from it.
+# The daemon's memory budget, in MiB or GiB. The container's request and limit are derived from it.
 memory: 96MiB
-resources: {}          # Overrides single requests and limits.
+resources: {}          # Overrides individual requests and limits.
 
 storage:
-  size: 1Gi            # Of each volume of a StatefulSet.
+  size: 1Gi            # Size of each volume (StatefulSet only).
   className: ""
-  hostPath: ""         # Of a DaemonSet. By default, /var/lib/starling-NAMESPACE/RELEASE.
+  hostPath: ""         # Data directory (DaemonSet only). Defaults to /var/lib/starling-NAMESPACE/RELEASE.
 
-# The nodes that may found the cluster. With "auto", the first install chooses them, and withdraws them
-# when the cluster exists. Otherwise list the first three pods (for a DaemonSet, hosts), and later set [].
+# The nodes that may create the cluster. With "auto", the chart chooses them on first install and clears the list once
+# the cluster exists. Otherwise, list the first three pods (hosts, for a DaemonSet), and set this to [] once they are ready.
 founders: auto
 
-# Founds no cluster. The first pod waits until you have restored a backup through its container "restore".
+# If true, no cluster is created. The first pod waits for you to restore a backup through its "restore" container.
 restore: false
 
 token:
@@ -33,7 +33,7 @@ token:
 # peers.forget_after defaults to 3d, or to 30d if the peer port is exposed.
 settings: {}
 
-# With containers here, the node is their sidecar, and serves only them, at 127.0.0.1:7379.
+# If you list containers here, Starling runs as their sidecar and only accepts clients on 127.0.0.1:7379.
 application:
   containers: []
   volumes: []
@@ -43,11 +43,11 @@ clients:
   passwordSecret: ""   # Key: password. By default, the chart generates RELEASE-password.
   tls: true
   tlsSecret: ""        # Keys: tls.crt, tls.key. By default, the chart generates RELEASE-tls.
-  usersSecret: ""      # Key: users.acl. Replaces the chart's single user, also for a sidecar.
+  usersSecret: ""      # Key: users.acl. Replaces the chart's default user, including in sidecar mode.
 
 # Exposes the peer port to members outside Kubernetes.
 peers:
-  hostPort: 0          # A port on the host of each pod.
+  hostPort: 0          # The port to open on each pod's host.
   service:
     type: ""           # LoadBalancer, NodePort, or ClusterIP behind a TCP relay: creates RELEASE-external.
     nodePort: 0
@@ -55,10 +55,10 @@ peers:
   advertise: ""        # HOST:PORT at which all members reach one pod. May contain $(POD_NAME) and $(HOST_IP).
 
 monitoring:
-  podMonitor: false    # These two need the Prometheus Operator.
+  podMonitor: false    # podMonitor and alerts require the Prometheus Operator.
   alerts: false        # The rules cover all releases, so enable them in only one.
-  labels: {}           # The labels by which your Prometheus selects both.
-  hosts: []            # Further names under which /metrics is requested, such as that of the API server.
+  labels: {}           # Labels that your Prometheus uses to select the PodMonitor and the rules.
+  hosts: []            # Additional host names allowed in requests for /metrics, such as the API server's.
 
 nodeSelector: {}
 tolerations: []

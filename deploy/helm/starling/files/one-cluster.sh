@@ -29,7 +29,7 @@ check() {
 }
 
 if [ "$STAGE" = running ] && [ -n "$FOUNDERS" ]; then
-  echo "the install has not finished, so $FOUNDERS may still found a cluster: run helm upgrade"
+  echo "the install has not finished, so $FOUNDERS could still create a new cluster; run helm upgrade"
   exit 1
 fi
 end=$(($(date +%s) + TIMEOUT))

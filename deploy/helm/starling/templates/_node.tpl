@@ -59,9 +59,9 @@ admin:
   listen: 0.0.0.0:7380
 peers:
   token_file: /etc/starling/token
-  role: hub  # Otherwise a new pod that cannot be dialled at once acts for hours as if it were behind NAT.
+  role: hub  # Otherwise a new pod that is not immediately reachable behaves for hours as if it were behind NAT.
   {{- if or .Values.peers.hostPort .Values.peers.service.type .Values.peers.advertise }}
-  forget_after: 30d  # Hosts outside may be offline for weeks.
+  forget_after: 30d  # Hosts outside Kubernetes may be offline for weeks.
   {{- else }}
   forget_after: 3d
   {{- end }}

@@ -1,13 +1,13 @@
 {{- /* A Service's name begins with a letter. A StatefulSet adds 11 characters to its name, in a label of at most 63. */}}
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,51}$" .Release.Name) }}
-{{- fail "the name of the release must begin with a letter, contain no dot, and have at most 52 characters" }}
+{{- fail "the release name must begin with a letter, contain no dots, and be at most 52 characters long" }}
 {{- end }}
 {{- range $setting, $value := dict "memory" "memory" "peers.founders" "founders" "peers.advertise" "peers.advertise" "peers.token" "token.existingSecret" "admin.hosts" "monitoring.hosts" }}
 {{- $found := $.Values.settings }}
 {{- range splitList "." $setting }}{{ $found = get ($found | default dict) . }}{{ end }}
 {{- if $found }}{{ fail (printf "the chart manages settings.%s: set the value %s instead" $setting $value) }}{{ end }}
 {{- end -}}
-# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
+# Manually listed founders. They are kept out of the pod template so that removing them does not restart any pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:

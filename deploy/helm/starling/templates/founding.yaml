@@ -23,7 +23,7 @@ the founders back, and it outlives an uninstall as the volumes do.
     {{- end }}
   {{- end }}
   {{- if not $names }}
-    {{- fail "cannot choose founders: a StatefulSet needs a replica, and a DaemonSet needs a selected host without taints, and no affinity. List the names of pods or hosts in the value founders" }}
+    {{- fail "cannot choose founders: a StatefulSet needs at least one replica, and a DaemonSet needs a selected host without taints, and no affinity. Set founders to a list of pod or host names" }}
   {{- end }}
   {{- chunk 3 $names | first | join "," }}
 {{- end }}
@@ -51,9 +51,9 @@ the founders back, and it outlives an uninstall as the volumes do.
     {{- $hasVolumes = or $hasVolumes (regexMatch (printf "^data-%s-[0-9]+$" $.Release.Name) .metadata.name) }}
   {{- end }}
   {{- if and $hasVolumes (not $record) }}
-    {{- fail "volumes of this release exist, and may hold a cluster. To use that cluster, pass --set-json 'founders=[]'. If they are empty, delete them or list the founders" }}
+    {{- fail "volumes for this release already exist and may contain a cluster's data. To use that cluster, pass --set-json 'founders=[]'. If they are empty, delete them or list the founders" }}
   {{- else if and $record (not $hasVolumes) }}
-    {{- fail (printf "an earlier release of this name had a cluster, but its volumes are gone. To begin a new cluster, first run: kubectl -n %s delete configmap,secret -l app.kubernetes.io/name=starling,app.kubernetes.io/instance=%s" .Release.Namespace .Release.Name) }}
+    {{- fail (printf "an earlier release of this name had a cluster, but its volumes are gone. To create a new cluster, first run: kubectl -n %s delete configmap,secret -l app.kubernetes.io/name=starling,app.kubernetes.io/instance=%s" .Release.Namespace .Release.Name) }}
   {{- end }}
 {{- end }}
 

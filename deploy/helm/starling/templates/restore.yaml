@@ -37,6 +37,6 @@ become an empty cluster. After the restore these containers hold nothing up, so 
 {{- $isRestoring := dig "spec" "template" "spec" "initContainers" list $existing | toJson | contains `"await-restore"` }}
 {{- $hasFounders := and (kindIs "slice" .Values.founders) .Values.founders }}
 {{- if or (eq .Values.kind "DaemonSet") $hasFounders (and $existing (not $isRestoring)) }}
-{{- fail "restore=true needs a new release of the kind StatefulSet, without listed founders" }}
+{{- fail "restore=true needs a new release with kind=StatefulSet and no list of founders" }}
 {{- end }}
 {{- end }}

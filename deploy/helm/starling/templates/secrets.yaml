@@ -12,7 +12,7 @@ uninstall changes it, and an operator can replace its contents.
 {{- end }}
 
 {{- if and $wanted (not (include "starling.online" .)) }}
-{{- fail (print "without access to Kubernetes, each rendering would generate other Secrets: use --dry-run=server, or create them and set " (values $wanted | sortAlpha | join ", ")) }}
+{{- fail (print "without access to Kubernetes, each rendering would generate different Secrets; use --dry-run=server, or create them and set " (values $wanted | sortAlpha | join ", ")) }}
 {{- end }}
 
 {{- range $key, $_ := $wanted }}

@@ -1,7 +1,7 @@
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
 {{- $application := .Values.application.containers }}
 {{- range .Values.application.volumes }}
-{{- if eq .name "data" }}{{ fail "the volume data holds the node's store and keys: give the application's volume another name" }}{{ end }}
+{{- if eq .name "data" }}{{ fail "the volume name 'data' is reserved for the node's store and keys; give the application's volume another name" }}{{ end }}
 {{- end }}
 {{- $otherKind := $isDaemonSet | ternary "StatefulSet" "DaemonSet" }}
 {{- if lookup "apps/v1" $otherKind .Release.Namespace .Release.Name }}
@@ -80,7 +80,7 @@ spec:
             type: DirectoryOrCreate
         {{- end }}
         {{- include "starling.configVolume" . | nindent 8 }}
-        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-socket, emptyDir: {}}  # Do not share this volume: the socket grants operator permissions.
         - {name: starling-tmp, emptyDir: {}}
         {{- with .Values.application.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- if not $isDaemonSet }}

@@ -1,4 +1,4 @@
-- name: Look for the installed release
+- name: Get the installed version
   ansible.builtin.command: dpkg-query --show --showformat '${db:Status-Status} ${Version}' starling
   register: starling_installed
   changed_when: false

@@ -1,8 +1,8 @@
-# Installs Starling where it is missing, and makes all hosts members of one cluster. It upgrades nothing.
+# Installs Starling where it is missing, and makes all hosts members of one cluster. It never upgrades a host.
 - name: Check the join token
   ansible.builtin.assert:
     that: starling_token | default('') | string | length >= 32
-    fail_msg: Set starling_token to a random word of at least 32 characters, as from "openssl rand -hex 32".
+    fail_msg: Set starling_token to a random string of at least 32 characters, for example from "openssl rand -hex 32".
     quiet: true
 
 - ansible.builtin.import_tasks: facts.yml
@@ -15,17 +15,17 @@
     argv: [starling, init, --name, "{{ starling_name }}"]
     creates: /etc/starling/starling.toml
 
-- name: Ask whether the node runs in a cluster
+- name: Get the node's status
   ansible.builtin.command: starling status --json
   register: starling_status
   changed_when: false
   failed_when: false
 
-- name: Note which hosts are ready members
+- name: Record which hosts are ready members
   ansible.builtin.set_fact:
     starling_is_member: "{{ (starling_status.stdout | default('{}', true) | from_json).ready | default(false) }}"
 
-- name: Install the token, which a running node notices by itself
+- name: Install the token (a running node reloads it automatically)
   ansible.builtin.copy:
     content: "{{ starling_token }}\n"
     dest: /etc/starling/token
@@ -34,7 +34,7 @@
   register: starling_token_file
   no_log: true
 
-# Members do not add it by themselves after an expulsion, or if they were started without a token.
+# Members do not add the token automatically after an expulsion, or if they were started without a token.
 - name: Add a new token to the cluster
   ansible.builtin.command: starling cluster token add /etc/starling/token
   when: starling_token_file is changed and starling_is_member | bool
@@ -47,7 +47,7 @@
       token_file = "/etc/starling/token"
       seeds = {{ starling_seeds | to_json }}
 
-- name: Name the founders, if there is no cluster yet
+- name: Configure the founders if there is no cluster yet
   ansible.builtin.lineinfile:
     path: /etc/starling/starling.toml
     insertafter: '^\[peers\]'
@@ -59,7 +59,7 @@
     - ansible_play_batch | map('extract', hostvars, 'starling_is_member') | map('bool') | select | list | length == 0
   register: starling_founding
 
-# Without waiting, because the founders need each other.
+# Do not wait here, because no founder becomes ready until the others have started.
 - name: Start the node
   ansible.builtin.systemd:
     name: starlingd
@@ -67,7 +67,7 @@
     state: "{{ 'restarted' if starling_founding is changed else 'started' }}"
     no_block: true
 
-- name: Wait until the node has joined and has the data
+- name: Wait until the node has joined and finished its first sync
   ansible.builtin.command: starling status --json
   register: starling_status
   until: (starling_status.stdout | default('{}', true) | from_json).ready | default(false)
@@ -75,7 +75,7 @@
   delay: 3
   changed_when: false
 
-- name: Remove the founders, so that hosts which lose their disks never found a second cluster
+- name: Remove the founders setting so that hosts that lose their disks cannot create a second cluster
   ansible.builtin.lineinfile:
     path: /etc/starling/starling.toml
     regexp: '^founders ='

@@ -1,4 +1,4 @@
-- name: Ask for the architecture
+- name: Detect the architecture
   ansible.builtin.command: dpkg --print-architecture
   register: starling_architecture
   changed_when: false
@@ -10,6 +10,6 @@
     dest: /var/cache/starling.deb
     mode: "0644"
 
-- name: Install the package, which restarts a running node
+- name: Install the package (restarts a running node)
   ansible.builtin.apt:
     deb: /var/cache/starling.deb

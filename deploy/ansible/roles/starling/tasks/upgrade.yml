@@ -1,10 +1,10 @@
-# Upgrades this host if all members are well, and waits until they are well again. Run it on one host at a time.
+# Upgrades this host if all members are healthy, and waits until they are healthy again. Run it on one host at a time.
 - ansible.builtin.import_tasks: facts.yml
 
 - name: Upgrade this host
   when: starling_installed.stdout != 'installed ' ~ starling_version
   block:
-    - name: Check that a host may be upgraded now
+    - name: Check that it is safe to upgrade
       ansible.builtin.command: starling cluster upgrade --check --to {{ starling_version }} --within {{ starling_equal_within }}
       changed_when: false
 
@@ -18,6 +18,6 @@
   changed_when: false
   failed_when: starling_status.rc != 0 or (starling_status.stdout | from_json).version != starling_version
 
-- name: Wait until this host is equal with all members
+- name: Wait until this host is in sync with all members
   ansible.builtin.command: starling check --all --within {{ starling_equal_within }}
   changed_when: false
