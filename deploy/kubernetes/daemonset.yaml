@@ -1,7 +1,7 @@
-# Generated from the Helm chart by tools/manual/manifests.py (a9dfc714d94f4b6a). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (7ec79a2ad7fbd2b2). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
-# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
+# Manually listed founders. They are kept out of the pod template so that removing them does not restart any pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -166,5 +166,5 @@ spec:
               - secret: {name: starling-token, items: [{key: token, path: token}]}
               - secret: {name: starling-password, items: [{key: password, path: password}]}
               - secret: {name: starling-tls, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
-        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-socket, emptyDir: {}}  # Do not share this volume: the socket grants operator permissions.
         - {name: starling-tmp, emptyDir: {}}

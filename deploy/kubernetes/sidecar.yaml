@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (6a2ddf44181891ad). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (22a2535212a58e54). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
@@ -19,7 +19,7 @@ spec:
 
 ---
 # Source: starling/templates/config.yaml
-# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
+# Manually listed founders. They are kept out of the pod template so that removing them does not restart any pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -174,5 +174,5 @@ spec:
                     - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
                     - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
               - secret: {name: shop-token, items: [{key: token, path: token}]}
-        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-socket, emptyDir: {}}  # Do not share this volume: the socket grants operator permissions.
         - {name: starling-tmp, emptyDir: {}}

@@ -73,7 +73,7 @@ def timed(node, *words):
             if peak := re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()):
                 peak_kib = int(peak[1])
             time.sleep(0.02)
-        print(f"{words[0]} {words[1]}: exit {process.returncode}, {time.monotonic() - began:.1f} s, {peak_kib // 1024} MiB", flush=True)
+        print(f"{' '.join(map(str, words))}: exit {process.returncode}, {time.monotonic() - began:.1f} s, {peak_kib // 1024} MiB", flush=True)
         output.seek(0)
         return list(map(json.loads, output))
 
@@ -83,9 +83,9 @@ def comparisons(node, keys, is_mixed, folder):
         for numbers in itertools.batched(range(keys), 5000):
             server.pipeline([("HSET", f"key:{i}", "name", i, "visits", 1) if is_mixed and i % 4 == 1 else ("SET", f"key:{i}", f"{i:0100}")
                              for i in numbers])
-        sides = {"import": f"redis://127.0.0.1:{port}", "export": folder / "file", "backup": folder / "backup"}
+        sides = {"kv import": f"redis://127.0.0.1:{port}", "kv export": folder / "file", "backup create": folder / "backup"}
         for command, side in sides.items():
-            timed(node, command, side)
+            timed(node, *command.split(), side)
         planted = set()
         for i in range(100):
             key = f"key:{i * keys // 100}"
