@@ -20,7 +20,7 @@ from procedures import BLOCKS  # noqa: E402
 from timing import stretched  # noqa: E402
 
 # Times of day, durations, sizes, node ids, the version, and the number of further issues, which depends on the machine.
-VARYING = re.compile(r"\d\d:\d\d:[\d.]+|(?:[\d.,]+ (?:ms|s|min|B|[KMG]iB)\b ?)+|\b[0-9a-f]{16}\b|version [\d.]+|\d+ more issues")
+VARYING = re.compile(r"\d\d:\d\d:[\d.]+|(?:[\d.,]+ (?:ms|s|min|B|[KMGT]iB)\b ?)+|\b[0-9a-f]{16}\b|version [\d.]+|\d+ more issues")
 # These only report a state, which a busy machine may be slow to reach.
 REPEATABLE = re.compile(r"\w+ (status|check .*)\n")
 

@@ -17,16 +17,23 @@ theme:
     - navigation.tabs
     - navigation.tabs.sticky
   palette:
+    - media: "(prefers-color-scheme)"
+      toggle: {icon: material/brightness-auto, name: Switch to light mode}
     - media: "(prefers-color-scheme: light)"
       scheme: default
-      toggle: {icon: material/weather-night, name: Switch to dark mode}
+      toggle: {icon: material/weather-sunny, name: Switch to dark mode}
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
-      toggle: {icon: material/weather-sunny, name: Switch to light mode}
+      toggle: {icon: material/weather-night, name: Follow the system setting}
 extra_css: [manual.css]
 
+plugins:
+  - search:
+      separator: '[\s\-,:=\[\]()"/]+'  # Also find words in brackets, quotes and paths.
+
 markdown_extensions:
-  - pymdownx.highlight
+  - pymdownx.highlight:
+      pygments_lang_class: true
   - pymdownx.superfences
   - toc:
       permalink: true
