@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes the screenshots in deploy/monitoring: the live page of five real nodes, one of which is frozen and misses writes.
+"""Takes the screenshots for the manual: the live page of five real nodes, one of which is frozen and misses writes.
 
 Needs built programs, and Debian's packages chromium-headless-shell, fonts-dejavu-core and optipng:
 
@@ -29,6 +29,6 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     for name, screen in PICTURES.items():
         page = browser.open(f"http://127.0.0.1:{cluster['edge-a'].http_port}/", **screen)
         page.wait("document.querySelector('h1').textContent.includes('edge-d differs in 41 keys')", timeout=60)
-        path = TOP / "deploy/monitoring" / name
+        path = TOP / "deploy/manual/operations" / name
         page.picture(path)
         subprocess.run(["optipng", "-quiet", path], check=True)
