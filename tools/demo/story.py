@@ -116,8 +116,8 @@ class Story:
             [f"only on {WEST[0]}'s side", truth.kinds["only_a"]],
             [f"only on {EAST[0]}'s side", truth.kinds["only_b"]],
             ["deleted on one side, live on the other", truth.kinds["deleted"]],
-            ["different values"]],
-            ["same value, different timestamps"]]])
+            ["different values", truth.kinds["value"]],
+            ["same value, different timestamps", truth.kinds["invisible"]]])
         self.demand_found(summary, entries)
         teller.fact(f"starling diff found exactly these {len(entries):,} keys out of {self.total():,}, each with the correct "
                     f"winner ({summary['questions']:,} requests, "
