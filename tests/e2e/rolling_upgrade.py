@@ -57,7 +57,7 @@ def go_back(writer, member, old_programs):
         node.cli("check", "--all", "--within", "90s", check=True)
         node.cluster.bin_folder = old_programs
         follow({"edge-a": member, "edge-b": node}, "backup.md", "Restore a host", monday=node.name)
-        node.cli("rescue", "discard", "--all", "--yes")
+        node.cli("conflicts", "rescue", "discard", "--all", "--yes")
     return node.status()["id"]
 
 
@@ -77,10 +77,10 @@ def roll(checks, folder):
         first.redis("SET", "counter", 0, "EXAT", END)
         for key in ("deleted by the new", "deleted by the old"):
             first.redis("HSET", key, "f", "v")
-        first.cli("upgrade", "--check", "--within", "60s", check=True)
+        first.cli("cluster", "upgrade", "--check", "--within", "60s", check=True)
         writers = [Writer(node) for node in cluster.nodes]
         let_write(writers)
-        second.cli("backup", folder / f"starling-{second.name}", check=True)
+        second.cli("backup", "create", folder / f"starling-{second.name}", check=True)
         for node, writer in zip(cluster.nodes, writers):
             if node.index == HOSTS // 2:
                 with checks.case(f"{second.name} goes back, takes writes, and is upgraded again"):

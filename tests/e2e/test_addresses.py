@@ -66,7 +66,7 @@ def run(hosts, checks):
         restart(hosts, [71, 72, 73])
         contains(first.cli("doctor").stdout, "starling cluster meet ADDRESS")
         for host in rest:
-            done = host.cli("meet", f"{NETWORK}.71:7381", "--yes")
+            done = host.cli("cluster", "meet", f"{NETWORK}.71:7381", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
         wait_linked(hosts)
     if pathlib.Path("/proc/net/if_inet6").exists():
@@ -76,7 +76,7 @@ def run(hosts, checks):
                 host.run("ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad")
             wait_until(lambda: all("advertises the address [fd00:" in host.log_tail() for host in hosts), 10, "the announcements", 0.1)
             for host in rest:
-                host.cli("meet", "[fd00::1]:7381", "--yes", check=True)
+                host.cli("cluster", "meet", "[fd00::1]:7381", "--yes", check=True)
             wait_until(lambda: all(one["address"].startswith("[fd00:") for one in first.others()), FOUND_WITHIN, "the new addresses")
             wait_linked(hosts)
             first.cli("invite", check=True)

@@ -132,7 +132,7 @@ def live(folder):
         with checks.case("each metric in the rules exists"):
             used = {name for rule in prometheus.rules() for name in re.findall(r"\bstarling_\w+", rule["query"])}
             # Some exist only while a member holds back the purge of a delete.
-            b.cli("freeze", check=True)
+            b.cli("node", "freeze", check=True)
             a.redis("DEL", "edge-a:0")
             wait_until(lambda: used <= metric_names(a), 60, lambda: f"metrics {used - metric_names(a)}", interval=0.2)
 

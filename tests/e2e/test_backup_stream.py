@@ -123,7 +123,7 @@ def interruptions():
         wait_until(lambda: not os.path.exists(snapshot), 10, "the removal")
     with checks.case("a slow, stalled or vanished reader leaves no snapshot, and disturbs no other"):
         backups = []
-        node.cli("freeze", check=True)
+        node.cli("node", "freeze", check=True)
         equal(node.status()["frozen"], True)
         for _ in range(3):
             backups.append(start("backup", "-", bufsize=0))

@@ -161,17 +161,17 @@ def data(node):
         equal(cli(node, "get", "cli:none", code=NO), b"")
         cli(node, "set", b"cli:\xff\n", "x", "--ttl", "1h")
         assert 3600 - stretched(10) < node.redis("TTL", b"cli:\xff\n") <= 3600
-        equal(cli(node, "scan", "--prefix", "cli:").splitlines(),
+        equal(cli(node, "kv", "scan", "--prefix", "cli:").splitlines(),
               [b"cli:a", b"cli:bin", b"cli:empty", b"cli:\\xff\\n"])
-        equal([line.get("key_b64") for line in lines(cli(node, "scan", "--prefix", "cli:", "--json"))],
+        equal([line.get("key_b64") for line in lines(cli(node, "kv", "scan", "--prefix", "cli:", "--json"))],
               [None, None, None, "Y2xpOv8K"])
-        equal(len(cli(node, "scan", "--limit", "2").splitlines()), 2)
+        equal(len(cli(node, "kv", "scan", "--limit", "2").splitlines()), 2)
         equal(lines(cli(node, "get", "cli:a", "--json"))[0]["value"], "one")
         equal(lines(cli(node, "get", "cli:none", "--json", code=NO))[0]["found"], False)
         equal(lines(cli(node, "del", "cli:a", "cli:none", "--json"))[0]["deleted"], 1)
         cli(node, "del", "cli:a", code=NO)
         node.redis("MSET", *(word for i in range(2500) for word in (f"many[*]:{i:04}", i)))
-        equal(len(cli(node, "scan", "--prefix", "many[*]:").splitlines()), 2500)
+        equal(len(cli(node, "kv", "scan", "--prefix", "many[*]:").splitlines()), 2500)
         node.redis("DEL", *(f"many[*]:{i:04}" for i in range(2500)))
     with checks.case("a refusal of the node is printed in its words: exit 2"):
         done = subprocess.run([node.cluster.binary("starling"), "--addr", str(node.socket_path), "set", "big",
@@ -192,9 +192,9 @@ def divergence(cluster):
         cli(a, "set", "both", "old")
         cli(a, "set", "gone", "x")
         cli(a, "check", "--all", "--within", "30s")
-        contains(cli(a, "freeze").decode(), "edge-a is frozen", "next: starling node thaw")
-        equal(lines(cli(b, "freeze", "--json"))[0], {"type": "freeze", "name": "edge-b", "frozen": True})
-        cli(c, "freeze", "-q")
+        contains(cli(a, "node", "freeze").decode(), "edge-a is frozen", "next: starling node thaw")
+        equal(lines(cli(b, "node", "freeze", "--json"))[0], {"type": "freeze", "name": "edge-b", "frozen": True})
+        cli(c, "node", "freeze", "-q")
         c.stop()
         c.start().wait_ready()
         for node in (a, c):
@@ -281,7 +281,7 @@ def divergence(cluster):
         equal([node.status()["root"] for node in cluster.nodes], before)
     with checks.case("after thaw all members hold the records with the larger stamps; check and diff: exit 0"):
         for node in cluster.nodes:
-            contains(cli(node, "thaw").decode(), "has resumed replication")
+            contains(cli(node, "node", "thaw").decode(), "has resumed replication")
         cli(a, "check", "--all", "--within", "60s")
         contains(cli(a, "diff", "edge-b").decode(), " 0 keys differ")
         equal(keys_of(cli(b, "diff", "edge-c", "--json"))[1]["equal"], True)
@@ -291,10 +291,10 @@ def divergence(cluster):
 
 def recovery(node):
     with checks.case("rescue: an empty list; a key that is not on the list: exit 1"):
-        contains(cli(node, "rescue", "list").decode(), "the rescue list is empty")
-        equal(lines(cli(node, "rescue", "list", "--json"))[0]["left"], 0)
-        contains(cli(node, "rescue", "apply", "k", "--yes", code=NO).decode(), "1 not on the list")
-        equal(lines(cli(node, "rescue", "discard", "--all", "--json"))[-1]["discarded"], 0)
+        contains(cli(node, "conflicts", "rescue", "list").decode(), "the rescue list is empty")
+        equal(lines(cli(node, "conflicts", "rescue", "list", "--json"))[0]["left"], 0)
+        contains(cli(node, "conflicts", "rescue", "apply", "k", "--yes", code=NO).decode(), "1 not on the list")
+        equal(lines(cli(node, "conflicts", "rescue", "discard", "--all", "--json"))[-1]["discarded"], 0)
     with checks.case("a client on TCP that has shown no password cannot change the node"):
         for words in (("FREEZE",), ("FORGET", "edge-b"), ("INVITE",), ("RESCUE", "LIST"), ("PAST", "0", "AT", "0"),
                       ("UNDO", "0", "SINCE", "0", "UNTIL", "0", "KEY", "k")):
@@ -303,19 +303,19 @@ def recovery(node):
             except ReplyError as error:
                 contains(str(error), "NOPERM", "unix socket")
     with checks.case("verify reads all stored records, range by range, and finds no error"):
-        contains(cli(node, "verify").decode(), "intact: ")
+        contains(cli(node, "node", "verify").decode(), "intact: ")
         before = status = None
         while before is None or before["leaves"] != status["leaves"]:  # Purged tombstones have joined leaves meanwhile.
             before = node.status()
-            found = lines(cli(node, "verify", "--repair", "--json"))[0]
+            found = lines(cli(node, "node", "verify", "--repair", "--json"))[0]
             status = node.status()
         equal((found["sound"], found["leaves"], found["corrupt"]), (True, status["leaves"], 0))
         assert found["records"] >= status["keys"], (found, status["keys"])
-        part = lines(cli(node, "verify", "--prefix", "no such key", "--json"))[0]
+        part = lines(cli(node, "node", "verify", "--prefix", "no such key", "--json"))[0]
         equal((part["sound"], part["leaves"]), (True, 1))
     with checks.case("adopt does nothing on a node that is current"):
-        contains(cli(node, "adopt").decode(), "nothing to do: edge-a is up to date")
-        equal(lines(cli(node, "adopt", "--yes", "--json"))[0]["adopted"], False)
+        contains(cli(node, "node", "adopt").decode(), "nothing to do: edge-a is up to date")
+        equal(lines(cli(node, "node", "adopt", "--yes", "--json"))[0]["adopted"], False)
     with checks.case("status, INFO and metrics show that the node is current and the rescue list empty"):
         contains(cli(node, "status", "--verbose").decode(), "horizon", "up to date: has every record older than the horizon")
         status = node.status()

@@ -31,7 +31,7 @@ def wait_new_id(node, former):
 
 def forget(node, former):
     contains(node.cli("status").stdout, f"starling cluster forget {former}")
-    wait_until(lambda: node.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
+    wait_until(lambda: node.cli("cluster", "forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
     wait_until(lambda: all(one.status()["roster_members"] == 2 for one in node.cluster.nodes), 30, "the new roster")
 
 
@@ -64,9 +64,9 @@ def one_host(cluster, clock):
         equal(a.redis("MGET", "session", "configuration"), [b"1", b"old"])
         a.redis("SET", "meanwhile", 1)
     with checks.case("clock follow needs a confirmation, a member, and a corrected date"):
-        contains(b.cli("clock", "follow", a.name).stderr, "starling node clock follow edge-a --yes")
-        equal(b.cli("clock", "follow", "nobody", "--yes").returncode, 2)
-        contains(b.cli("clock", "follow", a.name, "--yes").stderr, "date")
+        contains(b.cli("node", "clock", "follow", a.name).stderr, "starling node clock follow edge-a --yes")
+        equal(b.cli("node", "clock", "follow", "nobody", "--yes").returncode, 2)
+        contains(b.cli("node", "clock", "follow", a.name, "--yes").stderr, "date")
     with checks.case("when its date is corrected, the node goes back under a new id"):
         clock.set_ahead(0)
         wait_new_id(b, former)
@@ -76,10 +76,10 @@ def one_host(cluster, clock):
         for node in cluster.nodes:
             equal(node.redis("GET", "configuration"), b"old", node.name)
             equal(node.redis("GET", "only here"), None, node.name)
-        listed = b.cli("rescue", "list", check=True).stdout
+        listed = b.cli("conflicts", "rescue", "list", check=True).stdout
         contains(listed, "configuration", "only here")
         b.redis("SET", "configuration", "the real last word")
-        applied = b.cli("rescue", "apply", "only here", "--yes")
+        applied = b.cli("conflicts", "rescue", "apply", "only here", "--yes")
         equal(applied.returncode, 0, applied.stdout + applied.stderr)
         cluster.wait_equal()
         equal(a.redis("GET", "configuration"), b"the real last word")
@@ -87,14 +87,14 @@ def one_host(cluster, clock):
     with checks.case("no job is delivered while the list has the removal of one"):
         with b.connect() as client:
             contains(str(client.pipeline([read_log])[0]), "starling conflicts rescue list")
-        b.cli("rescue", "apply", "queue", "--yes", check=True)
+        b.cli("conflicts", "rescue", "apply", "queue", "--yes", check=True)
         equal((b.redis("LLEN", "queue"), b.redis(*read_log)), (0, None))
     with checks.case("elements on the list are added to their keys, and increments to their counters"):
-        contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
+        contains(b.cli("conflicts", "rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
         b.redis("HSET", "retyped", "f", "v")
-        b.cli("rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
-        contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "wrong type")
-        contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
+        b.cli("conflicts", "rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
+        contains(b.cli("conflicts", "rescue", "apply", "retyped", "--yes").stdout, "wrong type")
+        contains(b.cli("conflicts", "rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
         follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})
         cluster.wait_equal()
         equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
@@ -102,7 +102,7 @@ def one_host(cluster, clock):
         equal((a.redis("LRANGE", "jobs", 0, -1), a.redis("XRANGE", "log", "-", "+")[0][1]), ([b"1", b"2"], [b"n", b"1"]))
         assert b.redis(*read_log), "the group has skipped the entry"
         assert a.redis("TTL", "user") > 0
-        b.cli("verify", check=True)
+        b.cli("node", "verify", check=True)
     with checks.case("once the old id is forgotten, doctor passes"):
         forget(b, former)
         wait_until(lambda: not any(node.cli("doctor").returncode for node in (a, b)), 30, lambda: a.cli("doctor").stdout, 0.5)
@@ -133,13 +133,13 @@ def unseen_correction(cluster, clock):
         follow({"here": b}, "clocks.md", "Choose a side")
         wait_new_id(b, former)
         cluster.wait_equal()
-        contains(b.cli("rescue", "list").stdout, "first", "second")
+        contains(b.cli("conflicts", "rescue", "list").stdout, "first", "second")
         forget(b, former)
     with checks.case("the operator can also choose the side that is ahead"):
         clock.set_ahead(1000 * DAY_NS)
         b.redis("SET", "configuration", "early")
         wait_apart(a)
-        a.cli("clock", "follow", b.name, "--yes", check=True)
+        a.cli("node", "clock", "follow", b.name, "--yes", check=True)
         cluster.wait_equal()
         equal(a.redis("GET", "configuration"), b"early")
 
@@ -159,8 +159,8 @@ def all_hosts(cluster, clock):
         b.start().wait_ready()
         for name, options in ("present", ()), ("past", ("--at", "1s")):
             file = cluster.folder / name
-            contains(a.cli("export", file, "--prefix", "configuration", *options, check=True).stderr, "based on the host's clock")
-            b.cli("import", file, check=True)
+            contains(a.cli("kv", "export", file, "--prefix", "configuration", *options, check=True).stderr, "based on the host's clock")
+            b.cli("kv", "import", file, check=True)
             assert 3300 < b.redis("TTL", "configuration") <= 3601, name
             b.redis("DEL", "configuration")
         assert b.status()["clock_lead_ms"] < 1000

@@ -23,7 +23,7 @@ checks = Checks()
 def apply(node, folder, name, version, rules):
     file = folder / "rules.toml"
     file.write_text(f'id = "{name}"\nversion = {version}\nthreshold = 0.5\n{rules}\n')
-    node.cli("spec", "apply", file, "--yes", check=True)
+    node.cli("policy", "spec", "apply", file, "--yes", check=True)
 
 
 def health(node, code, *words):
@@ -33,7 +33,7 @@ def health(node, code, *words):
 
 
 def report(node, period="30d"):
-    return json.loads(node.cli("report", "--period", period, "--json", check=True).stdout.splitlines()[0])
+    return json.loads(node.cli("audit", "report", "--period", period, "--json", check=True).stdout.splitlines()[0])
 
 
 def anchors_since(second):
@@ -50,7 +50,7 @@ def scores(node, folder, clock):
     with checks.case("a check that cannot be made leaves its specification incomplete in every view"):
         apply(node, folder, "B", 1, "[check.clock]\nweight = 3\n[check.scrub]")
         wait_until(lambda: "B is incomplete" in node.cli("top", "--once").stdout, 30, "a verdict about B", interval=0.2)
-        for text in (health(node, 2), node.cli("spec", "list").stdout, node.cli("report").stdout):
+        for text in (health(node, 2), node.cli("policy", "spec", "list").stdout, node.cli("audit", "report").stdout):
             contains(text, "75.0 % (incomplete)")
         equal(node.metrics()["starling_rules_score"], 0.75)
         health(node, 2, "--in", "1h")
@@ -81,14 +81,14 @@ def scores(node, folder, clock):
         equal([(one["check"], one["interrupted"]) for one in report(node)["violations"]][:2], [("disk", False), ("memory", True)])
         equal([one for one in report(node, "28d")["violations"] if one["check"] == "disk"], [])
         file = folder / "report.txt"
-        file.write_text(node.cli("report", "--period", "30d", "--full", check=True).stdout)
+        file.write_text(node.cli("audit", "report", "--period", "30d", "--full", check=True).stdout)
         contains(file.read_text(), "the daemon stopped", "the daemon started", "the daemon was not running")
         contains(file.read_text(), ": intact.", '"sound":true')
-        node.cli("report", "verify", file, check=True)
-        equal(node.cli("report", "show", file).stdout, file.read_text())
+        node.cli("audit", "report", "verify", file, check=True)
+        equal(node.cli("audit", "report", "show", file).stdout, file.read_text())
         file.write_text(file.read_text().replace('"check":"disk"', '"check":"clock"'))
-        equal(node.cli("report", "show", file).returncode, 1)
-        contains(node.cli("report", "--period", "31d").stderr, "--period 30d")
+        equal(node.cli("audit", "report", "show", file).returncode, 1)
+        contains(node.cli("audit", "report", "--period", "31d").stderr, "--period 30d")
 
     with checks.case("a date in a specification moves neither an event nor the first start"):
         apply(node, folder, "A", 4, '[check.history]\nmin = "30d"\n' + anchors_since(began - 3600))
@@ -100,12 +100,12 @@ def scores(node, folder, clock):
     with checks.case("an erased history is too short, and anchors begin nevertheless"):
         node.cli("history", "erase", "--everything", "--yes", check=True)
         health(node, 1, "A")
-        node.cli("spec", "remove", "A", "--yes", check=True)
+        node.cli("policy", "spec", "remove", "A", "--yes", check=True)
         apply(node, folder, "C", 1, "[check.history]\n" + anchors_since(began))
         health(node, 1, "C")
 
     with checks.case("a node without enough values forecasts nothing"):
-        contains(node.cli("forecast", check=True).stdout, "no change", "not scored yet: 0 of 7 days")
+        contains(node.cli("node", "forecast", check=True).stdout, "no change", "not scored yet: 0 of 7 days")
 
 
 def forecasts(node, clock):
@@ -121,7 +121,7 @@ def forecasts(node, clock):
         node.stop()
         node.start().wait_ready()
         wait_until(lambda: keys()["in_an_hour"] == 2430, 30, keys)
-        print(node.cli("forecast", check=True).stdout)
+        print(node.cli("node", "forecast", check=True).stdout)
         equal(len(report(node)["hours"]) > 242, True)
 
 
@@ -129,14 +129,14 @@ def full_disk(cluster, folder, disk):
     a, b = checks.nodes = cluster.nodes
     with checks.case("a node with a full disk vouches for nothing, and a restart keeps its violations"):
         apply(a, folder, "A", 1, '[check.encryption]\n[check.disk]\nmin = "15%"')
-        a.cli("anchors", "start", "--spec", "A", "--yes", check=True)
-        wait_until(lambda: a.cli("anchors").returncode == 0, 60, "a confirmed hour", interval=0.5)
-        wait_until(lambda: "2 of 2" in b.cli("spec", "list").stdout, 60, "both comply", interval=0.5)
+        a.cli("audit", "anchors", "start", "--spec", "A", "--yes", check=True)
+        wait_until(lambda: a.cli("audit", "anchors").returncode == 0, 60, "a confirmed hour", interval=0.5)
+        wait_until(lambda: "2 of 2" in b.cli("policy", "spec", "list").stdout, 60, "both comply", interval=0.5)
         (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (4 << 20)))
         wait_until(lambda: "disk" in [one["check"] for one in report(a)["violations"]], 30, "the violation", interval=0.5)
-        wait_until(lambda: "its disk is full" in a.cli("anchors").stderr, 30, "the reason", interval=0.5)
-        equal(a.cli("anchors").returncode, 1)
-        wait_until(lambda: not re.search("edge-a .* complies", b.cli("spec", "show", "A").stdout), 30, "the peer knows", interval=0.5)
+        wait_until(lambda: "its disk is full" in a.cli("audit", "anchors").stderr, 30, "the reason", interval=0.5)
+        equal(a.cli("audit", "anchors").returncode, 1)
+        wait_until(lambda: not re.search("edge-a .* complies", b.cli("policy", "spec", "show", "A").stdout), 30, "the peer knows", interval=0.5)
         a.stop()
         (disk / "filler").unlink()
         a.start().wait_ready()

@@ -65,11 +65,11 @@ def restart(node):
 
 def deliver_half(office, peer):
     """The peer refuses the first key of release 3 and takes the later writes. The office dies before a repair."""
-    peer.cli("freeze", check=True)
+    peer.cli("node", "freeze", check=True)
     refused = peer.status()["counters"]["rumours_refused"]
     office.redis("MSET", "release:3:port", 8003, "release:3:upstream", "10.0.0.7")
     wait_until(lambda: peer.status()["counters"]["rumours_refused"] >= refused + 2, 60, "refused writes")
-    peer.cli("thaw", check=True)
+    peer.cli("node", "thaw", check=True)
     office.redis("EVAL", "redis.call('HDEL', 'flags', 'old') redis.call('DEL', 'paused') redis.call('SET', 'cfg:current', 3)", 0)
     wait_for_value(peer, "cfg:current", b"3")
     office.kill()
@@ -83,11 +83,11 @@ def releases(office, peer, shop):
         expect(output, ":8001;")
 
     with checks.case("the office's setting wins over the later default of an offline shop"):
-        wait_until(lambda: all("prefer" in node.cli("precedents", "list").stdout for node in (office, peer, shop)), 60, "the rule")
-        shop.cli("freeze", check=True)
+        wait_until(lambda: all("prefer" in node.cli("conflicts", "rules", "list").stdout for node in (office, peer, shop)), 60, "the rule")
+        shop.cli("node", "freeze", check=True)
         office.redis("SET", "cfg:currency", "CHF")
         shop.redis("SET", "cfg:currency", "EUR")
-        shop.cli("thaw", check=True)
+        shop.cli("node", "thaw", check=True)
         office.cluster.wait_equal()
         equal({node.redis("GET", "cfg:currency") for node in (office, peer, shop)}, {b"CHF"})
 
@@ -133,7 +133,7 @@ def releases(office, peer, shop):
         restart(shop)
         with applying(shop) as (_, output):
             expect(output, ":8002;")
-        shop.cli("backup", shop.folder / "backup", check=True)
+        shop.cli("backup", "create", shop.folder / "backup", check=True)
         shop.kill()
 
     with checks.case("a peer with half of a release proves nothing, nor does a restart"):
@@ -156,7 +156,7 @@ def releases(office, peer, shop):
             expect(output, "applied")
 
     with checks.case("watch says that it waits, until another host publishes a release"):
-        peer.cli("forget", office.name, "--expel", "--yes", check=True)
+        peer.cli("cluster", "forget", office.name, "--expel", "--yes", check=True)
         with running(shop, "starling watch cfg:current --initial --exec 'cat $STARLING_CHANGES'") as (_, output):
             expect(output, "waiting to run the command")
             publish(peer, 4)
@@ -166,9 +166,9 @@ def releases(office, peer, shop):
     with checks.case("a cluster that begins from a backup applies its release"):
         shop.cluster.stop()
         shutil.rmtree(shop.folder / "data")
-        shop.cli("restore", shop.folder / "backup", "--config", shop.config_path, check=True)
+        shop.cli("backup", "restore", shop.folder / "backup", "--config", shop.config_path, check=True)
         shop.start()
-        wait_until(lambda: shop.cli("adopt", "--yes").returncode == 0, 60, "adopt", 0.2)
+        wait_until(lambda: shop.cli("node", "adopt", "--yes").returncode == 0, 60, "adopt", 0.2)
         with applying(shop) as (_, output):
             expect(output, ":8002;")
 

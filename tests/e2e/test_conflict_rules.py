@@ -27,7 +27,7 @@ CASES = [
 
 
 def precedents(node):
-    shown = json.loads(node.cli("precedents", "list", "--json", check=True).stdout)
+    shown = json.loads(node.cli("conflicts", "rules", "list", "--json", check=True).stdout)
     return {one["prefix"]: one for one in shown["precedents"] if one["in_force"]}, shown["advice"]
 
 
@@ -77,14 +77,14 @@ def main(folder):
                                 (("add", "prefer", "--prefix", "x", "--prefer", "nobody"), "there is no member nobody"),
                                 (("add", "max", "--prefix", "x", "--until", "soon"), "not a date"),
                                 (("revoke", "12"), "there is no active conflict rule 12")]:
-                done = a.cli("precedents", *words)
+                done = a.cli("conflicts", "rules", *words)
                 equal(done.returncode, 2, done.stdout + done.stderr)
                 contains(done.stderr, said)
 
         with checks.case("all nodes read the same value, made as the rule says"):
             for prefix, rule, *_ in CASES:
                 if rule:
-                    a.cli("precedents", "add", *rule, "--prefix", prefix, check=True)
+                    a.cli("conflicts", "rules", "add", *rule, "--prefix", prefix, check=True)
             wait_for_rules(cluster, [prefix for prefix, rule, *_ in CASES if rule])
             apart(cluster, [("SET", prefix + "1", ours) for prefix, _, ours, _, _ in CASES],
                   [("SET", prefix + "1", theirs) for prefix, _, _, theirs, _ in CASES])
@@ -96,7 +96,7 @@ def main(folder):
 
         with checks.case("a rule that is in force already is not added again"):
             known = precedents(b)[0]["max:"]["id"]
-            contains(b.cli("precedents", "add", "max", "--prefix", "max:", check=True).stdout, known)
+            contains(b.cli("conflicts", "rules", "add", "max", "--prefix", "max:", check=True).stdout, known)
 
         with checks.case("also after a restart"):
             c.stop()
@@ -134,7 +134,7 @@ def main(folder):
 
         with checks.case("precedents test shows what a rule would have changed"):
             apart(cluster, [("MSET", "stock:1", "7", "stock:2", "4")], [("MSET", "stock:1", "5", "stock:2", "6")])
-            shown = a.cli("precedents", "test", "max", "--prefix", "stock:", check=True)
+            shown = a.cli("conflicts", "rules", "test", "max", "--prefix", "stock:", check=True)
             contains(shown.stdout, "stock:1")
             assert "stock:2" not in shown.stdout, shown.stdout
             contains(shown.stdout + shown.stderr, "1 conflict of 2")
@@ -148,7 +148,7 @@ def main(folder):
             equal(precedents(c)[0]["stock:"]["after"], "stock:1")
 
         with checks.case("a rule ends when it is revoked"):
-            done = b.cli("precedents", "revoke", precedents(b)[0]["stock:"]["id"], check=True)
+            done = b.cli("conflicts", "rules", "revoke", precedents(b)[0]["stock:"]["id"], check=True)
             contains(done.stdout, "was revoked")
             wait_until(lambda: all("stock:" not in precedents(node)[0] for node in cluster.nodes), 20, "the end of the rule")
             apart(cluster, [("SET", "stock:3", "7")], [("SET", "stock:3", "5")])
@@ -159,14 +159,14 @@ def main(folder):
             apart(cluster, [("SET", key, "a\nb") for key in keys], [("SET", key, "b\nc") for key in keys])
             for key in keys[:29]:
                 a.cli("conflicts", "restore", key, "--value", "a\nb\nc", check=True)
-            wait_until(lambda: a.cli("precedents", "list").returncode == 0, 5, "a list")
+            wait_until(lambda: a.cli("conflicts", "rules", "list").returncode == 0, 5, "a list")
             equal(precedents(a)[1], [])
             for key in keys[29:]:
                 a.cli("conflicts", "restore", key, check=True)
             wait_until(lambda: any(one["decisions"] == 31 for one in precedents(a)[1]), 10, "advice after all decisions")
             advice = precedents(a)[1][0]
             equal((advice["rule"], advice["hits"], advice["decisions"], advice["prefix"]), ("union", 29, 31, "seat:"))
-            contains(a.cli("precedents", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
+            contains(a.cli("conflicts", "rules", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
     checks.end()
 
 

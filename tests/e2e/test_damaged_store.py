@@ -101,7 +101,7 @@ def lose_metadata(cluster):
     cluster.wait_linked().wait_equal()
     contains(b.log(), "will rejoin its cluster under a new id")
     contains(b.cli("doctor").stdout, f"starling cluster forget {old}")
-    b.cli("forget", old, "--yes", check=True)
+    b.cli("cluster", "forget", old, "--yes", check=True)
     equal(a.redis("GET", "unsent"), b"v")
     check(b)
 

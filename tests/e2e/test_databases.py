@@ -55,10 +55,10 @@ def separate(cluster):
         equal(cli(a, "--db", "7", "get", "same"), "in 7")
         contains(cli(a, "--db", "7", "why", "same"), "all agree")
         cli(a, "--db", "16", "get", "same", code=2)
-        cli(b, "freeze")
+        cli(b, "node", "freeze")
         client(a, 7).set("same", "changed")
         contains(cli(a, "diff", "edge-b", code=1), "*  db7 same ")
-        cli(b, "thaw")
+        cli(b, "node", "thaw")
         cluster.wait_equal(timeout=30)
 
 

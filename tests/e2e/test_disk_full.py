@@ -157,7 +157,7 @@ def purge_on_full_disk(cluster, disk):
     a.stop()  # Now only repair can bring them.
     a.start().wait_ready()
     b.start()
-    wait_until(lambda: a.cli("forget", lost.name, "--yes").returncode == 0, 120, "the lost member is forgotten", interval=1)
+    wait_until(lambda: a.cli("cluster", "forget", lost.name, "--yes").returncode == 0, 120, "the lost member is forgotten", interval=1)
     wait_until(lambda: a.status()["tombstones"] == 0 and b.status()["tombstones"] == 0, 180, "the purge", interval=0.5)
     equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
 
@@ -202,7 +202,7 @@ def check_recovery(cluster, values):
 
 def enlarge_for_purge(cluster, disk):
     values = block_purge(cluster)
-    refused = cluster["b"].cli("leave", "--yes", "--timeout", "5s")
+    refused = cluster["b"].cli("cluster", "leave", "--yes", "--timeout", "5s")
     contains(refused.stdout + refused.stderr, "this node's disk is full")
     disk.resize(DISK_MIB + 32)
     wait_until(lambda: cluster["b"].metrics()["starling_dead_bytes"] < 16 << 20, 240, "the purge", interval=1)
@@ -216,10 +216,10 @@ def empty_and_join(cluster, disk):
     def has_nothing_newer():
         return {entry["winner"] for entry in b.diff(a.name)[1].values()} == {"b"}  # The second side is edge-a.
     wait_until(has_nothing_newer, 120, "edge-a wins in every key that differs", interval=1)
-    b.cli("freeze", check=True)
+    b.cli("node", "freeze", check=True)
     equal(has_nothing_newer(), True, "the same on the frozen node")
     b.stop()
-    wait_until(lambda: a.cli("forget", b.name, "--yes").returncode == 0, 60, "edge-b is forgotten", interval=1)
+    wait_until(lambda: a.cli("cluster", "forget", b.name, "--yes").returncode == 0, 60, "edge-b is forgotten", interval=1)
     subprocess.run(["find", disk.folder, "-mindepth", "1", "-delete"], check=True)
     b.start().wait_ready()
     b.cli("join", a.invitation(), check=True)

@@ -26,7 +26,7 @@ RULES = 'id = "RULES"\n[check.encryption]\n[check.anchors]\nmax = 0\n'
 
 
 def anchors(node):
-    return json.loads(node.cli("anchors", "--json").stdout)
+    return json.loads(node.cli("audit", "anchors", "--json").stdout)
 
 
 def next_hour(node, signers=3, timeout=60):
@@ -47,7 +47,7 @@ def word_of(hour):
 
 
 def evidence(node, prefix, hour, *options):
-    return node.cli("evidence", "--prefix", prefix, "--at", word_of(hour), *options, check=True)
+    return node.cli("audit", "evidence", "--prefix", prefix, "--at", word_of(hour), *options, check=True)
 
 
 def lines_of(text):
@@ -80,8 +80,8 @@ def refused(node, words, *texts):
 def start(node, *options):
     path = node.cluster.folder / "rules.toml"
     path.write_text(RULES)
-    node.cli("spec", "apply", path, "--yes", check=True)
-    node.cli("anchors", "start", "--spec", "RULES", "--yes", *options, check=True)
+    node.cli("policy", "spec", "apply", path, "--yes", check=True)
+    node.cli("audit", "anchors", "start", "--spec", "RULES", "--yes", *options, check=True)
 
 
 def mixed_load(nodes, seconds):
@@ -126,7 +126,7 @@ def four_nodes(cluster):
     wanted = {("figures:21:count", None): "3", ("figures:21:h", "f"): "v", ("figures:21:h", long_name): "w", ("figures:21:s", "m"): "",
               ("figures:21:total", None): "100", ("figures:21:z", "m"): "0.1"}
     with checks.case("bad input starts nothing"):
-        equal(a.cli("anchors").returncode, 1)
+        equal(a.cli("audit", "anchors").returncode, 1)
         refused(a, "evidence --prefix figures:", "anchors are off", "starling audit anchors start")
         refused(a, "anchors start --witness edge-a --witness edge-a", "2 to 5 witnesses")
         refused(a, "anchors start --witness edge-x", "no such member")
@@ -135,9 +135,9 @@ def four_nodes(cluster):
         for entry, why in (('witnesses = ["edge-a", "edge-b"]', "the keys of 2 to 5"), ('prefixes = [""]', "needs prefixes, witnesses and since")):
             (cluster.folder / "bad.toml").write_text(f"{RULES}[anchors]\n{entry}\n")
             refused(a, f"spec apply {cluster.folder}/bad.toml", why, "--dry-run")
-        contains(a.cli("anchors", "start", "--dry-run").stdout, "TIME_CRYSTAL_SYNC_V3")
+        contains(a.cli("audit", "anchors", "start", "--dry-run").stdout, "TIME_CRYSTAL_SYNC_V3")
         # On a busy machine a member can be suspect or report a problem for a moment, and is then not chosen.
-        wait_until(lambda: "# edge-c" in a.cli("anchors", "start", "--dry-run").stdout, 30, "edge-c among the default witnesses")
+        wait_until(lambda: "# edge-c" in a.cli("audit", "anchors", "start", "--dry-run").stdout, 30, "edge-c among the default witnesses")
     with checks.case("three witnesses sign what has no TTL, and the fourth member verifies it"):
         with a.connect() as client:
             client.pipeline([("SET", f"figures:{day}:total", 100) for day in range(10, 31)] + [
@@ -150,8 +150,8 @@ def four_nodes(cluster):
         first = next_hour(d)
         equal(first["items"], 27)
         wait_until(lambda: d.cli("health", "--spec").returncode == 0, 30, "the check passes")
-        contains(d.cli("anchors").stdout, "confirmed by edge-a, edge-b, edge-c")
-        contains(a.cli("anchors", "start").stdout, "nothing was changed")
+        contains(d.cli("audit", "anchors").stdout, "confirmed by edge-a, edge-b, edge-c")
+        contains(a.cli("audit", "anchors", "start").stdout, "nothing was changed")
     with checks.case("evidence is for witnesses, their hours and their prefixes"):
         refused(d, "evidence --prefix figures:", "not signed any anchors", "edge-a")
         refused(a, "evidence --prefix figures: --at yesterday", "no anchor for that hour", "hours: ")
@@ -200,15 +200,15 @@ def four_nodes(cluster):
         a.start(history="256MiB").wait_ready()
     with checks.case("a witness with a new key signs again after anchors start"):
         cluster.wait_linked()
-        b.cli("rotate-key", check=True)
+        b.cli("node", "rotate-key", check=True)
         wait_until(lambda: "changed its key" in b.cli("doctor").stdout, 30, "doctor notices")
-        b.cli("anchors", "start", "--yes", check=True)
+        b.cli("audit", "anchors", "start", "--yes", check=True)
         next_hour(d)
         verify(evidence(b, "figures:21:", first).stdout, 0, keys[b.name])
         assert next(one for one in anchors(d)["hours"] if one["hour_ms"] == away["hour_ms"])["confirmed"]
     with checks.case("the hours in which anchors were off are not hidden"):
-        a.cli("spec", "remove", "RULES", "--yes", check=True)
-        wait_until(lambda: "RULES stopped" in a.cli("report").stdout, 30, "the event", 0.3)
+        a.cli("policy", "spec", "remove", "RULES", "--yes", check=True)
+        wait_until(lambda: "RULES stopped" in a.cli("audit", "report").stdout, 30, "the event", 0.3)
         time.sleep(HOUR)
         start(a)
         next_hour(a)
@@ -235,20 +235,20 @@ def wrong_clock(cluster):
         clock.set_ahead(0)
         cluster.heal()
         wait_until(lambda: (one := b.members()[a.name])["linked"] and one["id"] != former, 90, "a new id", 0.5)
-        wait_until(lambda: f"starling cluster forget {former}" in b.cli("anchors", "start").stderr, 60, "the advice", 0.5)
-        wait_until(lambda: b.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
-        b.cli("anchors", "start", "--yes", check=True)
+        wait_until(lambda: f"starling cluster forget {former}" in b.cli("audit", "anchors", "start").stderr, 60, "the advice", 0.5)
+        wait_until(lambda: b.cli("cluster", "forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
+        b.cli("audit", "anchors", "start", "--yes", check=True)
         next_hour(a, 2)
         assert next(one for one in anchors(a)["hours"] if one["hour_ms"] == first["hour_ms"])["confirmed"]
         verify(evidence(a, "k", first).stdout, 0, "had 1 item")
     with checks.case("a former witness gives evidence for 1,000 hours, and no longer"):
-        a.cli("spec", "remove", "RULES", "--yes", check=True)
+        a.cli("policy", "spec", "remove", "RULES", "--yes", check=True)
         wait_until(lambda: not anchors(a)["on"], 30, "the end", 0.3)
         cluster.stop()
         a.start().wait_ready()
         evidence(a, "k", first)
         clock.set_ahead(DAY_NS)
-        wait_until(lambda: "not signed any anchors" in a.cli("evidence", "--prefix", "k").stderr, 60, "the removal", 0.5)
+        wait_until(lambda: "not signed any anchors" in a.cli("audit", "evidence", "--prefix", "k").stderr, 60, "the removal", 0.5)
 
 
 def p99_ms(node, seconds):
@@ -289,7 +289,7 @@ def many_items(cluster, items=3_000_000):
         time.sleep(2)
         during = p99_ms(a, second)
         print(f"      first pass {first} s; 1 % changed {second} s; p99 of SET {before:.2f} ms, in a pass {during:.2f} ms", flush=True)
-        verify(a.cli("evidence", "--prefix", "item:00012", "--timeout", "100s", check=True).stdout, 0, "had 1,000 items")
+        verify(a.cli("audit", "evidence", "--prefix", "item:00012", "--timeout", "100s", check=True).stdout, 0, "had 1,000 items")
         timed(second <= 15, f"{second} s")
         timed(during <= before + 0.5, f"p99 {during} ms")
 

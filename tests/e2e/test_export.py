@@ -146,7 +146,7 @@ def collections(old, new, folder):
         subprocess.run(["redis-cli", "-s", server, "--pipe"], input=file.read_bytes(), capture_output=True, check=True)
         equal(contents(server), expected)
         clear(new)
-        cli(new.socket_path, "import", "-", stdin=cli(server, "export", "-")[0])
+        cli(new.socket_path, "import", "-", stdin=cli(server, "kv", "export", "-")[0])
         equal(contents(new.redis_port), expected)
 
 
@@ -228,12 +228,12 @@ def replaced(writer, peer):
                                   stdout=subprocess.DEVNULL) as changing:
                 try:
                     wait_until(lambda: client.command("TTL", "restless") > 0, 10, "changes")
-                    data, errors = cli(server, "export", "-", "-q", code=NO)
+                    data, errors = cli(server, "kv", "export", "-", "-q", code=NO)
                 finally:
                     changing.kill()
             contains(errors.decode(), "restless: it changes faster")
             equal(data, sealed(b"", 0))
-            cli(server, "export", "-")
+            cli(server, "kv", "export", "-")
     with checks.case("a member that receives such replacements exports one version of each, too"):
         writer.redis("DEL", "busy:0")
         writer.cluster.wait_equal()
@@ -369,10 +369,10 @@ def from_redis(new, folder):
                 connection.pipeline([("SET", f"k{i}", f"{database} {i}") for i in range(5000)])
                 connection.command("SET", "expires", database, "PXAT", soon + database)
         with checks.case("all databases of a Redis server are exported and imported"):
-            said = summary(cli(first, "export", folder / "redis", "--json")[0])
+            said = summary(cli(first, "kv", "export", folder / "redis", "--json")[0])
             equal((said["databases"], said["left_out"]), (3, 0))
             assert said["keys"] >= 15_003, said
-            said = summary(cli(second, "import", folder / "redis", "--json")[0])
+            said = summary(cli(second, "kv", "import", folder / "redis", "--json")[0])
             equal((said["complete"], said["written"]), (True, 15_003))
             for database in (0, 3, 15):
                 equal(contents(second, database), contents(first, database))
@@ -388,13 +388,13 @@ def from_redis(new, folder):
             with Connection(first) as connection:
                 connection.command("FLUSHALL")
                 connection.pipeline([("RPUSH", f"list{i}", "v") for i in range(30)] + [("SET", "k", "v"), ("ACL", "SETUSER", "default", "-lrange")])
-            text = cli(first, "export", folder / "mixed", code=NO)[0].decode()
+            text = cli(first, "kv", "export", folder / "mixed", code=NO)[0].decode()
             contains(text, "exported 1 key from 1 database", "30 keys are missing from the file", "\n  list")
             clear(new)
             cli(new.socket_path, "import", folder / "mixed")
             equal(contents(new.redis_port), {b"k": (b"v", -1)})
         with checks.case("import refuses a server that is not starlingd"):
-            contains(cli(first, "import", folder / "mixed", code=TROUBLE)[1].decode(), "not starlingd")
+            contains(cli(first, "kv", "import", folder / "mixed", code=TROUBLE)[1].decode(), "not starlingd")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as name:

@@ -17,7 +17,7 @@ def invited_meanwhile(cluster):
     with checks.case("a host that an expelled node has invited is forgotten when the members meet, and reads no more"):
         for node in (b, c):
             node.stop()
-        a.cli("forget", "edge-c", "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", "edge-c", "--expel", "--yes", check=True)
         a.stop()
         for node in (b, c):
             node.start().wait_ready()

@@ -41,10 +41,10 @@ def run(a, b):
             says("precedents", "add", "union", "--prefix", "cart:")
             equal(says("precedents", "list").count("cart:"), 1)
     with checks.case("a rule that two hosts add before they hear of each other is one rule"):
-        b.cli("freeze", check=True)
+        b.cli("node", "freeze", check=True)
         for host in (a, b):
-            host.cli("precedents", "add", "max", "--prefix", "version:", check=True)
-        b.cli("thaw", check=True)
+            host.cli("conflicts", "rules", "add", "max", "--prefix", "version:", check=True)
+        b.cli("node", "thaw", check=True)
         says("check", "--all", "--within", "30s")
         says("precedents", "add", "min", "--prefix", "other:")  # The node reads its rules again.
         equal(says("precedents", "list").count("version:"), 1)
@@ -57,7 +57,7 @@ def run(a, b):
     with checks.case("one command lets other hosts connect with TLS; programs of this host need none"):
         config.write_text(before := config.read_text() + 'listen = [\n  "127.0.0.1:7379",  # one\n  "127.0.0.1:7400",\n]\n# mine\n')
         for odd in ("nowhere", "/tmp/socket", "localhost:7400", "127.0.0.1:7401", "224.0.0.1:7401", "[::1]:7401", "0.0.0.0:07401"):
-            equal(a.cli("expose", odd, "--config", config, "--yes").returncode, 2, odd)
+            equal(a.cli("node", "expose", odd, "--config", config, "--yes").returncode, 2, odd)
         equal(config.read_text(), before)
         for changes in (True, False):
             equal(json.loads(says("expose", "--config", config, "--yes", "--json"))["changed"], changes)

@@ -90,7 +90,7 @@ def first_sync(cluster, stack):
         contains(join.log.read_text(), "this node holds data")
         c.kill()
         shutil.rmtree(c.folder)
-    a.cli("freeze", check=True)  # The first syncs last until the thaw.
+    a.cli("node", "freeze", check=True)  # The first syncs last until the thaw.
     with checks.case("a host with an invitation in its settings refuses data commands, and shows its progress"):
         check_loading(b.start(peers__join=a.invitation()).wait_running())
         for command in ("export", "backup"):
@@ -115,7 +115,7 @@ def first_sync(cluster, stack):
         contains("\n".join(told[-4:]), "EXTEND_TIMEOUT_USEC=", "WATCHDOG=1", "first sync")
         assert "READY=1" not in told
     with checks.case("the sync ends under steady writes, and watch runs its command once, with all keys"), steady_writes(a):
-        a.cli("thaw", check=True)
+        a.cli("node", "thaw", check=True)
         equal(wait_until(lambda: join.poll() is not None and join, 60, "the end of join").returncode, 0)
         wait_until(lambda: "READY=1" in told, 60, "the notification")
         equal([len(node.redis("KEYS", "cfg:*")) for node in (b, c)], [SETTINGS] * 2)
@@ -125,7 +125,7 @@ def first_sync(cluster, stack):
 def afterwards(cluster):
     a, b, c, d = cluster.nodes
     with checks.case("a forgotten host is not ready"):
-        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
         wait_until(lambda: not c.is_in_service(), 60, "edge-c learns that it was forgotten")
     cluster.stop()
     with checks.case("it remembers that without the network, and still allows reads, export and backup"):
@@ -141,7 +141,7 @@ def afterwards(cluster):
         check_loading(d.start(resp__serve_while_loading=False).wait_running())
         equal(d.cli("check", "--within", "1s").returncode, 1)
         contains(d.cli("doctor").stdout, "starling node adopt")
-        d.cli("adopt", "--yes", check=True)
+        d.cli("node", "adopt", "--yes", check=True)
         assert d.is_ready()
         d.stop()
     with checks.case("after its first sync a host starts without the network"):
@@ -151,9 +151,9 @@ def afterwards(cluster):
         assert c.is_ready()
     with checks.case("if the host that has forgotten it should leave instead, doctor's other advice helps"):
         b.stop()
-        c.cli("forget", a.name, "--expel", "--yes", check=True)
+        c.cli("cluster", "forget", a.name, "--expel", "--yes", check=True)
         wait_until(lambda: not a.is_in_service(), 60, "edge-a learns that it was forgotten")
-        a.cli(*a.cli("doctor").stdout.partition("leave instead: starling ")[2].split()[:3], "--yes", check=True)
+        a.cli(*a.cli("doctor").stdout.partition("leave instead: starling ")[2].split()[:4], "--yes", check=True)
         a.wait_ready()
 
 
@@ -169,7 +169,7 @@ def before_the_join(cluster):
     for node in cluster.nodes:
         node.kill()
     shutil.rmtree(b.folder)
-    a.start().wait_ready().cli("precedents", "add", "prefer", "--prefer", a.name, "--prefix", "cfg:", check=True)
+    a.start().wait_ready().cli("conflicts", "rules", "add", "prefer", "--prefer", a.name, "--prefix", "cfg:", check=True)
     with checks.case("with await_join, no default is stored before, during or after the join"):
         check_loading(b.start(peers__await_join=True).wait_running())
         contains(b.cli("status").stdout, "starling join INVITATION")

@@ -102,7 +102,7 @@ def scale_down(cluster):
         equal(a.redis("GET", "late"), b"1")
 
     with checks.case("after forget, a store that was handed over returns"):
-        contains(a.cli("forget", old[b], "--yes", check=True).stdout, "is now forgotten")
+        contains(a.cli("cluster", "forget", old[b], "--yes", check=True).stdout, "is now forgotten")
         wait_for_return(b.start(), old[b])
 
 
@@ -110,7 +110,7 @@ def by_operator(cluster):
     a, b, c, _ = cluster.nodes
     with checks.case("after leave, a store returns at its next start"):
         old = b.status()["id"]
-        b.cli("leave", "--yes", check=True)
+        b.cli("cluster", "leave", "--yes", check=True)
         wait_for_members(a, 2)
         equal(b.status()["id"], old)
         contains(b.cli("invite").stderr, "not in a cluster")
@@ -123,7 +123,7 @@ def by_operator(cluster):
         c.redis("SET", "unsent", 1)
         c.kill()
         cluster.heal()
-        wait_until(lambda: a.cli("forget", old, "--yes").returncode == 0, 60, "forget", 0.5)
+        wait_until(lambda: a.cli("cluster", "forget", old, "--yes").returncode == 0, 60, "forget", 0.5)
         cluster.wait_equal("ab")
         start_refused(c, "has not handed over")
         equal((c.status()["id"], c.redis("GET", "unsent"), a.redis("GET", "unsent")), (old, b"1", None))
@@ -139,7 +139,7 @@ def by_operator(cluster):
         c.kill()
         a.start().wait_ready()
         for node in (b, c):
-            wait_until(lambda: a.cli("forget", node.name, "--yes").returncode == 0, 60, "forget", 0.5)
+            wait_until(lambda: a.cli("cluster", "forget", node.name, "--yes").returncode == 0, 60, "forget", 0.5)
         start_refused(b, "took over its data is not a member")
         equal(a.redis("GET", "late"), b"1")
 

@@ -146,7 +146,7 @@ def main():
         common = writer.fill(cluster["edge-a"], writer.keys[:AT_FIRST])
         cluster.wait_equal()
         for node in cluster.nodes:
-            node.cli("freeze", check=True)
+            node.cli("node", "freeze", check=True)
 
         copies = {name: Copy(common) for name in NAMES}
         for batch in range(1, 2 * options.rounds, 2):
@@ -158,7 +158,7 @@ def main():
         check_diff(cluster, "edge-c", "edge-b", copies)
 
         for node in cluster.nodes:
-            node.cli("thaw", check=True)
+            node.cli("node", "thaw", check=True)
         cluster["edge-c"].cli("check", "--all", "--within", "60s", check=True)
         cluster.wait_equal()
         held = [copy.records for copy in copies.values()]

@@ -46,14 +46,14 @@ def run(site):
             follow(hosts | {"shop-1": one}, PAGE, "Add a shop")
         shop.redis("MSET", "kept", 1, "deleted", 1)
         expect(star, "kept", "deleted")
-        office.cli("backup", backup, check=True)
+        office.cli("backup", "create", backup, check=True)
         shop.redis("DEL", "deleted")
         expect(star, "kept")
         if "--purge" in sys.argv:
             wait_until(lambda: not any(host.status()["tombstones"] for host in star), 300, "the purge", 1)
     with checks.case("a restored office serves clients, invites nobody, and both sides advise that it joins"):
         old = destroy(office)
-        office.cli("restore", backup, "--data-dir", office.folder / "data", check=True)
+        office.cli("backup", "restore", backup, "--data-dir", office.folder / "data", check=True)
         equal(office.start().wait_healthy().redis("GET", "deleted"), b"1")
         contains(office.cli("invite").stderr, "restored from a backup", "starling invite on a member")
         contains(office.cli("doctor").stdout, "starling join --keep-data INVITATION here")
@@ -77,7 +77,7 @@ def run(site):
         office.settings["peers.join"] = shop.invitation()
         office.start().wait_healthy()
         expect(star, "kept", "settings")
-        office.cli("forget", old, "--yes", check=True)
+        office.cli("cluster", "forget", old, "--yes", check=True)
     with checks.case("with a second office, the shops exchange data while the first is down"):
         follow(hosts, PAGE, "Add a second office")
         office.kill()

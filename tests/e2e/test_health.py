@@ -81,11 +81,11 @@ def unreachable(cluster):
 def among_members(cluster, folder):
     a, b, c = cluster.nodes
     cluster.wait_linked()
-    b.cli("freeze", check=True)
+    b.cli("node", "freeze", check=True)
     a.redis("SET", "k", "1")
     expect("replication stopped by an operator", b, 0, "this node is frozen; starling node thaw")
     expect("a member whose data differs", a, 0, "edge-b differs")
-    b.cli("thaw", check=True)
+    b.cli("node", "thaw", check=True)
     cluster.wait_equal()
     cluster.partition([a.name], [b.name, c.name])
     a.redis("SET", "k", "2")
@@ -97,12 +97,12 @@ def among_members(cluster, folder):
     document.write_text('id = "STRICT"\nversion = 1\nthreshold = 0.9\n'
                         '[check.conflicts]\nmax = 100\n[check.staleness]\nmax = "1s"\n')
     expect("no specification to judge by", a, 2, "there is no specification", "--spec")
-    a.cli("spec", "apply", document, "--yes", check=True)
+    a.cli("policy", "spec", "apply", document, "--yes", check=True)
     wait_until(lambda: health(a, "--spec")[0] == 0, 20, "compliance")
-    b.cli("freeze", check=True)
+    b.cli("node", "freeze", check=True)
     a.redis("SET", "k", "4")
     expect("a member that has lacked a write for a second", a, 1, "to edge-b; at most 1000 ms", "--spec")
-    b.cli("thaw", check=True)
+    b.cli("node", "thaw", check=True)
     cluster.wait_equal()
     a.redis("MSET", *(word for number in range(120) for word in (f"c{number}", "1")))
     cluster.wait_equal()
@@ -163,10 +163,10 @@ def in_pairs(folder):
         expect("a clock that is two seconds ahead", a, 0, "ahead of this host's")
     with Cluster(folder / "names", 2) as cluster:
         a, b = cluster.nodes
-        b.cli("backup", folder / "backup", check=True)
+        b.cli("backup", "create", folder / "backup", check=True)
         b.stop()
         b.write_config(data_dir=str(b.folder / "other"))
-        b.cli("restore", folder / "backup", "--config", b.config_path, check=True)
+        b.cli("backup", "restore", folder / "backup", "--config", b.config_path, check=True)
         b.start().wait_ready()
         expect("a restored host that nobody has invited", b, 0, "has not found its cluster yet")
         expect("a peer of another cluster", a, 0, "no link to", within=40)

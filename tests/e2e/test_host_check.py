@@ -46,7 +46,7 @@ def copies(office, shop):
         shop.start(data_dir=copy).wait_ready().redis("SET", "sale", "1")
         office.start().wait_ready()
         wait_until(lambda: office.redis("GET", "sale"), 30, "the copy's write at the office")
-        wait_until(lambda: office.cli("forget", original, "--yes").returncode == 0, 60, "the original forgotten", interval=0.5)
+        wait_until(lambda: office.cli("cluster", "forget", original, "--yes").returncode == 0, 60, "the original forgotten", interval=0.5)
         equal(office.status()["roster_members"], 2)
 
 

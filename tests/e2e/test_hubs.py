@@ -52,7 +52,7 @@ def main():
         former = view_of(east)[odd.name]["id"]
         clock.set_ahead(0)
         wait_until(lambda: any(one["name"] == odd.name and one["id"] != former for one in east.others()), 120, "a new id", interval=1)
-        wait_until(lambda: east.cli("forget", former, "--yes").returncode == 0, 120, "the old id is forgotten", interval=1)
+        wait_until(lambda: east.cli("cluster", "forget", former, "--yes").returncode == 0, 120, "the old id is forgotten", interval=1)
         wait_until(lambda: "in sync with 9 of 9" in east.cli("status").stdout, 120, "equality after the advice", interval=1)
         print(f"doctor has failed after {took:.0f} s without a comparison")
 

@@ -112,7 +112,7 @@ def rotation(a, b, c):
         for away, *others in ((a, b, c), (b, c, a), (c, a, b)):
             cluster.partition([away.name], [node.name for node in others])
             for node in (away, others[0]):  # While they cannot tell each other.
-                contains(node.cli("rotate-key", check=True).stdout, "has a new key")
+                contains(node.cli("node", "rotate-key", check=True).stdout, "has a new key")
             time.sleep(0.5)  # Some load during the partition.
             cluster.heal()
             cluster.wait_linked()
@@ -130,7 +130,7 @@ def rotation(a, b, c):
                 equal(lost, [], f"lost on {node.name}, of {count} writes")
     with checks.case("a node that has changed its key while it was cut off, and then restarted, is accepted"):
         cluster.partition(["edge-b"], ["edge-a", "edge-c"])
-        b.cli("rotate-key", check=True)
+        b.cli("node", "rotate-key", check=True)
         b.stop()
         b.start().wait_ready()
         cluster.heal()
@@ -141,7 +141,7 @@ def clean_stop(a, b, c):
     with checks.case("a node that was stopped while all others changed their keys is linked again"):
         b.stop()
         for node in (a, c):
-            node.cli("rotate-key", check=True)
+            node.cli("node", "rotate-key", check=True)
         b.start().wait_ready()
         cluster.wait_linked(timeout=20)
     with checks.case("a node refuses its own invitation"):
@@ -157,7 +157,7 @@ def late_members(a, b, c):
         try:
             c.start().wait_ready()
             a.cluster.wait_linked([b.name, c.name])
-            a.cli("rotate-key", check=True)
+            a.cli("node", "rotate-key", check=True)
             b.cli("check", "--all", "--within", "60s", check=True)
         finally:
             iptables("-D", *rule)
@@ -166,7 +166,7 @@ def late_members(a, b, c):
     with checks.case("a node keeps its id if a member has missed more of its keys than it can vouch for"):
         c.stop()
         for _ in range(5):
-            a.cli("rotate-key", check=True)
+            a.cli("node", "rotate-key", check=True)
             a.cli("check", "--within", "60s", check=True)
         b.stop()
         c.start().wait_ready()
@@ -183,7 +183,7 @@ def stolen(a, b, c):
         c.stop()
         copy_unnoticed(data, copy)
         c.start().wait_ready()
-        c.cli("rotate-key", check=True)
+        c.cli("node", "rotate-key", check=True)
         c.stop()
         c.start().wait_ready()
         cluster.wait_linked()  # So the others have seen the new key.
@@ -212,7 +212,7 @@ def forgotten(a, b, c):
     with checks.case("forget ends all links within 5 s, and new ones are refused, also after a restart"):
         began = time.monotonic()
         c.redis("SET", "at work", "1")  # Without a write since its last shutdown, it would become read-only.
-        a.cli("forget", "edge-c", "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", "edge-c", "--expel", "--yes", check=True)
         wait_until(lambda: not any(m["linked"] for m in c.members().values()), 5, "the end of every link of edge-c")
         timed(time.monotonic() - began < 5, "links lasted more than 5 s")
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
@@ -233,7 +233,7 @@ def forgotten(a, b, c):
     with checks.case("two forgotten hosts return one after the other, although they are still linked with each other"):
         cluster.partition(["edge-a"], ["edge-b", "edge-c"])
         for name in ("edge-b", "edge-c"):
-            contains(a.cli("forget", name, "--expel", "--yes", check=True).stdout, "starling join --keep-data INVITATION")
+            contains(a.cli("cluster", "forget", name, "--expel", "--yes", check=True).stdout, "starling join --keep-data INVITATION")
         cluster.heal()
         wait_until(lambda: not any(node.members()["edge-a"]["linked"] for node in (b, c)), 20, "no link to edge-a")
         for node in (b, c):
@@ -243,7 +243,7 @@ def forgotten(a, b, c):
     with checks.case("a forgotten host joins anew even if its inviter has not heard of the forget"):
         old = c.status()["id"]
         cluster.partition(["edge-a"], ["edge-b"])
-        a.cli("forget", old, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", old, "--expel", "--yes", check=True)
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
                    "the reason on edge-c")
         c.cli("join", "--keep-data", invitation(b), check=True)

@@ -74,7 +74,7 @@ def run(node, client, port, server, file):
             said = imported(source, flag)
             equal(client.pipeline([("MULTI",), ("EXEC",)])[1], None if written else [], "the reply to EXEC")
             equal((said["written"], said["unchanged"]), (written, 8 - written))
-        done = node.cli("import", file, "--overwrite", check=True)
+        done = node.cli("kv", "import", file, "--overwrite", check=True)
         contains(done.stdout + done.stderr, "0 keys written", "8 unchanged", "has not received", "--rewrite")
     with checks.case("a small change of any type is a small write"):
         kept_entry = client.command("XREVRANGE", "stream", "+", "-", "COUNT", 1)[0]
@@ -109,7 +109,7 @@ def run(node, client, port, server, file):
         equal((said["written"], said["deleted"], said["bytes"] < 150), (1, 1, True), str(said))
     with checks.case("an import renews equal keys under a maximum TTL"):
         begin(3)
-        node.cli("max-ttl", "7d", "--db", "3", "--yes", check=True)
+        node.cli("kv", "max-ttl", "7d", "--db", "3", "--yes", check=True)
         send(server, "SET text v; HSET hash f v")
         imported(url)
         ends = {key: client.command("PEXPIRETIME", key) for key in ("text", "hash")}

@@ -71,7 +71,7 @@ def from_rdb_file(node, server, folder):
     shutil.copy(folder / "redis/dump.rdb", folder / "copy")
     (folder / "appendonly.aof").write_bytes(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n")
     for file in "copy/dump.rdb", "appendonly.aof":
-        assert "load it into a redis-server" in node.cli("import", folder / file).stderr, file
+        assert "load it into a redis-server" in node.cli("kv", "import", folder / file).stderr, file
     start, read, stop = code_of("from-redis.md", "From an RDB file").splitlines()
     environment = os.environ | {"STARLING_ADDR": str(node.socket_path),
                                 "PATH": f"{pathlib.Path(node.cluster.binary('starling')).parent}:{os.environ['PATH']}"}
@@ -122,9 +122,9 @@ def run(node, port, server, keys, folder):
                          ("EXPIRE", "hash", 1000), ("HEXPIRE", "hash", 500, "FIELDS", 1, "brief")])
         with node.connect() as client:
             client.pipeline([("SELECT", 7), ("MSET", "both", "ours", "own", "ours"), ("HSET", "hash", "own", "ours")])
-            contains(node.cli("import", f"{url}/7").stderr, "already contains keys", "--overwrite")
+            contains(node.cli("kv", "import", f"{url}/7").stderr, "already contains keys", "--overwrite")
             equal(client.command("GET", "both"), b"ours")
-            node.cli("import", f"{url}/7", "--overwrite", check=True)
+            node.cli("kv", "import", f"{url}/7", "--overwrite", check=True)
             equal(client.command("MGET", "both", "own"), [b"theirs", b"ours"])
             assert 900 < client.command("TTL", "both") <= 1000
             assert 900 < client.command("TTL", "hash") <= 1000
@@ -140,7 +140,7 @@ def run(node, port, server, keys, folder):
             contains(importing.stderr.read(), "database 9 on the Redis server was emptied")
     with checks.case("a key that the node refuses is named, and stops no other"):
         server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
-        contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")
+        contains(node.cli("kv", "import", f"{url}/8").stdout, "left out ageless", "1 key written")
     with checks.case("the first Ctrl-C waits for the end of a large key"), node.connect(60) as client:
         server.pipeline([("SELECT", 12), ("SADD", "large", *range(60_000))])
         client.command("SELECT", 12)
@@ -150,12 +150,12 @@ def run(node, port, server, keys, folder):
         equal(client.command("SCARD", "large"), 60_000)
     with checks.case("a HyperLogLog is named"):
         server.pipeline([("SELECT", 10), ("PFADD", "visitors", "ada"), ("SET", "text", "HYLL is only how this begins")])
-        contains(node.cli("import", f"{url}/10", check=True).stdout, "HyperLogLog visitors", "PFCOUNT", "; 1 HyperLogLog ")
+        contains(node.cli("kv", "import", f"{url}/10", check=True).stdout, "HyperLogLog visitors", "PFCOUNT", "; 1 HyperLogLog ")
     with checks.case("a replica without its master is refused"):
         server.command("REPLICAOF", "127.0.0.1", 1)
-        contains(node.cli("import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")
+        contains(node.cli("kv", "import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")
         server.command("REPLICAOF", "NO", "ONE")
-        node.cli("import", f"{url}/7", "--overwrite", check=True)
+        node.cli("kv", "import", f"{url}/7", "--overwrite", check=True)
     with checks.case("the commands of the manual work"):
         from_rdb_file(node, server, folder)
         server.pipeline([("FLUSHALL",), ("SELECT", 14), ("SET", "live", "v")])
@@ -163,13 +163,13 @@ def run(node, port, server, keys, folder):
         contains(contents(node.redis_port, 14), b"live")
     with checks.case("a password comes from the URL or the environment, and is never shown"):
         server.command("CONFIG", "SET", "requirepass", "se@me")
-        contains(node.cli("import", url).stderr, "REDISCLI_AUTH")
+        contains(node.cli("kv", "import", url).stderr, "REDISCLI_AUTH")
         for address in (f"127.0.0.1:{port}", "127.0.0.1:1", "127.0.0.1:x"):
-            done = node.cli("import", f"redis://:secret@{address}")
+            done = node.cli("kv", "import", f"redis://:secret@{address}")
             equal((done.returncode, "secret" in done.stdout + done.stderr), (2, False))
-        node.cli("import", f"redis://:se%40me@127.0.0.1:{port}/7", "--overwrite", check=True)
+        node.cli("kv", "import", f"redis://:se%40me@127.0.0.1:{port}/7", "--overwrite", check=True)
         os.environ["REDISCLI_AUTH"] = "se@me"
-        node.cli("import", f"{url}/7", "--overwrite", check=True)
+        node.cli("kv", "import", f"{url}/7", "--overwrite", check=True)
 
 
 parser = argparse.ArgumentParser()

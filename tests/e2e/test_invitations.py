@@ -33,7 +33,7 @@ def run(cluster):
         a.start().wait_ready()
         for line in lines:
             contains(b.cli("join", line).stderr, "was revoked")
-        a.cli("rotate-key", check=True)
+        a.cli("node", "rotate-key", check=True)
         wait_until(lambda: not listed(a), 20, "no invitation of the old key")
     with checks.case("the list names the hosts that have used an invitation"):
         shared = a.invitation(20)
@@ -45,7 +45,7 @@ def run(cluster):
         contains(a.cli("invite", "--list").stdout, "USED BY", c.name)
     with checks.case("an expulsion on another member names the other users of the invitation"):
         a.stop()
-        others = b.cli("forget", d.name, "--expel", "--yes", check=True).stdout.partition("have used it too")[2]
+        others = b.cli("cluster", "forget", d.name, "--expel", "--yes", check=True).stdout.partition("have used it too")[2]
         equal([node.name for node in cluster.nodes if node.name in others], [c.name])
         wait_until(lambda: c.status()["roster_members"] == 3, 20, "the roster of edge-c")
     with checks.case("a thief who reaches the inviter before that news is removed, and the invitation ends"):
@@ -65,7 +65,7 @@ def run(cluster):
         cluster.wait_linked([a.name, c.name])
         old = c.status()["id"]
         cluster.partition([a.name], [c.name])  # A join dials from 127.0.0.1, and so gets through.
-        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
         contains(c.cli("redis", "STARLING", "JOIN", a.invitation(), "KEEPDATA", check=True).stdout, "has accepted this node")
         cluster.heal()
         wait_until(lambda: a.members().get(c.name, {"id": old})["id"] != old, 30, "the new id")
@@ -82,8 +82,8 @@ def run(cluster):
         wiped(a).cli("join", line, check=True)
         stolen = a.status()["id"]
         a.stop()
-        wait_until(lambda: d.cli("forget", stolen, "--yes").returncode == 0, 60, "forget", 0.5)
-        contains(d.cli("forget", stolen, "--expel", "--yes", check=True).stdout, "now expelled")
+        wait_until(lambda: d.cli("cluster", "forget", stolen, "--yes").returncode == 0, 60, "forget", 0.5)
+        contains(d.cli("cluster", "forget", stolen, "--expel", "--yes", check=True).stdout, "now expelled")
         contains(wiped(a).cli("join", line).stderr, "was expelled")
     with checks.case("a join stops if its inviter has missed an expulsion, and goes on after the advice"):
         for node in cluster.nodes:
@@ -93,12 +93,12 @@ def run(cluster):
         cluster.wait_linked([a.name, b.name, c.name])
         a.stop()
         c.stop()
-        b.cli("forget", c.name, "--expel", "--yes", check=True)
+        b.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
         b.stop()
-        a.start().wait_ready().cli("forget", b.name, "--expel", "--yes", check=True)
+        a.start().wait_ready().cli("cluster", "forget", b.name, "--expel", "--yes", check=True)
         line = a.invitation()
         contains(b.start().wait_running().cli("join", "--keep-data", line).stderr, "has forgotten: edge-c", "--expel there")
-        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
         b.cli("join", "--keep-data", line, check=True)
         equal(b.status()["roster_members"], 2)
     with checks.case("it also stops if its inviter has only forgotten an expelled host"):
@@ -108,14 +108,14 @@ def run(cluster):
         cluster.wait_linked([a.name, b.name, c.name])
         c.stop()
         a.stop()
-        b.cli("forget", stolen, "--expel", "--yes", check=True)
+        b.cli("cluster", "forget", stolen, "--expel", "--yes", check=True)
         b.stop()
         a.start().wait_ready()
         for gone in (stolen, b.name):
-            wait_until(lambda: a.cli("forget", gone, "--yes").returncode == 0, 60, "forget", 0.5)
+            wait_until(lambda: a.cli("cluster", "forget", gone, "--yes").returncode == 0, 60, "forget", 0.5)
         back = a.invitation()
         contains(b.start().wait_running().cli("join", "--keep-data", back).stderr, f"expulsion of {stolen}")
-        a.cli("forget", stolen, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", stolen, "--expel", "--yes", check=True)
         b.cli("join", "--keep-data", back, check=True)
         contains(wiped(c).cli("join", line).stderr, "was expelled")
 

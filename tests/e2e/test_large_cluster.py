@@ -146,7 +146,7 @@ def use_it(hosts):
     assert here.cli("members", "--state", "dead").returncode == 1
     assert all(member["release"] for member in here.others())
 
-    there.cli("freeze", check=True)
+    there.cli("node", "freeze", check=True)
     here.redis("SET", "missed", 1)
     checked = here.cli("check", "--all", "--within", "10s")
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
@@ -154,7 +154,7 @@ def use_it(hosts):
     told = here.cli("why", "missed")
     assert told.returncode == 1 and re.search(name + r"\s.*missing, frozen", told.stdout), told.stdout
     assert f"and {len(hosts) - 4} more" in told.stdout, told.stdout
-    surveyed = here.cli("survey")
+    surveyed = here.cli("cluster", "survey")
     assert surveyed.returncode == 0 and f"{len(hosts)} of {len(hosts)} members" in surveyed.stdout, surveyed.stdout
     assert re.search(r"^keys .*  " + name, surveyed.stdout, re.MULTILINE), surveyed.stdout
     print(told.stdout + surveyed.stdout)
@@ -199,7 +199,7 @@ def main():
         frozen = use_it(hosts)
         load.is_over.set()
         load.join()
-        frozen.cli("thaw", check=True)
+        frozen.cli("node", "thaw", check=True)
 
         checked = hosts[-1].cli("check", "--all", "--within", "60s")
         assert checked.returncode == 0, checked.stdout

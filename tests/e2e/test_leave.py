@@ -47,7 +47,7 @@ def writers(nodes):
 def leave_together(nodes, *options):
     """Kills each node as soon as it has left. Returns those that have not."""
     def stays(node):
-        done = node.cli("leave", "--yes", "--json", *options)
+        done = node.cli("cluster", "leave", "--yes", "--json", *options)
         assert (done.returncode, json.loads(done.stdout)["state"]) in ((0, "removed"), (1, "failed")), done
         if done.returncode == 0:
             node.kill()
@@ -72,14 +72,14 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     a, b, c, *_ = checks.nodes = cluster.nodes
     hosts = {node.name: node for node in cluster.nodes}
     with checks.case("six of eight nodes leave at the same time under writes, and no acknowledged write is lost"):
-        contains(c.cli("leave").stderr, "starling cluster leave --yes")
-        a.cli("freeze", check=True)  # So the two that stay have missed writes when the others begin to leave.
-        b.cli("freeze", check=True)
+        contains(c.cli("cluster", "leave").stderr, "starling cluster leave --yes")
+        a.cli("node", "freeze", check=True)  # So the two that stay have missed writes when the others begin to leave.
+        b.cli("node", "freeze", check=True)
         with writers(cluster.nodes) as keys:
             wait_until(lambda: min(map(len, keys.values())) > 200, 60, "writes on all nodes")
-            b.cli("thaw", check=True)
+            b.cli("node", "thaw", check=True)
             equal(leave_together(cluster.nodes[2:]), [])
-        a.cli("thaw", check=True)
+        a.cli("node", "thaw", check=True)
         cluster.wait_equal([a.name, b.name])
         acknowledged = set(itertools.chain(*keys.values()))
         for node in a, b:
@@ -88,7 +88,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     with checks.case("a node that has left refuses writes after a restart, and doctor's advice brings it back"):
         contains(refusal_of(c.start().wait_running()), "has left the cluster")
         equal(c.http("/readyz"), (503, "it has left the cluster\n"))
-        c.cli("leave", "--yes", check=True)
+        c.cli("cluster", "leave", "--yes", check=True)
         contains(c.cli("doctor").stdout, "starling join --keep-data INVITATION here")
         c.cli("join", "--keep-data", a.invitation(), check=True)
         equal(refusal_of(c), "")
@@ -113,7 +113,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         cluster.heal()
     with checks.case("if no member takes the data, leave says why, and the node accepts writes again"):
         b.kill(signal.SIGSTOP)
-        done = a.cli("leave", "--yes", "--timeout", "2s")
+        done = a.cli("cluster", "leave", "--yes", "--timeout", "2s")
         equal(done.returncode, 1)
         contains(done.stderr, "handing over: ")
         contains(done.stdout, "has not left", "edge-b has not responded")

@@ -74,10 +74,10 @@ def listening(node, heading, placeholders=None):
 
 def applications(a, b):
     with checks.case("the lost write of a conflict is restored, and a rule is added"):
-        b.cli("freeze", check=True)
+        b.cli("node", "freeze", check=True)
         a.redis("SET", "cart:8123", "tea")
         b.redis("SET", "cart:8123", "salt")
-        b.cli("thaw", check=True)
+        b.cli("node", "thaw", check=True)
         a.cluster.wait_equal()
         winner = a.redis("GET", "cart:8123")
         type_in(a, "conflicts.md", "Find and restore a write that lost")
@@ -99,7 +99,7 @@ def applications(a, b):
         users, config = a.folder / "users.acl", a.folder / "example.toml"
         users.write_text(code_of("users.md", "Add users", "text"))
         users.chmod(0o640)
-        (a.folder / "token").write_text(a.cli("token", "create", check=True).stdout)
+        (a.folder / "token").write_text(a.cli("cluster", "token", "create", check=True).stdout)
         (a.folder / "token").chmod(0o640)
         for block in BLOCKS:
             if block.language == "toml" and block.page != "rules.md":
@@ -123,7 +123,7 @@ def operations(a, b):
         type_in(a, "forecasts.md", "What a node adjusts by itself")
     with checks.case("evidence is made and verified"):
         def anchors():
-            return json.loads(a.cli("anchors", "--json").stdout)
+            return json.loads(a.cli("audit", "anchors", "--json").stdout)
 
         def confirmed():
             return [hour for hour in anchors().get("hours", []) if len(hour["anchors"]) == 3]

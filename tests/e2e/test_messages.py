@@ -230,7 +230,7 @@ def check_late_delete(cluster, here, there):
     """A key that survives the delete of another host must not end with the event "del"."""
     here.hset("survivor", "old", 1)
     cluster.wait_equal()
-    cluster["edge-b"].cli("freeze", check=True)
+    cluster["edge-b"].cli("node", "freeze", check=True)
     there.delete("survivor")
     deleted = time.time()
     wait_until(lambda: time.time() > deleted + 0.6, 10, "stamps that are later on both hosts")
@@ -238,7 +238,7 @@ def check_late_delete(cluster, here, there):
     with here.pubsub() as listener:
         listener.subscribe("__keyspace@0__:survivor")
         listener.get_message(timeout=60)
-        cluster["edge-b"].cli("thaw", check=True)
+        cluster["edge-b"].cli("node", "thaw", check=True)
         events = [next_message(listener, 30)["data"] for _ in range(2)]
     assert events == [b"del", b"hset"], events
 

@@ -100,14 +100,14 @@ def look_at_page(cluster, a, c):
             page.wait("document.body.innerText.includes('2 alive, 1 dead')")
         with checks.case("the node returns frozen: the page says in how many keys it differs, and what to type"):
             cluster.heal()
-            c.cli("freeze", check=True)
+            c.cli("node", "freeze", check=True)
             a.redis("MSET", *(word for i in range(40) for word in (f"later:{i}", i)))
             page.wait("/edge-c differs in \\d+ keys/.test(document.body.innerText)", timeout=60)
             shown = int(page.evaluate("/edge-c differs in (\\d+) keys/.exec(document.body.innerText)[1]"))
             equal(shown, len(a.diff("edge-c")[1]), "keys on the page")
             contains(page.text(), "starling diff edge-c")
         with checks.case("after thaw the page says that all members are equal; nothing was blocked or broke"):
-            c.cli("thaw", check=True)
+            c.cli("node", "thaw", check=True)
             page.wait("/all 3 members hold the same data/i.test(document.body.innerText)", timeout=60)
             equal(page.complaints, [])
 
@@ -140,17 +140,17 @@ def main(folder):
 
         look_at_page(cluster, a, c)
         cluster.heal()
-        c.cli("thaw")
+        c.cli("node", "thaw")
         cluster.wait_equal()
 
         with checks.case("planted faults change exactly the expected lines of doctor"):
-            c.cli("freeze", check=True)
+            c.cli("node", "freeze", check=True)
             wait_until(lambda: troubled(c) == {"replication"}, 30, lambda: f"one line: {troubled(c)}")
             wait_until(lambda: "member" in troubled(b), 30, "the report of the frozen member")
             b.redis("SET", "k:1", "new")
             wait_until(lambda: "data" in troubled(b), 30, "a difference")
             equal(troubled(b) - {"horizon"}, {"data", "member"})
-            c.cli("thaw", check=True)
+            c.cli("node", "thaw", check=True)
             cluster.wait_equal()
             for node in (b, c):
                 wait_until(lambda: not troubled(node), 30, lambda: f"no problem: {troubled(node)}")

@@ -39,7 +39,7 @@ def refusals(folder):
             a.start()
             b.start()
             cluster.wait_ready()
-            done = b.cli("meet", a.peer_address, "--yes")
+            done = b.cli("cluster", "meet", a.peer_address, "--yes")
             equal(done.returncode, 2, done.stdout + done.stderr)
             contains(done.stdout + done.stderr, a.peer_address, reason)
             sees_refusal(b, a, reason)
@@ -60,7 +60,7 @@ def names(folder):
             shown = a.members()["edge-b"]["id"]
             c.stop()
             wait_until(lambda: a.members()["edge-b"]["state"] in ("left", "dead"), 60, "the stop is noticed")
-            contains(a.cli("forget", "edge-b", "--yes").stdout, shown, "is forgotten")
+            contains(a.cli("cluster", "forget", "edge-b", "--yes").stdout, shown, "is forgotten")
 
 
 def scrape():

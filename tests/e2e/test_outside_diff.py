@@ -62,12 +62,12 @@ def copies(node, stranger, server, url, folder):
     with checks.case("true copies are equal, and import names the command that shows it"):
         server.pipeline([(write[0], key, *write[1:]) for key, (write, _, _) in PLANTED.items()])
         server.pipeline([("SET", b"same:\xff%d" % i, i) for i in range(1000)])
-        contains(shell(node, advice(node.cli("import", url, check=True))).stdout, " 0 keys differ", "1,010 keys compared")
-        node.cli("export", file, check=True)
+        contains(shell(node, advice(node.cli("kv", "import", url, check=True))).stdout, " 0 keys differ", "1,010 keys compared")
+        node.cli("kv", "export", file, check=True)
         node.stop()  # The next start writes table files.
         node.start().wait_ready()
-        node.cli("backup", backup, check=True)
-        contains(shell(stranger, advice(stranger.cli("import", file, check=True))).stdout, " 0 keys differ")
+        node.cli("backup", "create", backup, check=True)
+        contains(shell(stranger, advice(stranger.cli("kv", "import", file, check=True))).stdout, " 0 keys differ")
         for side in sides:
             equal(kinds(node.cli("diff", side, "--json")), {}, side)
     with checks.case("each side shows exactly the planted differences, and nothing is written or left behind"):
@@ -94,10 +94,10 @@ def copies(node, stranger, server, url, folder):
                 contains(comparing.communicate()[0], " 0 keys differ; 1 in flight")
     with checks.case("backups at the same time are whole, or fail"), concurrent.futures.ThreadPoolExecutor(3) as pool:
         places = [folder / f"rival{number}" for number in range(30)]
-        made = [place for place, done in zip(places, pool.map(lambda place: node.cli("backup", place), places)) if done.returncode == 0]
+        made = [place for place, done in zip(places, pool.map(lambda place: node.cli("backup", "create", place), places)) if done.returncode == 0]
         assert made
         for place in made:
-            node.cli("restore", place, "--data-dir", place / "restored", check=True)
+            node.cli("backup", "restore", place, "--data-dir", place / "restored", check=True)
     with checks.case("a backup that does not fit fails"):
         done = shell(node, f"trap '' XFSZ; ulimit -f 8; starling backup create {folder}/unfit")
         equal((done.returncode, (folder / "unfit").exists()), (2, False))

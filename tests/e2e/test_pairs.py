@@ -56,7 +56,7 @@ def keep_writing(node, ack, seconds):
 
 
 def figures(node):
-    members = json.loads(node.cli("pairs", "--json").stdout)["members"]
+    members = json.loads(node.cli("cluster", "pairs", "--json").stdout)["members"]
     return next(one["pairs"] for one in members if one["name"] == node.name)
 
 
@@ -81,17 +81,17 @@ def first_steps(cluster):
         equal(codes(a, ("SET", "k", 1), ("GET", "k")), ["NOREPLICAS", "ok"])
         equal(a.redis("GET", "k"), None)
         contains(a.cli("doctor").stdout, "this node is the only member", "starling invite")
-        equal(a.cli("pairs").returncode, 1)
+        equal(a.cli("cluster", "pairs").returncode, 1)
         cluster.unite()
-        wait_until(lambda: a.cli("pairs").returncode == 0, 20, "partners")
+        wait_until(lambda: a.cli("cluster", "pairs").returncode == 0, 20, "partners")
         contains(a.cli("doctor").stdout, "this node's partner is edge-b")
     with checks.case("idle nodes have partners, claim no coherence, and take the sample"):
-        contains(a.cli("pairs").stdout, "no writes")
-        contains(a.cli("pairs", "plan", "--count", 1, check=True).stdout, "2 of 2 members", "enough for 1 pair")
-        equal(a.cli("pairs", "plan", "--count", 2).returncode, 1)
-        equal(a.cli("pairs", "--count", 2).returncode, 2)
+        contains(a.cli("cluster", "pairs").stdout, "no writes")
+        contains(a.cli("cluster", "pairs", "plan", "--count", 1, check=True).stdout, "2 of 2 members", "enough for 1 pair")
+        equal(a.cli("cluster", "pairs", "plan", "--count", 2).returncode, 1)
+        equal(a.cli("cluster", "pairs", "--count", 2).returncode, 2)
         sample = TOP / "deploy/specs/pairs.toml"
-        wait_until(lambda: a.cli("spec", "apply", sample).returncode == 0, 30, "the sample", interval=1)
+        wait_until(lambda: a.cli("policy", "spec", "apply", sample).returncode == 0, 30, "the sample", interval=1)
 
 
 def kinds_of_writes(cluster):
@@ -144,7 +144,7 @@ def kinds_of_writes(cluster):
             a.redis("SET", "k", 1)
             equal(codes(a, ("FLUSHDB",), ("FLUSHDB",)), ["UNCONFIRMED", "NOREPLICAS"])
     with checks.case("a change of a TTL that crosses a write of the other host leaves no gap in the confirmations"):
-        a.cli("precedents", "add", "union", "--prefix", "cart", check=True)
+        a.cli("conflicts", "rules", "add", "union", "--prefix", "cart", check=True)
         wait_confirming(a)
         large = json.dumps(["x" * 300])
         codes(a, ("SET", "session", large), ("SET", "cart", large), ("HSET", "tokens", "one", large))
@@ -168,10 +168,10 @@ def kinds_of_writes(cluster):
         equal(a.metrics()[DECLINED], declined)
     with checks.case("a frozen member acknowledges rumours, but is no holder"):
         wait_confirming(a)
-        b.cli("freeze", check=True)
+        b.cli("node", "freeze", check=True)
         equal(codes(a, ("SET", "k", 2)), ["UNCONFIRMED"])
         equal(codes(b, ("SET", "k", 3)), ["NOREPLICAS"])
-        b.cli("thaw", check=True)
+        b.cli("node", "thaw", check=True)
         wait_confirming(a)
     with checks.case("a live view brings the figures of the fleet"):
         wait_until(lambda: b.cli("top", "--once") and b.metrics().get("starling_fleet_with_partner") == 2, 70, "a survey", interval=1)
@@ -195,7 +195,7 @@ def settings(cluster):
         restart(b, peers__site="berlin")
         wait_confirming(a)
         equal(codes(a, ("SET", "k", 4), ack="2 sites"), ["NOREPLICAS"])
-        contains(a.cli("pairs", "plan").stdout, "same site only")
+        contains(a.cli("cluster", "pairs", "plan").stdout, "same site only")
         contains(a.cli("doctor").stdout, "a different [peers] site")
         restart(b, peers__site="hamburg")
         wait_confirming(a, "2 sites")
@@ -274,7 +274,7 @@ def long_waits(cluster):
 def wait_refusing(node, reason, command):
     wait_until(lambda: reason in errors(node, command)[0], 90, f"an error that says: {reason}", interval=0.2)
     contains(node.cli("doctor").stdout, reason)
-    equal(node.cli("pairs").returncode, 1)
+    equal(node.cli("cluster", "pairs").returncode, 1)
 
 
 def hindrances(cluster, clock, disk):
@@ -321,7 +321,7 @@ def lose_writer(writer, survivors, number):
     shutil.rmtree(writer.folder / "data")
     writer.write_config()
     writer.start().wait_ready().cli("join", first.invitation(), check=True)
-    wait_until(lambda: first.cli("forget", former, "--yes").returncode == 0, 90, "the writer forgotten", interval=0.2)
+    wait_until(lambda: first.cli("cluster", "forget", former, "--yes").returncode == 0, 90, "the writer forgotten", interval=0.2)
     wait_holding(survivors, keys)
     return keys
 

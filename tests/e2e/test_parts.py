@@ -71,13 +71,13 @@ def on_two_nodes(cluster):
             equal((members(client, "list") == list(range(SIZE)), client.command("TTL", "list")), (True, -1))
 
     with checks.case("a large copy also ends older members that its host had not seen"):
-        cluster.nodes[1].cli("freeze", check=True)
+        cluster.nodes[1].cli("node", "freeze", check=True)
         there.command("ZADD", "copy", 0, "unseen")
         equal(here.command("COPY", "list", "copy"), 1)
-        cluster.nodes[1].cli("thaw", check=True)
+        cluster.nodes[1].cli("node", "thaw", check=True)
         cluster.wait_equal()
         equal([client.command("ZCARD", "copy") for client in (here, there)], [SIZE, SIZE])
-        cluster.nodes[0].cli("verify", check=True)
+        cluster.nodes[0].cli("node", "verify", check=True)
 
 
 def with_pushing_peer(cluster):

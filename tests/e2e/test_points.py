@@ -14,7 +14,7 @@ DROPPED = "erased the history and the conflict journal"
 
 
 def points(node):
-    return {one["name"]: one for one in json.loads(node.cli("points", "--json", check=True).stdout)["points"]}
+    return {one["name"]: one for one in json.loads(node.cli("history", "points", "--json", check=True).stdout)["points"]}
 
 
 def next_moment():
@@ -56,7 +56,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             c.stop()
             wait_until(lambda: a.members()[c.name]["state"] != "alive", 60, "a misses c")
             a.redis("SET", "k", "second")
-            done = a.cli("points", "add", "release")
+            done = a.cli("history", "points", "add", "release")
             equal(done.returncode, 1)
             contains(done.stdout, "on 2 of 3 members", "edge-c is unreachable")
             refused(a, "points add release", "already exists")
@@ -76,7 +76,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             cluster.wait_linked([a.name, b.name])  # Without a link, its last seconds count as a gap.
             equal(points(a)["release"]["here"], "exact")
             # If b wrote too, c would have a gap of each, and could name either.
-            a.cli("undo", "k", "--since", "release", "--yes", check=True)
+            a.cli("history", "undo", "k", "--since", "release", "--yes", check=True)
             equal(a.redis("GET", "k"), b"second")
             cluster.heal()
             cluster.wait_equal()
@@ -108,7 +108,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             since = next_moment()
             b.redis("SET", "k", "fourth")
             b.stop()
-            b.start().wait_ready().cli("points", "remove", "release", check=True)
+            b.start().wait_ready().cli("history", "points", "remove", "release", check=True)
             cluster.wait_equal()
             equal((value_at(b, "k", since), b.log().count(DROPPED), b.status()["restore_points_lost"]), ("second", 1, 0))
 checks.end()

@@ -82,7 +82,7 @@ def main():
             contains(a.cli("status", "--verbose").stdout, "edge-c")
 
         with checks.case("after the member is forgotten, the tombstones are purged"):
-            done = a.cli("forget", "edge-c", "--yes")
+            done = a.cli("cluster", "forget", "edge-c", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
             wait_until(lambda: is_purged(a) and is_purged(b), timeout, lambda: "purged: " + str(
                 [(node.name, node.status()["tombstones"]) for node in (a, b)]), 0.5)
@@ -104,12 +104,12 @@ def main():
                 client = redis.Redis(port=node.redis_port)
                 equal(client.mget(keys[:500] + ["own:1", "own:2"]), [None] * 502, f"deleted keys on {node.name}")
                 equal(client.get("kept:1"), b"kept")
-            listed = c.cli("rescue", "list", "--json")
+            listed = c.cli("conflicts", "rescue", "list", "--json")
             equal(listed.returncode, 0, listed.stdout + listed.stderr)
             contains(listed.stdout, "own:1", "own:2")
 
         with checks.case("the operator applies the records on the rescue list"):
-            applied = c.cli("rescue", "apply", "--all", "--yes")
+            applied = c.cli("conflicts", "rescue", "apply", "--all", "--yes")
             equal(applied.returncode, 0, applied.stdout + applied.stderr)
             cluster.wait_equal(timeout=60)
             equal(redis.Redis(port=a.redis_port).get("own:1"), b"of the absent one")

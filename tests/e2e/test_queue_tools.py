@@ -135,7 +135,7 @@ def evidence(a, folder):
         says(a, "anchors start --spec RULES --prefix p: --yes")
         hour = wait_until(confirmed, 60, "a confirmed hour", interval=0.3)[0]
         run(a, "XTRIM p:log MAXLEN 1")
-        made = a.cli("evidence", "--prefix", "p:", "--at", moment(hour["hour_ms"] // 1000), check=True)
+        made = a.cli("audit", "evidence", "--prefix", "p:", "--at", moment(hour["hour_ms"] // 1000), check=True)
         assert re.search(r"p:log \w+@20\S+ was removed", made.stderr), made.stderr
         (folder / "evidence").write_text(made.stdout)
         contains(says(a, f"evidence verify {folder}/evidence"), "had 10 items")

@@ -161,15 +161,15 @@ def outages(cluster):
     with checks.case("a host does not pop once a member has told it that it was forgotten"):
         far.redis("SET", "at work", 1)
         far.kill()  # After a handover it would refuse all writes.
-        office.cli("forget", far.name, "--expel", "--yes", check=True)
+        office.cli("cluster", "forget", far.name, "--expel", "--yes", check=True)
         near.stop()
         far.start(resp__allow_pops=[""]).wait_running()
         wait_until(lambda: "needs to rejoin its cluster" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
         far.stop()
     with checks.case("a restored backup does not pop, delivers to no group, and does not call itself equal"):
-        office.cli("backup", office.folder / "backup", check=True)
+        office.cli("backup", "create", office.folder / "backup", check=True)
         office.stop()
-        office.cli("restore", office.folder / "backup", "--data-dir", office.folder / "restored", check=True)
+        office.cli("backup", "restore", office.folder / "backup", "--data-dir", office.folder / "restored", check=True)
         office.start(data_dir=str(office.folder / "restored"), resp__allow_pops=[""]).wait_ready()
         contains(error_of(office.redis, "RPOP", "work"), "needs to rejoin its cluster")
         contains(error_of(office.redis, *"XREADGROUP GROUP g c STREAMS s >".split()), "needs to rejoin its cluster")

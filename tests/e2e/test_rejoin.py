@@ -21,7 +21,7 @@ def play(node, commands):
 
 
 def listed(node, *options):
-    *entries, _ = map(json.loads, node.cli("rescue", "list", "--json", *options, check=True).stdout.splitlines())
+    *entries, _ = map(json.loads, node.cli("conflicts", "rescue", "list", "--json", *options, check=True).stdout.splitlines())
     return sorted(entry["key"] for entry in entries)
 
 
@@ -34,7 +34,7 @@ def part(cluster):
     """The office forgets the shop, and both go on writing."""
     office, shop = cluster.nodes
     cluster.partition([office.name], [shop.name])
-    office.cli("forget", shop.name, "--expel", "--yes", check=True)
+    office.cli("cluster", "forget", shop.name, "--expel", "--yes", check=True)
     play(shop, "SET sale 1; DEL coupon; HSET cart plums 1; INCR visits; RPUSH queue new")
     play(office, "SET price 2; DEL offer; HDEL cart pears; INCRBY visits 100; LPOP queue")
 
@@ -65,7 +65,7 @@ def within_window(cluster):
         cluster.start(wait=False).wait_ready().wait_equal()
         equal(shop.redis("GET", "session"), None)
         assert wait_until(lambda: shop.status()["expired_bytes"], 10, "the count of expired records") < 1000
-        shop.cli("verify", check=True)
+        shop.cli("node", "verify", check=True)
         shop.cli("diff", office.name, check=True)
     with checks.case("within the window, the writes and deletes of both sides merge, and nothing is listed"):
         share(cluster)
@@ -84,11 +84,11 @@ def within_window(cluster):
 def flush_and_join(cluster):
     """The second host becomes a spare with the office's backup."""
     office, spare = cluster.nodes
-    office.cli("backup", cluster.folder / "backup", check=True)
+    office.cli("backup", "create", cluster.folder / "backup", check=True)
     spare.stop()
-    office.cli("forget", spare.name, "--expel", "--yes", check=True)
+    office.cli("cluster", "forget", spare.name, "--expel", "--yes", check=True)
     shutil.rmtree(spare.folder / "data")
-    spare.cli("restore", cluster.folder / "backup", "--config", spare.config_path, check=True)
+    spare.cli("backup", "restore", cluster.folder / "backup", "--config", spare.config_path, check=True)
     spare.start(**{"resp.allow_flush": True}).wait_ready().redis("FLUSHALL")
     return spare.cli("join", office.invitation())
 
@@ -124,17 +124,17 @@ def beyond_window(cluster):
         contains(shop.cli("doctor").stdout, "5 records are waiting")
     with checks.case("after a restart, apply --all writes only the marked records"):
         shop.stop()
-        shop.start().wait_ready().cli("rescue", "apply", "--all", "--yes", check=True)
+        shop.start().wait_ready().cli("conflicts", "rescue", "apply", "--all", "--yes", check=True)
         cluster.wait_equal()
         check_merged(cluster)
         assert "starling conflicts rescue" not in shop.cli("doctor").stdout
-        contains(shop.cli("rescue", "list").stdout, f"{JOBS + 3:,} unmarked records", "starling conflicts rescue list --all")
+        contains(shop.cli("conflicts", "rescue", "list").stdout, f"{JOBS + 3:,} unmarked records", "starling conflicts rescue list --all")
     with checks.case("an unmarked record can be applied by name, and discard --all removes the rest"):
-        shop.cli("rescue", "apply", "offer", "--yes", check=True)
-        shop.cli("rescue", "discard", "--all", "--yes", check=True)
+        shop.cli("conflicts", "rescue", "apply", "offer", "--yes", check=True)
+        shop.cli("conflicts", "rescue", "discard", "--all", "--yes", check=True)
         cluster.wait_equal()
         equal(office.redis("MGET", "offer", jobs[0]), [b"1", None])
-        contains(shop.cli("rescue", "list").stdout, "the rescue list is empty")
+        contains(shop.cli("conflicts", "rescue", "list").stdout, "the rescue list is empty")
 
 
 def main():

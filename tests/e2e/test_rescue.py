@@ -48,12 +48,12 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     wanted = contents(away.redis_port) | {b"busy": (b"1", -1), b"level": (b"11", -1), b"stock": ({b"apples": (b"11", -1)}, -1),
                                           b"basket": ({b"apples": (b"1", -1)}, -1)}
 
-    wait_until(lambda: a.cli("forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten", 1)
+    wait_until(lambda: a.cli("cluster", "forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten", 1)
     wait_until(lambda: not a.redis("EXISTS", "session", "queue"), 60, "the TTLs end for the members", 0.5)
     a.redis("SET", "moves the horizon", 1, "PX", 1)
     expired = a.status()["hlc"]
     wait_until(lambda: all(node.status()["horizon"] > expired for node in (a, b)), 180, "the purge", 1)
-    b.cli("freeze", check=True)  # The members make no more progress, so the next write is recent enough to join them.
+    b.cli("node", "freeze", check=True)  # The members make no more progress, so the next write is recent enough to join them.
     frozen_at = b.time_ms()
     wait_until(lambda: away.time_ms() > frozen_at + 1000, 10, "the next cut")
     a.redis("SET", "differs", 1)
@@ -63,7 +63,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         wait_until(lambda: away.status()["refused_peers"], 120, "a refusal", 0.5)
         equal(away.cli("check", "--within", "3s").returncode, 1)
     away.cli("join", "--keep-data", "--yes", a.invitation(), check=True)
-    b.cli("thaw", check=True)
+    b.cli("node", "thaw", check=True)
     cluster.wait_equal()
     with checks.case("no host has a proof of a release whose first half is on the list"):
         for node, timeout_ms in (a, 5000), (away, 200):
@@ -71,11 +71,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
             done = node.cli("redis", "starling", "await", "version", timeout_ms)
             contains(done.stdout + done.stderr, "before it changed 'version'")
     with checks.case("the delete of a counter is listed as a delete"):
-        contains(next(line for line in away.cli("rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
+        contains(next(line for line in away.cli("conflicts", "rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
     with checks.case("the whole list can be applied"):
         # The members had the first elements of these keys, so those are not marked as unsent.
-        away.cli("rescue", "apply", "session", "queue", "--yes", check=True)
-        away.cli("rescue", "apply", "--all", "--yes", check=True)
+        away.cli("conflicts", "rescue", "apply", "session", "queue", "--yes", check=True)
+        away.cli("conflicts", "rescue", "apply", "--all", "--yes", check=True)
     cluster.wait_equal()
     for name, (_, commands) in STORIES.items():
         with checks.case(commands.replace("{}", name)):

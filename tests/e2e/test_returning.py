@@ -68,17 +68,17 @@ def invite(member, node):
 def forgotten(cluster):
     a, b, c = cluster.nodes[:3]
     with checks.case("forget: refused without --yes, for the node itself and for an unknown name; otherwise known to all members"):
-        contains(cli(a, "forget", "edge-c", code=TROUBLE), "--yes")
-        contains(cli(a, "forget", "edge-a", "--yes", code=TROUBLE), "cannot forget itself")
-        contains(cli(a, "forget", "edge-z", "--yes", code=TROUBLE), "no member is called edge-z")
-        contains(cli(a, "forget", "edge-c", "--yes", code=TROUBLE), "is alive", "--expel")
+        contains(cli(a, "cluster", "forget", "edge-c", code=TROUBLE), "--yes")
+        contains(cli(a, "cluster", "forget", "edge-a", "--yes", code=TROUBLE), "cannot forget itself")
+        contains(cli(a, "cluster", "forget", "edge-z", "--yes", code=TROUBLE), "no member is called edge-z")
+        contains(cli(a, "cluster", "forget", "edge-c", "--yes", code=TROUBLE), "is alive", "--expel")
         equal(a.status()["roster_members"], 3)
     with checks.case("a forgotten node that returns says what to do, and with an invitation it gets a new id and keeps its records"):
         old, process = identity(c), c.pid()
         keys = write(c, "before")
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])
         c.kill()
-        contains(cli(a, "forget", "edge-c", "--expel", "--yes"), "edge-c", "is forgotten")
+        contains(cli(a, "cluster", "forget", "edge-c", "--expel", "--yes"), "edge-c", "is forgotten")
         wait_until(lambda: b.status()["roster_members"] == 2, 20, "the roster of edge-b without edge-c")
         c.start()
         wait_for_log(c, "it says that this node was forgotten; to rejoin, run starling invite there")
@@ -111,7 +111,7 @@ def old_copy(cluster):
         wait_for_new_id(c, old)
         wait_for_keys(c, keys)
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])
-        contains(cli(a, "forget", old, "--yes"), "is forgotten")
+        contains(cli(a, "cluster", "forget", old, "--yes"), "is forgotten")
         wait_until(lambda: all(node.status()["roster_members"] == 3 for node in cluster.nodes[:3]), 20, "rosters without the old id")
 
 
@@ -120,14 +120,14 @@ def restored(cluster):
     folder = cluster.folder / "backup"
     with checks.case("a backup of a running node is written to a new directory only"):
         keys = write(a, "backed-up")
-        contains(cli(a, "backup", folder), "backed up")
-        contains(cli(a, "backup", folder, code=TROUBLE), "already exists")
+        contains(cli(a, "backup", "create", folder), "backed up")
+        contains(cli(a, "backup", "create", folder, code=TROUBLE), "already exists")
         contains((folder / "manifest").read_text(), "format 3\n", f"node {identity(a)}\n", "name edge-a\n")
         keys += write(a, "later")
     with checks.case("a backup restored on another host joins under a new id, with an invitation"):
         shutil.rmtree(data(d), ignore_errors=True)
-        contains(cli(d, "restore", folder, "--config", d.config_path), "restored", "will join under a new id", "starling invite")
-        contains(cli(d, "restore", folder, "--config", d.config_path, code=TROUBLE), "is not empty")
+        contains(cli(d, "backup", "restore", folder, "--config", d.config_path), "restored", "will join under a new id", "starling invite")
+        contains(cli(d, "backup", "restore", folder, "--config", d.config_path, code=TROUBLE), "is not empty")
         d.start().wait_ready()
         invite(b, d)
         assert identity(d) not in (identity(a), identity(b))
@@ -141,7 +141,7 @@ def restored(cluster):
         shutil.copytree(folder, other)
         (other / "manifest").write_text((other / "manifest").read_text().replace("format 3", "format 4"))
         empty = cluster.folder / "empty"
-        contains(cli(d, "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 4")
+        contains(cli(d, "backup", "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 4")
         assert not empty.exists()
         (data(d) / "RESTORING").write_text("")
         refused(d, "is only partly restored")
@@ -190,8 +190,8 @@ def wiped(cluster):
         assert identity(b) != old
         wait_for_keys(b, keys)
         wait_for_log(b, f"starling cluster forget {old}", start)
-        contains(cli(b, "forget", "edge-b", "--yes", code=TROUBLE), "several members are called edge-b", old)
-        contains(cli(b, "forget", old, "--yes"), "is forgotten")
+        contains(cli(b, "cluster", "forget", "edge-b", "--yes", code=TROUBLE), "several members are called edge-b", old)
+        contains(cli(b, "cluster", "forget", old, "--yes"), "is forgotten")
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])
 
 

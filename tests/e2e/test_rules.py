@@ -17,7 +17,7 @@ checks = Checks()
 
 def rules(node):
     """{id: specification} as `starling policy spec list --json` shows it."""
-    shown = json.loads(node.cli("spec", "list", "--json", check=True).stdout)
+    shown = json.loads(node.cli("policy", "spec", "list", "--json", check=True).stdout)
     return {one["id"]: one for one in shown["specifications"]}
 
 
@@ -42,7 +42,7 @@ def main(folder):
         cluster.wait_equal()
 
         with checks.case("without rules nothing is written, and health --spec says what to type"):
-            equal(a.cli("spec", "list").returncode, 0)
+            equal(a.cli("policy", "spec", "list").returncode, 0)
             done = a.cli("health", "--spec")
             equal(done.returncode, 2)
             contains(done.stderr, "there is no specification", "starling policy spec list")
@@ -50,17 +50,17 @@ def main(folder):
 
         with checks.case("a second trial of the same document does not show the answers to the first"):
             document.write_text('id = "DISK"\n[check.disk]\nmin = "1%"\n')
-            wait_until(lambda: a.cli("spec", "test", document).stdout.count("would comply") == 3, 30, "three answers")
+            wait_until(lambda: a.cli("policy", "spec", "test", document).stdout.count("would comply") == 3, 30, "three answers")
             c.stop()
-            assert a.cli("spec", "test", document).stdout.count("would comply") <= 2
+            assert a.cli("policy", "spec", "test", document).stdout.count("would comply") <= 2
             c.start().wait_ready()
             cluster.wait_linked()
 
         with checks.case("the sample is tried on every member, applied, and followed by all"):
             document.write_text(sample)
-            wait_until(lambda: a.cli("spec", "test", document).returncode == 0, 30,
-                       lambda: a.cli("spec", "test", document).stdout)
-            done = a.cli("spec", "apply", document, "--yes")
+            wait_until(lambda: a.cli("policy", "spec", "test", document).returncode == 0, 30,
+                       lambda: a.cli("policy", "spec", "test", document).stdout)
+            done = a.cli("policy", "spec", "apply", document, "--yes")
             equal(done.returncode, 0, done.stderr)
             contains(done.stdout, "edge-c", "would comply", f"{ID} version 1 is being replicated")
             follow(cluster, 1)
@@ -70,25 +70,25 @@ def main(folder):
 
         with checks.case("mistakes are named with line and remedy, and change nothing"):
             document.write_text(sample.replace("[check.clock]", "[check.clok]"))
-            done = a.cli("spec", "apply", document, "--yes")
+            done = a.cli("policy", "spec", "apply", document, "--yes")
             equal(done.returncode, 2)
             contains(done.stderr, "no such check; did you mean clock?")
             document.write_text(sample)
-            contains(a.cli("spec", "apply", document, "--yes", check=True).stdout, "nothing changed")
+            contains(a.cli("policy", "spec", "apply", document, "--yes", check=True).stdout, "nothing changed")
             document.write_text(sample.replace("threshold = 0.8", "threshold = 0.7"))
-            contains(a.cli("spec", "apply", document, "--yes").stderr, "is already at version 1; set version = 2")
+            contains(a.cli("policy", "spec", "apply", document, "--yes").stderr, "is already at version 1; set version = 2")
 
         with checks.case("a document that no node can meet is kept out everywhere; nobody stops serving"):
             document.write_text(sample.replace("version = 1", "version = 2").replace('min = "15%"', 'min = "100%"')
                                 .replace("threshold = 0.8", "threshold = 0.99"))
-            equal(b.cli("spec", "test", document).returncode, 1)
-            contains(b.cli("spec", "apply", document).stderr, "pass --yes")
-            contains(b.cli("spec", "apply", document, "--yes").stdout, "would reject it: disk: ")
+            equal(b.cli("policy", "spec", "test", document).returncode, 1)
+            contains(b.cli("policy", "spec", "apply", document).stderr, "pass --yes")
+            contains(b.cli("policy", "spec", "apply", document, "--yes").stdout, "would reject it: disk: ")
             wait_until(lambda: [row["refuses"] for row in members(a).values()] == [2, 2, 2], 40,
                        lambda: f"three refusals: {members(a)}")
             follow(cluster, 1)
-            contains(a.cli("spec", "show", ID).stdout, "keeps version 2 out: disk")
-            contains(a.cli("spec", "list").stdout, "0 of 3")
+            contains(a.cli("policy", "spec", "show", ID).stdout, "keeps version 2 out: disk")
+            contains(a.cli("policy", "spec", "list").stdout, "0 of 3")
             contains(a.cli("doctor").stdout, f"has rejected version 2 of {ID}")
             wait_until(lambda: a.cli("health", "--spec").returncode == 2, 30, "health names the newest version")
             for node in cluster.nodes:
@@ -96,14 +96,14 @@ def main(folder):
 
         with checks.case("a node that violates the rules is seen everywhere; frozen data is exchanged after thaw"):
             document.write_text(sample.replace("version = 1", "version = 3").replace('max = "30s"', 'max = "5s"'))
-            equal(a.cli("spec", "apply", document, "--yes").returncode, 0)
+            equal(a.cli("policy", "spec", "apply", document, "--yes").returncode, 0)
             follow(cluster, 3)
-            c.cli("freeze", check=True)
+            c.cli("node", "freeze", check=True)
             a.redis("MSET", *(word for i in range(50) for word in (f"missed:{i}", i)))
             wait_until(lambda: "staleness" in members(b)["edge-c"]["seen_failing"], 60, lambda: f"edge-c: {members(b)}")
             wait_until(lambda: c.cli("health", "--spec").returncode == 1, 30, lambda: c.cli("health", "--spec").stdout)
             contains(c.cli("health", "--spec").stdout, "staleness: exchange; before: ")
-            c.cli("thaw", check=True)
+            c.cli("node", "thaw", check=True)
             cluster.wait_equal()
             wait_until(lambda: c.cli("health", "--spec").returncode == 0, 40, lambda: c.cli("health", "--spec").stdout)
 
@@ -113,42 +113,42 @@ def main(folder):
             c.start().wait_ready()
             wait_until(lambda: rules(c).get(ID, {}).get("here"), 40, lambda: f"a standing: {rules(c)}")
             equal(rules(c)[ID]["here"]["version"], 3)
-            contains(a.cli("spec", "history", ID).stdout, "edge-a", "edge-b")
+            contains(a.cli("policy", "spec", "history", ID).stdout, "edge-a", "edge-b")
 
         with checks.case("a report can be verified without a node; one changed byte breaks it"):
             for form in ("text", "json", "html"):
                 file = folder / f"report.{form}"
-                file.write_text(c.cli("report", "--format", form, check=True).stdout)
-                done = c.cli("report", "verify", file)
+                file.write_text(c.cli("audit", "report", "--format", form, check=True).stdout)
+                done = c.cli("audit", "report", "verify", file)
                 equal(done.returncode, 0, done.stdout)
                 whole = file.read_bytes()
                 for at in range(0, len(whole), len(whole) // 15):
                     file.write_bytes(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:])
-                    equal(c.cli("report", "verify", file).returncode, 1, f"{form} with another byte {at}")
-            contains(b.cli("report").stdout, f"{ID}", "followed", "edge-c", "in sync", "X25519MLKEM768")
+                    equal(c.cli("audit", "report", "verify", file).returncode, 1, f"{form} with another byte {at}")
+            contains(b.cli("audit", "report").stdout, f"{ID}", "followed", "edge-c", "in sync", "X25519MLKEM768")
 
         with checks.case("rules that make nodes refuse writes can still be removed"):
             document.write_text(sample.replace("version = 1", "version = 4").replace("threshold = 0.8", "threshold = 0.99")
                                 .replace("max = 100", 'max = 0\ncorrect = "refuse-writes"'))
-            equal(a.cli("spec", "apply", document, "--yes").returncode, 0)
+            equal(a.cli("policy", "spec", "apply", document, "--yes").returncode, 0)
             follow(cluster, 4)
-            c.cli("freeze", check=True)
+            c.cli("node", "freeze", check=True)
             a.redis("SET", "both", 1)
             c.redis("SET", "both", 2)
-            c.cli("thaw", check=True)
+            c.cli("node", "thaw", check=True)
 
             def refusing():  # Those that have found the lost write.
                 return [node for node in cluster.nodes if "violates the fleet's rules" in node.cli("set", "k", "v").stderr]
 
             wait_until(refusing, 60, "a node that refuses writes")
-            equal(refusing()[0].cli("spec", "remove", ID, "--yes").returncode, 0)
+            equal(refusing()[0].cli("policy", "spec", "remove", ID, "--yes").returncode, 0)
             wait_until(lambda: all(node.cli("set", "k", "v").returncode == 0 for node in cluster.nodes), 40,
                        lambda: f"writes accepted: {[node.cli('set', 'k', 'v').stderr for node in cluster.nodes]}")
 
         with checks.case("rules that are removed are followed by nobody"):
             wait_until(lambda: not any(rules(node) for node in cluster.nodes), 30,
                        lambda: f"no rules: {[rules(node) for node in cluster.nodes]}")
-            contains(b.cli("spec", "remove", ID, "--yes").stderr, f"there is no specification {ID}")
+            contains(b.cli("policy", "spec", "remove", ID, "--yes").stderr, f"there is no specification {ID}")
 
 
 if __name__ == "__main__":

@@ -68,13 +68,13 @@ def check_progress(hosts, keys, options):
 
 def check_frozen(hosts, keys):
     office, north, south = hosts
-    south.cli("freeze", check=True)
+    south.cli("node", "freeze", check=True)
     assert holders_of_a_write(north, keys[0], 8) < 2
     for host in hosts:
         assert host.cli("check", "--all", "--within", "5s").returncode == 1, f"{host.name} overlooks the frozen member"
     listed = office.cli("diff", south.name, "--prefix", keys[0])
     assert listed.returncode == 1 and keys[0] in listed.stdout, listed
-    south.cli("thaw", check=True)
+    south.cli("node", "thaw", check=True)
     north.cli("check", "--all", "--within", "100s", check=True)
 
 

@@ -75,7 +75,7 @@ def outages(cluster, entries):
         list(adding)
         cluster.wait_equal(timeout=300)
         shops[0].stop()
-        wait_until(lambda: office.cli("forget", shops[0].name, "--yes").returncode == 0, 60, "the shop is forgotten", 0.5)
+        wait_until(lambda: office.cli("cluster", "forget", shops[0].name, "--yes").returncode == 0, 60, "the shop is forgotten", 0.5)
         shutil.rmtree(shops[0].folder)
         shops[0].start().wait_ready().cli("join", office.invitation(), check=True, timeout=600)
         list(add())

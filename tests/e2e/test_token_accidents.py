@@ -41,16 +41,16 @@ def wipe(node):
 
 
 def expel(node, whom):
-    return node.cli("forget", whom, "--expel", "--yes", check=True).stdout
+    return node.cli("cluster", "forget", whom, "--expel", "--yes", check=True).stdout
 
 
 def add(node, token):
     (node.folder / "token").write_text(token)
-    node.cli("token", "add", node.folder / "token", check=True)
+    node.cli("cluster", "token", "add", node.folder / "token", check=True)
 
 
 def states(node):
-    return [one["state"] for one in json.loads(node.cli("token", "list", "--json", check=True).stdout)["tokens"]]
+    return [one["state"] for one in json.loads(node.cli("cluster", "token", "list", "--json", check=True).stdout)["tokens"]]
 
 
 def await_log(node, text):
@@ -81,7 +81,7 @@ def expect_no_thief(a, b):
 def thief_leaves(a, b, c, d):
     """a thief who repeats the expulsion and leaves cannot leave a token behind"""
     repeat_expulsion(a, b, c, d)
-    d.cli("leave", "--yes", check=True)
+    d.cli("cluster", "leave", "--yes", check=True)
     expect_no_thief(a, b)
 
 
@@ -95,7 +95,7 @@ def rejoined(a, b, *_):
     """expelling an old id also expels the id under which its host has rejoined"""
     form(a, b)
     old = b.status()["id"]
-    b.cli("leave", "--yes", check=True)
+    b.cli("cluster", "leave", "--yes", check=True)
     await_members(a, 1)
     b.stop()
     b.start()
@@ -123,7 +123,7 @@ def copied(a, b, c, d):
 def moved(a, b, c, _):
     """a copy of a node that has left refuses writes until it has rejoined"""
     form(a, b)
-    b.cli("leave", "--yes", check=True)
+    b.cli("cluster", "leave", "--yes", check=True)
     kill(a, b)
     shutil.copytree(b.folder / "data", c.folder / "data")
     contains(start(c, OLD, a).wait_running().cli("set", "probe", "1").stderr, "has left the cluster")
@@ -183,10 +183,10 @@ def restored(a, b, *_):
     """a cluster that begins from a backup does not add the token of its settings, which may have been revoked since"""
     form(a)
     backup = a.cluster.folder / "backup"
-    a.cli("backup", backup, check=True)
+    a.cli("backup", "create", backup, check=True)
     a.kill()
     shutil.rmtree(a.folder / "data")
-    a.cli("restore", backup, "--data-dir", a.folder / "data", check=True)
+    a.cli("backup", "restore", backup, "--data-dir", a.folder / "data", check=True)
     await_log(start(a, NEW), "run starling cluster token add FILE")
     assert "valid" not in states(a)
     add(a, NEW)
@@ -214,7 +214,7 @@ def replaced(a, b, c, d):
     b.kill()
     for old, new in (a, c), (c, d):
         start(new, OLD, old).wait_ready(60)
-        old.cli("leave", "--yes", check=True)
+        old.cli("cluster", "leave", "--yes", check=True)
         old.kill()
     d.redis("SET", "later", "1")
     start(b, OLD, d).wait_ready()

@@ -40,11 +40,11 @@ def give(node, token):
 
 
 def new_token(node):
-    return node.cli("token", "create", check=True).stdout.strip()
+    return node.cli("cluster", "token", "create", check=True).stdout.strip()
 
 
 def tokens(node, state):
-    return [one for one in json.loads(node.cli("token", "list", "--json", check=True).stdout)["tokens"] if one["state"] == state]
+    return [one for one in json.loads(node.cli("cluster", "token", "list", "--json", check=True).stdout)["tokens"] if one["state"] == state]
 
 
 def start(node, seed):
@@ -114,8 +114,8 @@ def lifecycle(a, b, c, d):
         c.kill()
         c.start().wait_ready()
         expect_refused(start_empty(d, c, first), f"the token {old['id']} is revoked")
-        contains(c.cli("token", "add", c.folder / "token").stderr, "revoked permanently")
-        wait_until(lambda: f"the token {old['id']} was revoked" in a.cli("report", "--full").stdout, 30, "the report", 0.2)
+        contains(c.cli("cluster", "token", "add", c.folder / "token").stderr, "revoked permanently")
+        wait_until(lambda: f"the token {old['id']} was revoked" in a.cli("audit", "report", "--full").stdout, 30, "the report", 0.2)
     with checks.case("a member adds new contents of its token file, and a waiting host joins with them, both without a restart"):
         third = new_token(a)
         for node in (c, d):
@@ -130,7 +130,7 @@ def theft(a, b, c, d):
         valid = [one["id"] for one in tokens(a, "valid")]
         equal(len(valid), 2)
         b.kill()
-        contains(a.cli("forget", d.name, "--expel", "--yes", check=True).stdout, "All join tokens are revoked", *valid)
+        contains(a.cli("cluster", "forget", d.name, "--expel", "--yes", check=True).stdout, "All join tokens are revoked", *valid)
         wait_until(lambda: not tokens(c, "valid"), 30, "the revocation on edge-c", 0.1)
         a.redis("SET", "after:expulsion", "1")
     with checks.case("after the next rotation, the thief gets in neither with the disk nor with its token"):
@@ -172,19 +172,19 @@ def afterwards(a, b, c, d):
                                   capture_output=True, text=True)
             contains(done.stderr, "socket")
     with checks.case("a cluster that begins from a backup accepts none of its tokens"):
-        a.cli("backup", a.folder / "backup", check=True)
+        a.cli("backup", "create", a.folder / "backup", check=True)
         for node in (a, b, c, d):
             node.kill()
         shutil.rmtree(a.folder / "data")
-        a.cli("restore", a.folder / "backup", "--data-dir", a.folder / "data", check=True)
-        a.start().wait_running().cli("adopt", "--yes", check=True)
+        a.cli("backup", "restore", a.folder / "backup", "--data-dir", a.folder / "data", check=True)
+        a.start().wait_running().cli("node", "adopt", "--yes", check=True)
         equal(tokens(a, "valid"), [])
     with checks.case("nor does a restored cluster of one, which needs no adopt"):
         follow(a, "After an expulsion")
-        a.cli("backup", a.folder / "backup-of-one", check=True)
+        a.cli("backup", "create", a.folder / "backup-of-one", check=True)
         a.kill()
         shutil.rmtree(a.folder / "data")
-        a.cli("restore", a.folder / "backup-of-one", "--data-dir", a.folder / "data", check=True)
+        a.cli("backup", "restore", a.folder / "backup-of-one", "--data-dir", a.folder / "data", check=True)
         equal(tokens(a.start().wait_ready(), "valid"), [])
         a.kill()
     with checks.case("no log, store or backup contains a token"):

@@ -17,7 +17,7 @@ checks = Checks()
 def restore(node, backup):
     node.stop()
     shutil.rmtree(node.folder / "data")
-    node.cli("restore", backup, "--config", node.config_path, check=True)
+    node.cli("backup", "restore", backup, "--config", node.config_path, check=True)
     node.start().wait_ready()
 
 
@@ -26,7 +26,7 @@ def old_backup(cluster):
     with checks.case("a backup from the time when the first member was alone does not undo its deletes"):
         a.redis("SET", "session", "valid")
         a.redis("SET", "coupon", "valid")
-        a.cli("backup", cluster.folder / "backup", check=True)
+        a.cli("backup", "create", cluster.folder / "backup", check=True)
         a.redis("DEL", "coupon")
         b.cli("join", a.invitation(), check=True)
         restore(c, cluster.folder / "backup")
@@ -43,11 +43,11 @@ def old_backup(cluster):
         equal(a.status()["roster_members"], 3)
         equal(c.redis("MGET", "session", "coupon"), [b"valid", None])
     with checks.case("a member that turns up after adopt does not bring back what was deleted since"):
-        a.cli("backup", cluster.folder / "later", check=True)
+        a.cli("backup", "create", cluster.folder / "later", check=True)
         cluster.stop()
         restore(a, cluster.folder / "later")
         mark = shutil.copy(a.folder / "data/restored-from", cluster.folder)
-        a.cli("adopt", "--yes", check=True)
+        a.cli("node", "adopt", "--yes", check=True)
         a.kill()
         shutil.copy(mark, a.folder / "data")  # As after a crash in the middle of adopt.
         a.start().wait_ready()
@@ -63,7 +63,7 @@ def unheard_forget(cluster):
         of_a = a.invitation()
         b.kill()
         c.kill()
-        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
         a.kill()
         old = c.start().wait_ready().status()["id"]
         contains(c.cli("join", of_a).stderr, "could not check whether this node is still a member")
@@ -87,9 +87,9 @@ def main():
         deleted = ["session", "user", "visits"]
         wait_until(lambda: b.redis("EXISTS", *deleted) == 3, 20, "the keys on edge-b")
         a.stop()
-        b.cli("forget", a.name, "--expel", "--yes", check=True)
+        b.cli("cluster", "forget", a.name, "--expel", "--yes", check=True)
         a.start().wait_running()
-        a.cli("forget", b.name, "--expel", "--yes", check=True)
+        a.cli("cluster", "forget", b.name, "--expel", "--yes", check=True)
         a.redis("SET", "new", "of the other site")
         b.redis("DEL", *deleted)
         with checks.case("sites that have forgotten each other both keep their changes"):

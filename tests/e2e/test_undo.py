@@ -319,7 +319,7 @@ def small():
             assert send(node, (["GET", key] for key in good)) == list(good.values())
         with checks.case("beyond the reach of the seconds, the advice leads to a restore point"):
             restart(node, history="4MiB")
-            wait_until(lambda: node.cli("undo", *mistake.split(), "--dry-run").returncode == 2, 30, "the seconds are dropped")
+            wait_until(lambda: node.cli("history", "undo", *mistake.split(), "--dry-run").returncode == 2, 30, "the seconds are dropped")
             follow(node, follow(node, run(node, f"undo {mistake} --yes", 2), "try"))
             equal(node.redis("GET", "visits"), b"7")
 

@@ -21,17 +21,17 @@ def upgrade(cluster):
     release, protocol = a.status()["version"], a.members()[b.name]["protocol"]
 
     def check(*words):
-        done = c.cli("upgrade", "--check", "--within", "60s", *words)
+        done = c.cli("cluster", "upgrade", "--check", "--within", "60s", *words)
         return done.returncode, done.stdout
 
     with checks.case("no upgrade while a member is stopped or frozen"):
         equal(check()[0], 0)
         b.stop()
-        contains(c.cli("upgrade", "--check", "--within", "3s").stdout, "do not upgrade", "edge-b")
-        b.start().wait_ready().cli("freeze", check=True)
+        contains(c.cli("cluster", "upgrade", "--check", "--within", "3s").stdout, "do not upgrade", "edge-b")
+        b.start().wait_ready().cli("node", "freeze", check=True)
         cluster.wait_linked()
         contains(check()[1], "do not upgrade", "frozen")
-        b.cli("thaw", check=True)
+        b.cli("node", "thaw", check=True)
     with checks.case("a script may repeat its join while the inviting member is down"):
         invitation = a.cli("invite", check=True).stdout.split()[0]
         b.redis("SET", "held", "v")

@@ -48,10 +48,10 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         all_follow(cluster.nodes, rival.split()[-1])
     with checks.case("a member writes its forged state again"):
         await_doctor("trust these voters", False)
-        c.cli("freeze", check=True)
+        c.cli("node", "freeze", check=True)
         forge(e, {f"state/{c.status()['id']}": b"program \xff\nfollows \xff 1 violates \xff\n"})
         await_doctor("trust these voters: edge-c)")
-        c.cli("thaw", check=True)
+        c.cli("node", "thaw", check=True)
         await_doctor("trust these voters", False)
     with checks.case("no record stops an erasure"):
         forge(e, {f"erased/{c.status()['id']}": "f" * 16})
@@ -125,5 +125,5 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         b.stop()
         b.start().wait_ready()
         clock.set_ahead(-40 * DAY_NS)
-        wait_until(lambda: "this node's clock disagrees" in b.cli("voters", "propose").stderr, 60, "b refuses", 1)
+        wait_until(lambda: "this node's clock disagrees" in b.cli("policy", "voters", "propose").stderr, 60, "b refuses", 1)
 checks.end()

@@ -24,12 +24,12 @@ def ask(node, *words):
 
 
 def followed(node):
-    return (json.loads(node.cli("voters", "--json").stdout)["decision"] or {}).get("hash")
+    return (json.loads(node.cli("policy", "voters", "--json").stdout)["decision"] or {}).get("hash")
 
 
 def approve(node, proposed, code=0):
     line = advice(proposed)
-    wait_until(lambda: line.split()[-1] in node.cli("voters", "--json").stdout, 30, "the proposal arrives", 0.1)
+    wait_until(lambda: line.split()[-1] in node.cli("policy", "voters", "--json").stdout, 30, "the proposal arrives", 0.1)
 
     def attempt():
         done = node.cli(*line.split(), "--yes")
