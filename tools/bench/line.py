@@ -3,7 +3,7 @@
 
     line.py [--systems starling star5] [--parts idle set] [--publish]
 
-Without options, it runs everything in about 16 minutes, and writes the results into that page and the README.
+Without options, it runs everything in about 16 minutes, and writes the results into that page and its plot.
 It needs a quiet machine: under load, writes bunch together and the kernel retransmits packets.
 
 Packages: nats-server valkey-server openssl python3-matplotlib

@@ -200,7 +200,7 @@ def main():
     (FOLDER / "benchmarks.md").write_text(page())
     readme = TOP / "README.md"
     section = f"Measured at commit {COMMIT} on {os.process_cpu_count()} cores. See [Benchmarks](deploy/manual/reference/benchmarks.md) for the commands, plots and more results."
-    readme.write_text(re.sub(r"(?<=## Five measurements\n\n).*?(?=\n## )", f"{section}\n\n{five_figures()}", readme.read_text(), flags=re.S))
+    readme.write_text(re.sub(r"(?<=## Performance\n\n).*?(?=\n## )", f"{section}\n\n{five_figures()}", readme.read_text(), flags=re.S))
     print(f"written: README.md, {FOLDER.relative_to(TOP)}/benchmarks.md and its plots")
 
 

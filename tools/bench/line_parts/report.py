@@ -9,7 +9,6 @@ from cluster import TOP
 from support import run
 
 PAGE = TOP / "deploy/manual/operations/bandwidth.md"
-IN_README = ("idle", "first sync", "SET of 100 B", "outage")
 NOT_PLOTTED = ("HSET", "XADD")  # They are close to SET.
 
 
@@ -64,8 +63,4 @@ def publish(results, commit):
     plot(results, PAGE.with_suffix(".svg"))
     replace_section(PAGE, "Results", f"Measured on {datetime.date.today()}, at commit {commit}. The lowest value in each row is in bold.\n\n"
                     f"{table(results, rows)}\n\n![The same results as bar charts]({PAGE.stem}.svg)")
-    replace_section(TOP / "README.md", "Bandwidth",
-                    "The table shows the traffic to and from one shop behind NAT, including IP headers. "
-                    f"See [Bandwidth]({PAGE.relative_to(TOP)}) for the setup, full results and trade-offs.\n\n"
-                    + table(results, [row for row in rows if row[0].startswith(IN_README)]))
-    print(f"written: README.md, {PAGE.relative_to(TOP)} and its plot")
+    print(f"written: {PAGE.relative_to(TOP)} and its plot")
