@@ -88,7 +88,7 @@ def scores(node, folder, clock):
         equal(node.cli("audit", "report", "show", file).stdout, file.read_text())
         file.write_text(file.read_text().replace('"check":"disk"', '"check":"clock"'))
         equal(node.cli("audit", "report", "show", file).returncode, 1)
-        contains(node.cli("audit", "report", "--period", "31d").stderr, "--period 30d")
+        contains(node.cli("audit", "report", "--period", "31d").stderr, "up to 30d")
 
     with checks.case("a date in a specification moves neither an event nor the first start"):
         apply(node, folder, "A", 4, '[check.history]\nmin = "30d"\n' + anchors_since(began - 3600))

@@ -84,7 +84,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             equal((late["here"], "nearest_ms" in late), ("late", True))
             contains(value_at(c, "k", "release"), "did not receive every write from edge-a")
             equal(value_at(c, "k", together), "first")
-            contains(c.cli("status").stdout, "reaches back", " gap")
+            contains(c.cli("status").stdout, "covers the last", " gap")
         with checks.case("an erasure hides past values and lost writes under its prefix, also after a restart"):
             def shown(node, key):
                 return "".join(node.cli(*words, key).stdout for words in (["history"], ["conflicts", "show"], ["get", "--at", together]))

@@ -29,8 +29,7 @@ Outcome<void> Option::read(const std::string& text, std::vector<std::string>& in
 Outcome<void> Option::read(const std::string& text, Milliseconds& into) const {
   const auto duration = parse_duration(text, duration_max);
   if (!duration) {
-    return failure(name() + " " + escaped(text) +
-                       ": not a duration; expected a number and a unit, up to " +
+    return failure(name() + " " + escaped(text) + ": expected a duration with a unit, up to " +
                        std::to_string(duration_max.count()) + "d",
                    name() + " 30s, " + name() + " 2m or " + name() + " 1h");
   }

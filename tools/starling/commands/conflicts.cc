@@ -136,7 +136,7 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
   if (is_list) {
     std::vector<std::vector<std::string>> rows;
     for (const auto& conflict : conflicts) rows.push_back(row_of(conflict));
-    output.table({"KEY", "LOST", "WRITTEN", "WINNING WRITE", "FOUND"}, rows);
+    output.table({"KEY", "LOST", "LOSING WRITE", "WINNING WRITE", "FOUND"}, rows);
   } else {
     for (const auto& conflict : conflicts) show_value(conflict, output);
   }

@@ -145,6 +145,7 @@ Outcome<Exit> initialise(const Init& command, Context context) {
                         "; nothing was changed");
     return Exit::yes;
   }
+  if (context.output.is_quiet()) return Exit::yes;
   context.output.line("created " + places->config.string() +
                       "; data directory: " + places->data.string());
   if (places->is_service) {

@@ -90,15 +90,15 @@ std::string currency_text(const Json& status, const Output& output) {
          "adopt";
 }
 
-// "reaches back 6 h 2 min to the second, 1 d 3 h to the hour, 21 d to the day; 212 MiB"
+// "covers the last 6 h 2 min, 1 d 3 h in hourly steps, 21 d in daily steps; 212 MiB"
 std::string history_reach_text(const Json& status) {
   if (!is_true(status, "history_on")) return "off";
   const auto seconds = number_field(status, "history_reach_ms");
   const auto hours = number_field(status, "history_hourly_reach_ms");
   const auto days = number_field(status, "history_daily_reach_ms");
-  auto shown = "reaches back " + age_of(seconds) + " to the second";
-  if (hours > seconds) shown += ", " + age_of(hours) + " to the hour";
-  if (days > hours) shown += ", " + age_of(days) + " to the day";
+  auto shown = "covers the last " + age_of(seconds);
+  if (hours > seconds) shown += ", " + age_of(hours) + " in hourly steps";
+  if (days > hours) shown += ", " + age_of(days) + " in daily steps";
   if (const auto gaps = number_field(status, "history_gaps"))
     shown += ", with " + plural(gaps, "gap", "gaps");
   if (const auto step = number_field(status, "history_step_ms"); step > 1000)
@@ -182,15 +182,12 @@ std::vector<std::vector<std::string>> summary_rows(const Json& status, const Out
                plural(others, "other", "others");
   if (const auto uncompared = count("members_not_compared"))
     members += "; " + grouped(uncompared) + " not compared";
-  auto keys = grouped(count("keys"));
-  if (const auto elements = count("elements"))
-    keys += ", with " + plural(elements, "element", "elements");
   const auto disk = count("disk_free_bytes") + count("disk_used_bytes");
   std::vector<std::vector<std::string>> rows{
       {"node", text(status, "name") + " (id " + text(status, "id") + "), version " +
                    text(status, "version") + ", up " + age_of(count("uptime_ms"))},
       {"members", members},
-      {"keys", keys},
+      {"keys", grouped(count("keys"))},
       {"disk", disk == 0 ? "not measured yet"
                          : size_text(count("disk_free_bytes")) + " free of " + size_text(disk)},
       {"history", history_reach_text(status)}};

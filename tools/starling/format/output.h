@@ -24,6 +24,7 @@ class Output {
   explicit Output(Options options) : options_{options} {}
 
   Shape shape() const { return options_.shape; }
+  bool is_quiet() const { return options_.is_quiet; }
   bool is_json() const { return options_.shape == Shape::json; }
   bool is_plain() const { return options_.shape == Shape::plain; }
 
