@@ -46,7 +46,7 @@ TEXT
 # "package" packs the programs of a release, and "page_alone" starts no daemon.
 not_sanitized='costly_inputs memory memory_by_command small_memory
   healthy_load hot_key
-  clock_ahead clocks health hung_disk
+  clock_ahead clocks compatibility health hung_disk
   package page_alone'
 
 # soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
