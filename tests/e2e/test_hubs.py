@@ -40,7 +40,7 @@ def main():
         clock.set_ahead(DAY_NS)
         began = time.monotonic()
         for host in east, shops[0]:
-            wait_until(lambda: "shop7 is not compared" in failures_of(host), 240, f"a failure on {host.name}", interval=1)
+            wait_until(lambda: "shop7 has not been compared" in failures_of(host), 240, f"a failure on {host.name}", interval=1)
         took = time.monotonic() - began
         timed(took < 120, f"doctor has failed after {took:.0f} s")
         assert view_of(east)[odd.name]["linked"]

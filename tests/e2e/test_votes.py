@@ -45,7 +45,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             contains(lonely.stdout + lonely.stderr, "not in sync with any member")
             refusal = says(a, f"spec apply {TOP}/deploy/specs/approval.toml --yes", 2)
             contains(refusal, "not known to trust a decision", "requires a vote", "starling policy voters plan")
-            contains(says(a, "voters plan"), "persons need 4, a decision 8")
+            contains(says(a, "voters plan"), "approval by people needs 4, a decision needs 8")
         with checks.case("persons sign the first decision, and it takes over the present rules"):
             says(a, f"spec apply {specification('OLD')} --yes")
             proposed = says(a, "voters propose")
@@ -106,7 +106,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             says(a, "check --within 30s")
             proposed = says(a, "max-ttl 1h --db 3 --yes", 1)
             says(b, "--db 3 redis SET k v")
-            contains(approve(b, proposed, 2), "database 3 has keys now")
+            contains(approve(b, proposed, 2), "database 3 contains keys")
         with checks.case("voters lift a limit, and a proposal from before that does not bring it back"):
             lift = says(a, "max-ttl none --db 1 --yes", 1)
             cluster.wait_equal()

@@ -72,7 +72,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         waiting = approve(b, proposed, 1)
         contains(proposed, "It replaces decision")
         contains(waiting, "edge-d (away), edge-e (away)", "earlier proposal")
-        equal(advice(waiting), "voters propose --anew")
+        equal(advice(waiting), "policy voters propose --anew")
     anew = advice(approve(a, says(b, "voters propose --anew edge-a=2 edge-b=2 edge-c=2")))
     for node in (a, b, c):
         trust(node, anew)
