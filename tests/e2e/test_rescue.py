@@ -15,6 +15,12 @@ STORIES = {
     "reset": ("INCRBY {} 100", "DEL {}; INCR {}"),
     "cart": ("HINCRBY {} apples 2; HSET {} name Ada", "HDEL {} apples"),
     "board": ("ZINCRBY {} 5 cheat", "ZREM {} cheat"),
+    "hits": ("INCRBY {} 7; EXPIRE {} 30", "PERSIST {}"),
+    "quota": ("SET {} 5 EX 30; INCR {}", "PERSIST {}"),
+    "profile": ("HSET {} name Ada; HINCRBY {} visits 2; EXPIRE {} 30", "PERSIST {}"),
+    "usage": ("HINCRBY {} calls 2; HEXPIRE {} 30 FIELDS 1 calls", "HPERSIST {} FIELDS 1 calls"),
+    "ranking": ("ZINCRBY {} 5 Ada; EXPIRE {} 30", "PERSIST {}"),
+    "own": ("EXPIRE {} 30", "PERSIST {}"),  # A counter that the host itself has incremented.
     "session": ("HSET {} user 1; EXPIRE {} 30", "HSET {} page 2; EXPIRE {} 9000"),
     "queue": ("RPUSH {} 1; EXPIRE {} 30", "RPUSH {} 2; PERSIST {}"),
     "retyped": ("SET {} text", "SET {} brief PX 50"),
@@ -35,6 +41,9 @@ def play(node, part):
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}) as cluster:
     a, b, away = checks.nodes = cluster.nodes
+    for amount in 100, 1:
+        away.redis("INCRBY", "own", amount)
+        cluster.wait_equal()
     play(a, 0)
     cluster.wait_equal()
     cluster.partition([away.name], [a.name, b.name])
@@ -73,8 +82,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     with checks.case("the delete of a counter is listed as a delete"):
         contains(next(line for line in away.cli("conflicts", "rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
     with checks.case("the whole list can be applied"):
-        # The members had the first elements of these keys, so those are not marked as unsent.
-        away.cli("conflicts", "rescue", "apply", "session", "queue", "--yes", check=True)
+        # The members had the first element of this key, so it is not marked as unsent.
+        away.cli("conflicts", "rescue", "apply", "session", "--yes", check=True)
         away.cli("conflicts", "rescue", "apply", "--all", "--yes", check=True)
     cluster.wait_equal()
     for name, (_, commands) in STORIES.items():

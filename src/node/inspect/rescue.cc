@@ -294,10 +294,14 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   if (!types::is_well_formed(key, record)) return record;
   auto share = *types::share_in(key, record);
   share.take_up_to(present_share(replica_.transaction, listed).added);
+  const auto& deliveries = replica_.writer.former_deliveries();
+  // A share that was fully delivered is marked because of its TTL, so all of it is missing.
+  const bool is_marked_for_ttl =
+      listed.mark == ports::Mark::unsent && deliveries.contains(record.head.made());
   // The cluster may have reset and purged increments that all members had received.
-  if (share.heard.count > share.taken.total().count &&
-      replica_.writer.former_deliveries().has_witness({share.heard.last, key.owner()},
-                                                      storage_.stability.membership_history())) {
+  if (!is_marked_for_ttl && share.heard.count > share.taken.total().count &&
+      deliveries.has_witness({share.heard.last, key.owner()},
+                             storage_.stability.membership_history())) {
     const auto all = share.added.total();
     share = types::Share::of(all.sum - share.heard.sum, all.last);
   }

@@ -16,6 +16,7 @@
 #include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
 #include "types/stub.h"
+#include "types/ttl_keys.h"
 
 namespace starling::node {
 
@@ -463,6 +464,11 @@ void Sessions::perform(reconcile::SetAside&& leave) {
       const auto base = core::key_for_users(key);
       if (storage_.records.metadata_filter().may_have(base))
         all.push_back(core::metadata_key(base));
+      // An unsent TTL change affects the record's mark.
+      const auto& stored = storage_.records.pinned(key);
+      if (stored.presence != ports::Presence::found || stored.bytes_left_out > 0) continue;
+      for (auto& ttl_key : types::ttl_keys_of(key, stored.record))
+        all.push_back(std::move(ttl_key));
     }
     if (all.size() == keys.size()) return drop();
     storage_.when_readable(std::move(all), ports::Want::values, bytes, std::move(drop));

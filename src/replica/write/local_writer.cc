@@ -15,6 +15,7 @@
 #include "replica/state/disk_admission.h"
 #include "stability/rules.h"
 #include "types/element.h"
+#include "types/ttl_keys.h"
 
 namespace starling::replica {
 namespace {
@@ -137,8 +138,21 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
-  const auto mark = is_unsent(key, head) ? ports::Mark::unsent : ports::Mark::none;
-  if (mark == ports::Mark::unsent && core::space_of(key) != core::documents) {
+  // The members may have let this record expire because they missed a PERSIST or EXPIRE. The TTL
+  // record does not reach the list if it is a tombstone or above the horizon, so its data carries
+  // the mark. Repair pins the TTL records before it calls this function.
+  const auto is_unsent_ttl = [&](const core::Bytes& ttl_key) {
+    if (!records_.is_pinned(ttl_key)) return false;
+    const auto& found = records_.pinned(ttl_key);
+    const auto& ttl = found.record.head;
+    return found.presence == ports::Presence::found && ttl.kind != core::ChangeKind::creation &&
+           (ttl.tombstone || ttl.stamp.hlc > horizon) && is_unsent(key, {.stamp = ttl.stamp});
+  };
+  const bool is_unsent_write = is_unsent(key, head);
+  const bool is_marked =
+      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
+  const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
+  if (is_unsent_write && core::space_of(key) != core::documents) {
     for (const auto& stamp : {head.stamp, head.made()}) {
       if (heard_.on_rescued(stamp)) save_heard();
     }
