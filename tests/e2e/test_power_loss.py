@@ -99,8 +99,8 @@ def main():
                     lost += more
         finally:
             disk.unmount(check=False)
-    print(f"{options.cuts} power cuts, {firsts['durable']:,} durable writes: none lost; "
-          f"of {firsts['fast'] + lost:,} fast ones the last {lost:,}, {lost / options.cuts:.0f} at each cut")
+    print(f"{options.cuts} power failures: lost 0 of {firsts['durable']:,} durable writes, "
+          f"and {lost:,} of {firsts['fast'] + lost:,} fast writes (on average, the last {lost / options.cuts:.0f} before each failure)")
 
 
 main()

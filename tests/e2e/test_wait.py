@@ -90,7 +90,7 @@ def main():
             check_paused(cluster)
         for time_of in range(options.times):
             lose_the_writer(pathlib.Path(folder, f"lost-{time_of}"))
-    print(f"{options.times} times 2 peers held 50 writes whose writer was destroyed with its disk: 0 lost")
+    print(f"{options.times} rounds of 50 writes, confirmed by 2 peers before the writer and its disk were destroyed: 0 lost")
 
 
 main()

@@ -92,7 +92,7 @@ def main():
         for rate in map(int, options.rates.split(",")):
             found = {f"sync = {sync}": starling(folder, rate, sync, options.seconds) for sync in options.sync.split(",")}
             found["Redis"] = redis(folder, rate, options.seconds)
-            print(f"{rate} writes a second: " + ", ".join(f"{who} {size:.0f} B ({own:.0f} B) each" for who, (size, own) in found.items()),
+            print(f"bytes per write at {rate}/s: " + ", ".join(f"{size:,.0f} ({own:,.0f}) with {who}" for who, (size, own) in found.items()),
                   flush=True)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An empty node takes all records of its peer: time, processor time, bytes on the link, memory, and the response time of clients.
 
-The values are random and have 100 bytes. Each run begins with a new node; the store of the giver is loaded once.
+The values are random and have 100 bytes. Each run begins with a new node; the sender's store is loaded once.
 """
 import argparse
 import contextlib
@@ -56,26 +56,27 @@ def metric(node, part):
 
 
 def fill(cluster, records, has_clients):
-    giver, taker = cluster.nodes
-    wait_idle(giver.start().wait_ready(300))
-    spent_before = processor_seconds(giver.pid())
-    clients = has_clients and OtherClient(giver.redis_port, lambda _, is_over: use(AnyConnection(giver), is_over))
+    sender, receiver = cluster.nodes
+    wait_idle(sender.start().wait_ready(300))
+    spent_before = processor_seconds(sender.pid())
+    clients = has_clients and OtherClient(sender.redis_port, lambda _, is_over: use(AnyConnection(sender), is_over))
     began = time.monotonic()
-    taker.start().wait_ready().cli("redis", "STARLING", "JOIN", giver.invitation(), check=True)
-    wait_until(lambda: taker.name in giver.members(), 60, "the join")
-    # A command would count as a client of the taker, which then paces the repair.
-    wait_until(lambda: metric(taker, 'exchange_records_total{direction="in"') >= records, 3600, "all records", interval=0.25)
+    receiver.start().wait_ready().cli("redis", "STARLING", "JOIN", sender.invitation(), check=True)
+    wait_until(lambda: receiver.name in sender.members(), 60, "the join")
+    # A command would count as a client of the receiver, which then paces the repair.
+    wait_until(lambda: metric(receiver, 'exchange_records_total{direction="in"') >= records, 3600, "all records", interval=0.25)
     took = time.monotonic() - began
-    p99 = f"; p99 of {CLIENTS} clients with {OPERATIONS_PER_SECOND:,} commands a second {clients.stop()[0]:.1f} ms" if clients else ""
-    wait_idle(taker)
-    spent = [1e6 / records * seconds for seconds in (processor_seconds(giver.pid()) - spent_before, processor_seconds(taker.pid()))]
-    text = (f"{took:.1f} s; for each record {spent[0]:.1f} µs on the giver, {spent[1]:.1f} on the taker, "
-            f"{metric(giver, 'peer_bytes_total') / records:.0f} bytes; peaks {giver.peak_bytes() >> 20} and {taker.peak_bytes() >> 20} MiB{p99}")
+    p99 = f"; p99 latency {clients.stop()[0]:.1f} ms ({CLIENTS} clients, {OPERATIONS_PER_SECOND:,} commands/s)" if clients else ""
+    wait_idle(receiver)
+    spent = [1e6 / records * seconds for seconds in (processor_seconds(sender.pid()) - spent_before, processor_seconds(receiver.pid()))]
+    text = (f"{took:.1f} s; per record: {spent[0]:.1f} µs CPU on the sender, {spent[1]:.1f} µs on the receiver, "
+            f"{metric(sender, 'peer_bytes_total') / records:.0f} bytes; "
+            f"peak memory {sender.peak_bytes() >> 20} and {receiver.peak_bytes() >> 20} MiB{p99}")
     cluster.wait_equal()
-    taker.stop()
-    wait_until(lambda: giver.cli("cluster", "forget", taker.name, "--yes").returncode == 0, 60, "the taker is forgotten", interval=0.5)
-    giver.stop()
-    shutil.rmtree(taker.folder)
+    receiver.stop()
+    wait_until(lambda: sender.cli("cluster", "forget", receiver.name, "--yes").returncode == 0, 60, "the receiver is forgotten", interval=0.5)
+    sender.stop()
+    shutil.rmtree(receiver.folder)
     return text
 
 
@@ -95,9 +96,9 @@ def main():
             return cluster
 
         ours = loaded("ours")
-        kinds = [("this build", ours, False), ("beside clients", ours, True)]
+        kinds = [("no load", ours, False), ("under load", ours, True)]
         if options.against:
-            kinds.append(("the other build", loaded("other", options.against.resolve()), False))
+            kinds.append(("other build, no load", loaded("other", options.against.resolve()), False))
         for title, cluster, has_clients in kinds * options.runs:
             print(f"{title}: {options.records:,} records in {fill(cluster, options.records, has_clients)}", flush=True)
 

@@ -43,7 +43,7 @@ def main():
         total = sum(size for _, size in seen.values()) / options.seconds / count
         parts = ", ".join(
             f"{protocol} {sum(n for (_, kind), (n, _) in seen.items() if kind == protocol) / options.seconds / count:.2f} "
-            f"packets of {sum(s for (_, kind), (_, s) in seen.items() if kind == protocol) / max(1, sum(n for (_, kind), (n, _) in seen.items() if kind == protocol)):.0f} B"
+            f"packets/s of {sum(s for (_, kind), (_, s) in seen.items() if kind == protocol) / max(1, sum(n for (_, kind), (n, _) in seen.items() if kind == protocol)):.0f} B"
             for protocol in ("UDP", "TCP"))
         print(f"{count} nodes: each sends {total:.0f} B/s ({parts})")
 

@@ -38,7 +38,7 @@ def throughput(cluster, items):
         for title, *commands in (("LPUSH with BRPOP", ("LPUSH", "q", JOB), ("BRPOP", "q", "1")), ("XADD", ("XADD", "s", "*", "f", JOB))):
             runs = [[rate(port, requests, *commands) for port in (cluster.nodes[0].redis_port, redis_port)] for _ in range(3)]
             ours, theirs = map(statistics.median, zip(*runs))
-            print(f"{title}: {ours:,.0f} a second, redis-server {theirs:,.0f}: {ours / theirs:.2f} x (aim: at least 0.2)")
+            print(f"{title}: {ours:,.0f}/s, redis-server {theirs:,.0f}/s: {ours / theirs:.2f} x (target: at least 0.2)")
 
 
 def waiter(cluster, _):
@@ -52,7 +52,7 @@ def waiter(cluster, _):
             worker.receive()
             delays.append(1000 * (time.perf_counter() - began))
             producer.receive()
-    print(f"from LPUSH to the reply of a blocked BRPOP: p50 {statistics.median(delays):.2f} ms (aim: at most 1), "
+    print(f"from LPUSH to the reply of a blocked BRPOP: p50 {statistics.median(delays):.2f} ms (target: at most 1 ms), "
           f"p99 {statistics.quantiles(delays, n=100)[-1]:.2f} ms")
 
 
@@ -70,9 +70,9 @@ def long(cluster, items):
             for pushed in range(0, length, BATCH):
                 client.command("LPUSH", length, *[JOB] * min(BATCH, length - pushed))
             seconds = statistics.median(seconds_of_batch(client, ("LPUSH", length, JOB), ("RPOP", length)) for _ in range(21))
-            print(f"pipelined LPUSH with RPOP on {length:,} jobs: {seconds / BATCH * 1e6:.1f} µs; at most {node.peak_bytes() >> 20} MiB resident")
+            print(f"pipelined LPUSH with RPOP on {length:,} jobs: {seconds / BATCH * 1e6:.1f} µs; peak memory {node.peak_bytes() >> 20} MiB")
         ten, many = map(statistics.median, zip(*([seconds_of_pop(client, key) for key in (10, items)] for _ in range(5 * BATCH))))
-        print(f"one RPOP at a time, from both in turn: {ten * 1e6:.0f} and {many * 1e6:.0f} µs: {many / ten:.2f} x")
+        print(f"unpipelined RPOP on the short and the long list: {ten * 1e6:.0f} and {many * 1e6:.0f} µs: {many / ten:.2f} x")
 
 
 def report_growth(node, items, title, *commands):
@@ -82,7 +82,7 @@ def report_growth(node, items, title, *commands):
         costs = [seconds_of_batch(client, *commands) / BATCH * 1e6 for _ in range(items // BATCH)]
     compared = min(9, len(costs) // 2)
     first, last = statistics.median(costs[:compared]), statistics.median(costs[-compared:])
-    print(f"{title}, {items:,} times: first {first:.1f} µs, last {last:.1f} µs: {last / first:.2f} x (aim: at most 1.5)")
+    print(f"{title}, {items:,} times: first {first:.1f} µs, last {last:.1f} µs: {last / first:.2f} x (target: at most 1.5)")
 
 
 def churn(cluster, items):

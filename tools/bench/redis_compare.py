@@ -157,7 +157,7 @@ def compare(servers, command, options):
     medians = {name: [statistics.median(column) for column in zip(*values)] for name, values in figures.items()}
     for name, (rate, processor) in medians.items():
         each = ", ".join(f"{rate:,.0f}" for rate, _ in figures[name])
-        print(f"{command}  {name:<12}  {rate:>9,.0f}/s  {processor:>5.1f} µs of processor   ({each})", flush=True)
+        print(f"{command}  {name:<12}  {rate:>9,.0f}/s  {processor:>5.1f} µs CPU   ({each})", flush=True)
     (our_rate, our_processor), (their_rate, their_processor) = medians.values()
     print(f"{command}  ratio         {our_rate / their_rate:>9.2f}    {our_processor / their_processor:>5.1f}", flush=True)
 

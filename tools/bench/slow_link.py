@@ -125,9 +125,9 @@ def main():
         before = empty.redis("DBSIZE")
         beside = other.rate(options.seconds)
         taken = (empty.redis("DBSIZE") - before) * VALUE_BYTES / options.seconds
-        print(f"link of {options.mbit:g} Mbit/s with {options.delay:g} ms delay: another connection sends "
-              f"{alone / 1e6:.2f} MB/s alone and {beside / 1e6:.2f} MB/s, {beside / alone:.0%}, beside a repair that brings "
-              f"{taken / 1e6:.2f} MB/s of values (bar: {SHARE_MIN:.0%})", flush=True)
+        print(f"{options.mbit:g} Mbit/s link, {options.delay:g} ms round trip: a competing connection gets "
+              f"{alone / 1e6:.2f} MB/s alone and {beside / 1e6:.2f} MB/s during a repair ({beside / alone:.0%}; target: at least {SHARE_MIN:.0%}); "
+              f"the repair transfers values at {taken / 1e6:.2f} MB/s", flush=True)
         if taken <= 0:
             sys.exit("the repair did not run all the time: nothing was measured")
 

@@ -44,7 +44,7 @@ def main():
             runs = [[figure for users_file in ("", str(path)) for figure in measure(cluster.nodes[0], command, options.requests, users_file)]
                     for _ in range(options.repetitions)]
             plain_rate, plain_time, rate, time = map(statistics.median, zip(*runs))
-            print(f"{command}  without users {plain_rate:,.0f}/s, {plain_time:.2f} µs of processor; with users {rate:,.0f}/s, {time:.2f} µs; "
+            print(f"{command}  without users {plain_rate:,.0f}/s, {plain_time:.2f} µs CPU; with users {rate:,.0f}/s, {time:.2f} µs; "
                   f"ratio {rate / plain_rate:.2f}", flush=True)
 
 

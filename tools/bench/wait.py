@@ -81,11 +81,11 @@ def main():
             client.command("STARLING", "ACK", "durable")
             found["durable SET"] = measure(client, options.writes, options.pause_ms / 1000)
             client.command("STARLING", "ACK", 2)
-            found["SET on two hosts"] = measure(client, options.writes, options.pause_ms / 1000)
+            found["SET with ACK 2"] = measure(client, options.writes, options.pause_ms / 1000)
             durable, paired = (pipelined(cluster.nodes[0], ack, depth=options.depth) for ack in ("durable", 2))
     for what, times in found.items():
         print(f"{what}: p50 {times[len(times) // 2]:.2f} ms, p99 {times[len(times) * 99 // 100]:.2f} ms", flush=True)
-    print(f"pipelined: {durable:,.0f} durable writes a second, {paired:,.0f} on two hosts: {paired / durable:.2f}")
+    print(f"pipelined: {durable:,.0f} durable writes/s, {paired:,.0f} writes/s with ACK 2: {paired / durable:.2f} x")
 
 
 if __name__ == "__main__":

@@ -90,7 +90,7 @@ def fill_plot():
         return lambda records: figure(f"tools/bench/fill.py --records {records}", rf"^{kind}: .* records in # s")
 
     return plot("fill", "Records", "First sync time (s)", (100_000, 300_000, 1_000_000, 3_000_000),
-                {"Under load": seconds("beside clients"), "No load": seconds("this build")})
+                {"Under load": seconds("under load"), "No load": seconds("no load")})
 
 
 def members_plot():
@@ -106,7 +106,7 @@ def five_figures():
     throughput = ", ".join(f"{name} {figure(THROUGHPUT, f'^{name} +ratio +#'):.2f} ×" for name in COMMANDS)
     return f"""| Measurement | Result |
 | --- | --- |
-| Durable writes lost in {figure(POWER, "# power cuts"):.0f} power failures under load | 0 of {figure(POWER, "# durable writes: none lost"):,.0f} |
+| Durable writes lost in {figure(POWER, "# power failures"):.0f} power failures under load | 0 of {figure(POWER, "lost 0 of # durable writes"):,.0f} |
 | Traffic to find 1,000 scattered differences among {KEYS:,} keys | {figure(RECONCILE, r"^scattered +1000 +. +#"):.0f} bytes each, plus the records |
 | Traffic sent by an idle node in a three-node cluster on a LAN | {figure(IDLE, "3 nodes: each sends #"):.0f} bytes/s |
 | Memory usage with ten million 100-byte records | {figure(MEMORY, "settled # MiB"):.0f} MiB; {figure(MEMORY, "loading # MiB"):.0f} MiB while loading |
