@@ -85,7 +85,7 @@ def state(cluster):
     with checks.case("status, members and health, for people, for scripts, as JSON"):
         contains(cli(a, "status").decode(), "edge-a", "3 of 3 alive")
         wait_until(lambda: b": edge-a is ready" in cli(a, "status").splitlines()[0], 30, lambda: cli(a, "status"))
-        assert b"\nstanding " not in (brief := cli(a, "status")) and b"\nroot " not in brief and b"\nhorizon " not in brief, brief
+        assert b"\nsync " not in (brief := cli(a, "status")) and b"\nroot " not in brief and b"\nhorizon " not in brief, brief
         equal(lines(cli(a, "status", "--json"))[0]["name"], "edge-a")
         contains(cli(a, "members").decode(), "edge-a (this node)", "edge-b", "edge-c", "127.0.0.102:7381")
         equal(len(lines(cli(a, "members", "--json"))[0]["members"]), 3)
