@@ -138,19 +138,19 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
-  // The members may have let this record expire because they missed a PERSIST or EXPIRE. The TTL
-  // record does not reach the list if it is a tombstone or above the horizon, so its data carries
-  // the mark. Repair pins the TTL records before it calls this function.
-  const auto is_unsent_ttl = [&](const core::Bytes& ttl_key) {
+  // The members may have let this record expire because they missed a PERSIST. That is a tombstone,
+  // which does not reach the list, so the data carries the mark. Repair pins the TTL records before
+  // it calls this function.
+  const auto is_unsent_persist = [&](const core::Bytes& ttl_key) {
     if (!records_.is_pinned(ttl_key)) return false;
     const auto& found = records_.pinned(ttl_key);
     const auto& ttl = found.record.head;
     return found.presence == ports::Presence::found && ttl.kind != core::ChangeKind::creation &&
-           (ttl.tombstone || ttl.stamp.hlc > horizon) && is_unsent(key, {.stamp = ttl.stamp});
+           ttl.tombstone && is_unsent(key, {.stamp = ttl.stamp});
   };
   const bool is_unsent_write = is_unsent(key, head);
   const bool is_marked =
-      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
+      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_persist);
   const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
   if (is_unsent_write && core::space_of(key) != core::documents) {
     for (const auto& stamp : {head.stamp, head.made()}) {
