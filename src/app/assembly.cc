@@ -558,6 +558,7 @@ views::Measurements Assembly::Impl::measure() const {
   views::Measurements measured{.node = status(), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
+  daemon.data_dir = settings.data_dir;
   daemon.is_restored = secure_peers->credentials().restored_from.has_value();
   const auto& served = clients->statistics();
   daemon.clients = clients->clients();

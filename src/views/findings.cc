@@ -235,18 +235,28 @@ void removals(const Status& status, Findings& findings) {
                       "to a new cluster with starling kv export and starling kv import"});
 }
 
+// A full disk implies that the member is low on space and refuses writes.
+bool is_implied(membership::Condition flag, const MemberStatus& member) {
+  return (member.condition & membership::condition::disk_full) != 0 &&
+         (flag == membership::condition::disk_tight ||
+          flag == membership::condition::refuses_writes);
+}
+
 // What the members say about themselves. data() has those that differ.
 void conditions(const Status& status, Findings& findings) {
   for (const auto& [flag, words] : problem_names) {
     if (flag == membership::condition::differs || flag == membership::condition::uncompared)
       continue;
     const auto names = names_of_those(status, [&](const MemberStatus& member) {
-      return member.state == MemberState::alive && (member.condition & flag) != 0;
+      return member.state == MemberState::alive && (member.condition & flag) != 0 &&
+             !is_implied(flag, member);
     });
     if (names.empty()) continue;
-    findings.push_back({"member", Level::warning,
-                        names + " reported a problem: " + std::string{words},
-                        "on that host: starling doctor"});
+    findings.push_back(
+        {"member", Level::warning,
+         names + " reported a problem: " +
+             std::string{flag == membership::condition::disk_tight ? "low on disk space" : words},
+         "on that host: starling doctor"});
   }
 }
 
@@ -286,11 +296,12 @@ void network(const Status& status, Findings& findings) {
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
   const auto diff = "starling diff " + called(member, status);
+  if (status.is_frozen) return "starling node thaw; to list the keys: " + diff;
   if (member.is_frozen) return there + "starling node thaw; to list the keys: " + diff;
   if (member.obstacle == node::Obstacle::no_room)
     return "free up space on the disk that holds data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
-    return there + "free up space on the disk that holds data_dir";
+    return there + "free up space on the disk that holds data_dir (starling doctor shows the path)";
   if (member.obstacle == node::Obstacle::other_clock) return "see the clock check";
   return member.differs ? diff : there + "starling doctor";
 }
@@ -309,7 +320,9 @@ HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sigh
   if (member.differs && member.equal_at) {
     text += ", out of sync for " + span_text(judge(Check::staleness, facts, member).value);
   }
-  if (member.is_frozen) {
+  if (facts.node.is_frozen) {
+    text += member.is_frozen ? "; it is frozen, and so is this node" : "; this node is frozen";
+  } else if (member.is_frozen) {
     text += "; it is frozen";
   } else if (member.obstacle != node::Obstacle::none) {
     text += ": " + std::string{node::text_of(member.obstacle)};
@@ -353,8 +366,11 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
   auto text = status.is_large || has_distant ? some + " are in sync with their neighbours"
                                              : "in sync with " + some;
   if (equal < others) text += "; " + std::to_string(others - equal) + " not compared yet";
-  findings.push_back(
-      {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
+  if (others == 0) {
+    text = status.members.size() > 1 ? "no other member is available to compare with"
+                                     : "there is no other member to compare with";
+  }
+  findings.push_back({"data", Level::ok, text});
 }
 
 void refused(const Status& status, Findings& findings) {
@@ -415,17 +431,19 @@ std::string advice_about_disk(const Status& status) {
 }
 
 // What the store needs decides the level, not the share that is free.
-HealthFinding disk(const Facts& facts) {
+HealthFinding disk(const Facts& facts, const std::string& data_dir) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
   if (judged.result == policy::Result::unknown)
     return {"disk", Level::ok, "disk space has not been measured yet"};
   const auto text = std::to_string(judged.value) + " % of the disk is free";
   const auto fix = advice_about_disk(status);
-  if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
+  const auto path = data_dir.empty() ? "" : " (data_dir is " + data_dir + ")";
+  if (status.is_disk_full)
+    return {"disk", Level::failure, text + ": writes are refused" + path, fix};
   if (status.is_disk_tight)
-    return {"disk", Level::warning, text + ": repair is limited to deletes and small backlogs",
-            fix};
+    return {"disk", Level::warning,
+            text + ": repair is limited to deletes and small backlogs" + path, fix};
   return {"disk", Level::ok, text};
 }
 
@@ -683,9 +701,9 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   add_proxy_finding(from, findings);
   data(facts, sights, findings);
   refused(status, findings);
-  for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(from), standing(status),
-                        frozen(status), certificate(from, now), rescue(status), conflicts(status),
-                        integrity(from), identity(from)}) {
+  for (auto& finding : {clock(facts), disk(facts, from.daemon.data_dir), memory(facts),
+                        horizon(from), standing(status), frozen(status), certificate(from, now),
+                        rescue(status), conflicts(status), integrity(from), identity(from)}) {
     findings.push_back(finding);
   }
   if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);

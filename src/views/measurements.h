@@ -71,6 +71,7 @@ struct QueueUse {
 // Measurements taken outside the node. Numbers are totals since startup unless marked as gauges.
 struct Daemon {
   std::string version;
+  std::string data_dir{};
   bool is_restored = false;  // From a backup, and it has not joined its cluster yet.
 
   std::uint64_t clients = 0;              // Gauge.

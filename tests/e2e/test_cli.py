@@ -88,6 +88,8 @@ def state(cluster):
         assert b"\nsync " not in (brief := cli(a, "status")) and b"\nroot " not in brief and b"\nhorizon " not in brief, brief
         equal(lines(cli(a, "status", "--json"))[0]["name"], "edge-a")
         contains(cli(a, "members").decode(), "edge-a (this node)", "edge-b", "edge-c", "127.0.0.102:7381")
+        assert max(map(len, cli(a, "members").decode().splitlines())) <= 100
+        contains(cli(a, "members", "--verbose").decode(), "PER MONTH", "PROTECTION", "INVITED BY")
         equal(len(lines(cli(a, "members", "--json"))[0]["members"]), 3)
         rows = [row.split("\t") for row in cli(a, "members", "--plain").decode().splitlines()]
         equal(sorted((row[0], row[2], row[4]) for row in rows),
@@ -268,13 +270,14 @@ def divergence(cluster):
               [["edge-b", "found", "wins"], ["edge-a", "absent", "lacks"], ["edge-c", "absent", "lacks"]])
     with checks.case("why for a key that no member or every member holds: exit 0; also through any Redis client"):
         contains(cli(a, "why", "nobody:has").decode(), "rule: no member holds this key.")
-        contains(cli(a, "why", "fresh").decode(), "rule: all agree; written ", " ago by edge-a.")
+        contains(cli(a, "why", "fresh").decode(), "All members agree; written ", " ago by edge-a.")
         equal(lines(cli(a, "why", b"only-a:\xff", "--json", code=NO))[0]["key_b64"], "b25seS1hOv8=")
         equal(json.loads(b.redis("STARLING", "WHY", "fresh"))["equal"], True)
     with checks.case("check names the members that differ, and why: exit 1"):
         wait_until(lambda: b"edge-b   differs" in cli(a, "check", "--all", "--within", "1s", code=NO), 60, "a root that differs")
         text = cli(a, "check", "--all", "--within", "1s", code=NO).decode()
-        contains(text, "not in sync: ", " !  edge-b   differs", "frozen", "next: starling diff edge-b")
+        contains(text, "not in sync: ", " !  edge-b   differs", "frozen", "next: starling diff edge-b",
+                 " of 2 other members", "starling doctor")
     with checks.case("diff changes no node's data"):
         before = [node.status()["root"] for node in cluster.nodes]
         cli(a, "diff", "edge-b", code=NO)

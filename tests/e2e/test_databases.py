@@ -53,7 +53,7 @@ def separate(cluster):
         wait_until(lambda: client(b).get("session") is None, 10, "the key has left database 0 there")
     with checks.case("starling --db N reads and explains keys of database N; diff names the database"):
         equal(cli(a, "--db", "7", "get", "same"), "in 7")
-        contains(cli(a, "--db", "7", "why", "same"), "all agree")
+        contains(cli(a, "--db", "7", "why", "same"), "All members agree")
         cli(a, "--db", "16", "get", "same", code=2)
         cli(b, "node", "freeze")
         client(a, 7).set("same", "changed")

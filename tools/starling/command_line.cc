@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/passwords.h"
 #include "tools/starling/help.h"
 
 namespace starling::cli {
@@ -507,7 +508,14 @@ Exit codes: 0 success, 1 a negative answer (differs, not found, not ready), 2 an
 }
 
 Outcome<Parsed> parse_command_line(std::vector<std::string> words) {
-  return CommandLine{std::move(words)}.parse();
+  auto parsed = CommandLine{words}.parse();
+  if (parsed) return parsed;
+  for (auto* const text : {&parsed.error().what, &parsed.error().remedy}) {
+    // Passwords come first: once part of one is masked, the rest is no longer recognised.
+    for (const auto& word : words)
+      *text = without_misplaced_secret(without_password(*text, word), word);
+  }
+  return parsed;
 }
 
 }

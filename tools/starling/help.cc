@@ -68,7 +68,11 @@ std::string help_text(const Command& command, const std::string& path) {
       command.summary + "\n\nExamples:" + command.help + "\nUsage: " + usage_line(command, path);
   if (command.has_default) text += "       " + usage_line(runs, path);
   text += command_rows(command);
-  if (is_root) text += "\n" + help_row("Aliases:", 9, comma_separated(alias_names()));
+  if (is_root)
+    text += "\n" +
+            help_row("Aliases:", 9,
+                     comma_separated(alias_names()) +
+                         ". Each runs one or more of the commands above; see starling help ALIAS.");
   if (const auto rows = option_rows(runs, true); !rows.empty()) text += "\nArguments:\n" + rows;
   return text + "\nOptions:\n" + option_rows(runs, false) +
          help_row("  -h,--help", 24,

@@ -537,8 +537,10 @@ const cells_of = member => member.verdict === "equal" ? Array(cells).fill(0) : o
 // What a member of a large cluster says about itself. That it differs has a column of its own.
 function problems_of(member) {
   const said = Array.isArray(member.problems) ? member.problems.filter(text) : [];
+  const implied = said.includes("disk full") ? ["disk tight", "refuses writes"] : [];
   return [...new Set([member.frozen === true && "frozen", ...said])]
-    .filter(problem => problem && !problem.startsWith("differs")).map(escaped);
+    .filter(problem => problem && !problem.startsWith("differs") && !implied.includes(problem))
+    .map(problem => escaped(problem === "disk tight" ? "low on disk space" : problem));
 }
 
 function state_text(member) {

@@ -267,4 +267,18 @@ TEST_CASE("redis takes options before its command, and leaves all later words un
   CHECK_FALSE(parse({"redis", "--db"}).has_value());
 }
 
+TEST_CASE("a usage error does not repeat a password, join token or invitation") {
+  CHECK(meaning("status -aSECRET").starts_with("error: unexpected argument: -a***"));
+  const std::string token = "SECRET0123456789abcdefghijklmnopqrstuvwxyz";
+  for (const auto& secret : {token, "s1" + token + "@10.0.0.4:7381"}) {
+    for (const auto* before :
+         {"", "status ", "status --token=", "cluster token ", "members --state "}) {
+      const auto text = meaning(before + secret);
+      CAPTURE(text);
+      CHECK(text.starts_with("error: "));
+      CHECK_FALSE(text.contains("SECRET"));
+    }
+  }
+}
+
 }

@@ -89,7 +89,7 @@ TEST_CASE(
 TEST_CASE("when all members agree, the verdict says who wrote the record and suggests no command") {
   const auto key_report =
       key_report_of({row("edge-a", "wins"), row("edge-b", "wins")}, true, "only");
-  CHECK(all_of(verdict_lines(key_report)) == "rule: all agree; written 9.8 s ago by edge-b.\n");
+  CHECK(all_of(verdict_lines(key_report)) == "All members agree; written 9.8 s ago by edge-b.\n");
   CHECK(next_step(key_report).empty());
   const auto nobody = key_report_of(Json::array({absent("edge-a", "agrees")}), true, "nobody");
   CHECK(all_of(verdict_lines(nobody)) == "rule: no member holds this key.\n");
@@ -165,6 +165,30 @@ TEST_CASE("an unknown size is not shown as zero") {
   const auto holder = key_report_of(Json::array({stub}), true, "only").holders[0];
   CHECK(row_of(holder)[3] == "–");
   CHECK(plain_row(holder)[6].empty());
+}
+
+TEST_CASE("no repair is promised to a full disk, or from a frozen member") {
+  auto full = key_report_of({row("edge-a", "wins"), row("edge-b", "loses")}, false, "hlc");
+  auto frozen = full;
+  full.holders[1].disk_problem = "has a full disk";
+  frozen.holders[0].is_frozen = true;
+  CHECK(all_of(verdict_lines(full)).contains("edge-b has a full disk"));
+  CHECK(all_of(verdict_lines(frozen)).contains("edge-a is frozen and cannot send it"));
+  for (const auto& blocked : {full, frozen}) {
+    CHECK_FALSE(all_of(verdict_lines(blocked)).contains("will receive"));
+    CHECK(next_step(blocked) == "starling doctor");
+  }
+}
+
+TEST_CASE("the verdict on a counter explains the sum and names a frozen member") {
+  auto counter =
+      key_report_of({absent("edge-a", "agrees"), absent("edge-b", "agrees")}, false, "nobody");
+  counter.has_elements = counter.holders[1].is_frozen = true;
+  counter.are_elements_equal = false;
+  counter.holders[0].sum = "7";
+  CHECK(verdict_lines(counter).at(0).starts_with("rule: a counter is the sum"));
+  CHECK(verdict_lines(counter).at(1).starts_with("edge-b is frozen"));
+  CHECK(next_step(counter).ends_with("starling doctor"));
 }
 
 }

@@ -308,4 +308,21 @@ TEST_CASE("the monitor shows the members that need attention, and no more than a
   CHECK(json["findings"].size() > 10);
 }
 
+TEST_CASE("findings name the worst disk condition, the data directory and this node's freeze") {
+  namespace condition = membership::condition;
+  auto from = healthy();
+  from.daemon.data_dir = "/srv/starling";
+  from.node.is_frozen = from.node.is_disk_tight = from.node.members[1].differs = true;
+  from.node.members[1].condition = condition::disk_tight;
+  from.node.members[2].condition =
+      condition::disk_tight | condition::disk_full | condition::refuses_writes;
+  std::string text;
+  for (const auto& finding : findings_of(from, {}, now)) text += finding.text + "\n";
+  CHECK(text.contains("edge-b reported a problem: low on disk space"));
+  CHECK(text.contains("edge-c reported a problem: disk full"));
+  CHECK_FALSE(text.contains("refuses writes"));
+  CHECK(text.contains("(data_dir is /srv/starling)"));
+  CHECK(text.contains("; this node is frozen"));
+}
+
 }

@@ -58,9 +58,16 @@ Member member_of(const Json& row) {
           .monthly_bytes = number_in<std::uint64_t>(traffic, "monthly_bytes")};
 }
 
+// "; it is frozen; it has a full disk"
+std::string known_causes(const Member& member, const std::string& subject) {
+  const auto disk = disk_problem(member);
+  return (member.is_frozen ? "; " + subject + " is frozen" : "") +
+         (disk.empty() ? "" : "; " + subject + " " + disk);
+}
+
 // Why `member` does not count as equal at `cut`; empty if it does.
-std::string why_not_equal(const Member& member, std::uint64_t cut) {
-  const auto frozen = member.is_frozen ? "; it is frozen" : "";
+std::string why_not_equal(const Member& member, std::uint64_t cut, const std::string& own_causes) {
+  const auto causes = known_causes(member, "it") + own_causes;
   const bool is_proven = member.equal_at && *member.equal_at >= cut;
   // Probes get lost on a full link.
   if (is_proven && (member.state == "alive" || member.state == "suspect")) return "";
@@ -71,11 +78,10 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
     return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
   if (!member.equal_at) {
-    return (member.differs ? "differs, never seen in sync" : "not compared yet") +
-           std::string{frozen};
+    return (member.differs ? "differs, never seen in sync" : "not compared yet") + causes;
   }
-  return (member.differs ? "differs, last in sync at " : "not compared since ") +
-         clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false) + frozen;
+  return (member.differs ? "differs, last in sync at " : "comparison pending, last in sync at ") +
+         clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false) + causes;
 }
 
 std::string next_step_for(const Member& member) {
@@ -88,6 +94,11 @@ std::string next_step_for(const Member& member) {
 std::string diff_command(const Member& member) {
   if (!member.is_linked && !member.is_distant) return "starling doctor";
   return "starling diff " + escaped(member.name);
+}
+
+std::string disk_problem(const Member& member) {
+  if (std::ranges::contains(member.problems, "disk full")) return "has a full disk";
+  return std::ranges::contains(member.problems, "disk tight") ? "is low on disk space" : "";
 }
 
 const Member* Roster::self() const {
@@ -131,9 +142,11 @@ Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
   std::ranges::stable_sort(members, {}, [](const Member& member) {
     return member.is_frozen ? 0 : member.differs || member.state != "alive" ? 1 : 2;
   });
+  const auto* const self = roster.self();
+  const auto own_causes = self == nullptr ? "" : known_causes(*self, "this node");
   Verdict verdict;
   for (const Member& member : members) {
-    const auto why = member.is_self ? "" : why_not_equal(member, cut);
+    const auto why = member.is_self ? "" : why_not_equal(member, cut, own_causes);
     if (!is_whole_roster && member.state != "alive" && !member.is_self) {
       verdict.ignored.push_back({member.name, why});
       continue;

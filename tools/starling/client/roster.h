@@ -59,6 +59,9 @@ struct Roster {
 // link to it is down.
 std::string diff_command(const Member& member);
 
+// Returns "has a full disk" or "is low on disk space", or an empty string if neither applies.
+std::string disk_problem(const Member& member);
+
 Outcome<Roster> parse_roster(const std::string& json);
 Outcome<Roster> ask_roster(Client& client);
 

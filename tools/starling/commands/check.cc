@@ -65,13 +65,17 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
                 took_text(took));
     return;
   }
+  // A node that has not found its cluster yet has a doubt, but no other members.
+  const auto others = std::max(verdict.members, verdict.doubts.size() + 1) - 1;
   output.line(output.painted(Paint::bad, "not in sync") + ": " + grouped(verdict.doubts.size()) +
-              of_all + " did not match this node within " + took_text(took));
+              " of " + plural(others, "other member", "other members") +
+              " did not match this node within " + took_text(took));
   for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }
   if (verdict.doubts.size() > doubts_shown_max) output.line("    " + more(verdict.doubts.size()));
-  output.next(verdict.doubts.front().next);
+  const auto& next = verdict.doubts.front().next;
+  output.next(next.starts_with("starling diff") ? next + "        starling doctor" : next);
 }
 
 struct Checked {

@@ -98,6 +98,10 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
     (end.groups ? *end.groups : end.groups.emplace()).push_back(std::move(group));
   }
   for (const auto* const member : {&pair.a, &pair.b}) {
+    if (const auto disk = disk_problem(*member); !disk.empty()) {
+      end.notes.push_back(escaped(member->name) + " " + disk +
+                          ", which can block repair. Run `starling doctor` on it.");
+    }
     if (!is_true(summary, member == &pair.a ? "a_frozen" : "b_frozen")) continue;
     end.notes.push_back(
         escaped(member->name) +

@@ -18,10 +18,13 @@ struct Members {
   std::string state{};     // Filters; an empty one matches every member.
   std::string site{};
   std::string name{};  // A pattern, as in a shell.
+  bool is_verbose = false;
 };
 
 // More rows do not fit on a screen.
 constexpr std::size_t members_listed_max = 30;
+// The table without --verbose, which is about 100 characters wide.
+constexpr std::size_t brief_member_columns = 7;
 
 // For scripts: numbers without units, times in milliseconds, empty fields for unknown values.
 std::vector<std::string> plain_row_of(const Member& member) {
@@ -80,10 +83,12 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
   };
   auto state = escaped(member.state) + (member.is_frozen ? ", frozen" : "");
   if (member.role == "hub") state += ", hub";
+  const bool is_disk_full = std::ranges::contains(member.problems, "disk full");
   for (const auto& problem : member.problems) {
+    if (is_disk_full && (problem == "disk tight" || problem == "refuses writes")) continue;
     // These have their own places in the row.
     if (problem != "frozen" && !problem.ends_with("its neighbours"))
-      state += ", " + escaped(problem);
+      state += ", " + (problem == "disk tight" ? "low on disk space" : escaped(problem));
   }
   return {
       escaped(member.name) + (member.is_self ? " (this node)" : ""),
@@ -141,7 +146,8 @@ std::string summary_of(const Roster& roster) {
          plural(count(&Member::is_linked), "is", "are") + " connected to this node";
 }
 
-void print_table(const std::vector<const Member*>& members, const Roster& roster, Output& output) {
+void print_table(const std::vector<const Member*>& members, const Roster& roster, bool is_verbose,
+                 Output& output) {
   std::map<std::string_view, int> namesakes;
   for (const auto& member : roster.members) ++namesakes[member.name];
   std::vector<std::vector<std::string>> rows;
@@ -152,18 +158,24 @@ void print_table(const std::vector<const Member*>& members, const Roster& roster
       rows.back().front() += "  " + escaped(member->id);
   }
   if (rows.empty()) return;
-  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "LAST SEEN", "DATA", "CLOCK", "IN", "OUT",
-                "PER MONTH", "PROTECTION", "INVITED BY"},
-               rows);
+  std::vector<std::string> header{"NAME",      "STATE",     "PEER ADDRESS", "LINK",
+                                  "LAST SEEN", "DATA",      "CLOCK",        "IN",
+                                  "OUT",       "PER MONTH", "PROTECTION",   "INVITED BY"};
+  if (!is_verbose && !output.is_plain()) {
+    header.resize(brief_member_columns);
+    for (auto& row : rows) row.resize(brief_member_columns);
+  }
+  output.table(header, rows);
 }
 
-void print_problems(std::vector<const Member*> members, const Roster& roster, Output& output) {
+void print_problems(std::vector<const Member*> members, const Roster& roster, bool is_verbose,
+                    Output& output) {
   output.line(summary_of(roster));
   std::erase_if(members, [](const Member* member) { return urgency_of(member) == Urgency::none; });
   std::ranges::stable_sort(members, {}, urgency_of);
   const auto all = members.size();
   members.resize(std::min(all, members_listed_max));
-  print_table(members, roster, output);
+  print_table(members, roster, is_verbose, output);
   output.line((all == 0               ? "No members have problems"
                : all > members.size() ? grouped(all - members.size()) + " more with problems"
                                       : "The other members have no problems") +
@@ -196,7 +208,8 @@ Outcome<Exit> run(const Members& command, Context context) {
   }
   const bool lists_all =
       command.lists_all || has_filter || output.is_plain() || members.size() <= members_listed_max;
-  lists_all ? print_table(members, *roster, output) : print_problems(members, *roster, output);
+  lists_all ? print_table(members, *roster, command.is_verbose, output)
+            : print_problems(members, *roster, command.is_verbose, output);
   if (exit == Exit::no)
     output.note("no match among " + plural(roster->members.size(), "member", "members"));
   for (const auto& peer : refused_peers(asked->object)) output.note("no link to " + peer);
@@ -213,8 +226,8 @@ Command declare_members() {
   starling members --name 'shop-*' --state dead
   starling members --plain | cut -f 1,2  # all members, for scripts
 
-With more than 30 members, only totals and members with problems are shown by default. IN and
-OUT count the traffic since this node started. PER MONTH is an estimate.
+With more than 30 members, only totals and members with problems are shown by default. With
+--verbose, IN and OUT count the traffic since this node started. PER MONTH is an estimate.
 )"};
   auto& options = command.runs<Members>(run);
   command.add("--all", options.lists_all, "List every member, even in a large cluster");
@@ -222,6 +235,8 @@ OUT count the traffic since this node started. PER MONTH is an estimate.
   state.choices = {"alive", "suspect", "dead", "left"};
   command.add("--site SITE", options.site, "Only members at this site");
   command.add("--name PATTERN", options.name, "Only members whose name matches this pattern");
+  command.add("-v,--verbose", options.is_verbose,
+              "Also show traffic, link encryption and who invited each member");
   return command;
 }
 

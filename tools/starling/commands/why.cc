@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/elements.h"
 #include "tools/starling/format/key_report.h"
@@ -31,6 +32,18 @@ Outcome<Reply> ask_why(const Why& command, const Access& access) {
                    "the same command with --type hash, set, zset, list or stream");
   }
   return ask(access, {"STARLING", "WHY", command.key, type, *command.element});
+}
+
+// The reply to WHY says nothing about disks. The report is still useful if this request fails.
+void add_disk_problems(KeyReport& key_report, const Access& access) {
+  const auto reply = ask(access, {"STARLING", "MEMBERS"});
+  if (!reply) return;
+  const auto roster = parse_roster(reply->text);
+  if (!roster) return;
+  for (auto& holder : key_report.holders) {
+    if (const auto* const member = roster->find(holder.id))
+      holder.disk_problem = disk_problem(*member);
+  }
 }
 
 // In a large cluster most rows differ only in their names. Leaves the first few of each kind, and a
@@ -70,6 +83,13 @@ void show_holders(const KeyReport& key_report, Output& output) {
     if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.
     row.insert(row.begin() + 1, elements_cell(holder));
   }
+  const bool has_record =
+      std::ranges::any_of(key_report.holders, [](const Holder& one) { return !one.hlc.empty(); });
+  if (!output.is_plain() && key_report.has_elements && !has_record) {
+    // The columns from WRITTEN to HASH would be empty.
+    header.erase(header.begin() + 2, header.end() - 1);
+    for (auto& row : rows) row.erase(row.begin() + 2, row.end() - 1);
+  }
   if (!output.is_plain()) fold(rows);
   output.table(header, rows);
 }
@@ -77,7 +97,7 @@ void show_holders(const KeyReport& key_report, Output& output) {
 Outcome<Exit> run(const Why& command, Context context) {
   const auto reply = ask_why(command, context.access);
   if (!reply) return std::unexpected(reply.error());
-  const auto key_report = parse_key_report(reply->text);
+  auto key_report = parse_key_report(reply->text);
   if (!key_report) return std::unexpected(key_report.error());
   auto& output = context.output;
   if (output.is_json()) {
@@ -86,6 +106,7 @@ Outcome<Exit> run(const Why& command, Context context) {
     show_holders(*key_report, output);
   }
   if (output.shape() == Shape::people) {
+    if (!key_report->is_equal) add_disk_problems(*key_report, context.access);
     for (const auto& line : verdict_lines(*key_report)) output.line(line);
     if (const auto next = next_step(*key_report); !next.empty()) output.next(next);
   }
@@ -104,8 +125,8 @@ Command declare_why() {
 Each row shows the record that a member has on disk, or why the member did not respond. With ten
 or more members, only the first three are listed for each version; --plain lists them all.
 
-For collections and counters, the row also shows the number and hash of the elements or
-increments, and a counter's total. A key with more than 100,000 elements is only partly
+For collections and counters, the row also shows the number of elements or the counter's
+total, and a checksum. A key with more than 100,000 elements is only partly
 compared, and is never reported as in sync.
 
 Exits with 0 if all members agree, and with 1 if they differ or one did not respond.

@@ -31,7 +31,8 @@ Holder holder_of(const Json& row) {
           .elements = number_field(row, "elements"),
           .elements_hash = text_field(row, "elements_hash"),
           .type = text_field(row, "reads_type"),
-          .sum = text_field(row, "sum")};
+          .sum = text_field(row, "sum"),
+          .id = text_field(row, "id")};
 }
 
 std::string why_unknown(const Holder& holder) {
@@ -117,8 +118,10 @@ std::string headline(const KeyReport& key_report) {
     return "rule: the key was deleted or replaced later, which removes this element.";
   }
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
-    return winner == nullptr ? "rule: the key consists of its elements and increments."
-                             : "rule: the latest delete wins and removes all older elements.";
+    if (winner != nullptr) return "rule: the latest delete wins and removes all older elements.";
+    return those(key_report, [](const Holder& one) { return !one.sum.empty(); }).empty()
+               ? "rule: a collection combines the elements written on all members."
+               : "rule: a counter is the sum of the increments made on all members.";
   }
   if (winner == nullptr) {
     const std::string what = key_report.is_element ? "a record of this element" : "this key";
@@ -136,7 +139,7 @@ std::string headline(const KeyReport& key_report) {
   }
   if (key_report.is_equal) {
     const auto what = winner->is_tombstone ? "deleted " : "written ";
-    return "rule: all agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
+    return "All members agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
            escaped(winner->origin) + ".";
   }
   if (key_report.rule == "amended") {
@@ -145,6 +148,22 @@ std::string headline(const KeyReport& key_report) {
   if (key_report.rule == "origin")
     return "rule: when writes have the same timestamp, the larger node id wins.";
   return "rule: the later write wins.";
+}
+
+bool cannot_receive(const Holder& holder) {
+  return holder.is_frozen || !holder.disk_problem.empty();
+}
+
+// The members that hold the winning record, if all of them are frozen.
+std::vector<const Holder*> frozen_sources(const KeyReport& key_report) {
+  auto winners = those(key_report, [](const Holder& one) { return one.verdict == "wins"; });
+  if (!std::ranges::all_of(winners, &Holder::is_frozen)) winners.clear();
+  return winners;
+}
+
+// When elements differ, the report does not say which member is missing some.
+bool may_need_repair(const Holder& holder, const KeyReport& key_report) {
+  return must_take(holder) || !key_report.are_elements_equal;
 }
 
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the
@@ -213,17 +232,20 @@ std::vector<std::string> plain_row(const Holder& holder) {
 
 std::string elements_cell(const Holder& holder) {
   if (holder.elements == 0) return "–";
-  return grouped(holder.elements) + "  " +
-         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…  " +
-         escaped(holder.sum.empty() ? holder.type : "sum " + holder.sum);
+  const auto content = !holder.sum.empty() ? "sum " + holder.sum
+                                           : (holder.type.empty() ? "" : holder.type + " of ") +
+                                                 grouped(holder.elements);
+  return escaped(content) + ", checksum " +
+         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
 }
 
 std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   std::vector<std::string> lines{headline(key_report)};
   const auto takers =
-      those(key_report, [](const Holder& one) { return must_take(one) && !one.is_frozen; });
-  const auto frozen =
-      those(key_report, [](const Holder& one) { return must_take(one) && one.is_frozen; });
+      those(key_report, [](const Holder& one) { return must_take(one) && !cannot_receive(one); });
+  const auto frozen = those(key_report, [&](const Holder& one) {
+    return may_need_repair(one, key_report) && one.is_frozen;
+  });
   const auto unknown =
       those(key_report, [](const Holder& one) { return one.verdict == "unknown"; });
   const auto rescued = those(key_report, [](const Holder& one) { return one.is_rescued; });
@@ -232,14 +254,22 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.push_back(
         "This record is not replicated, because it is older than the horizon and every member that "
         "holds it is behind.");
+  } else if (const auto sources = frozen_sources(key_report); !sources.empty() && !takers.empty()) {
+    lines.push_back(s_of(sources, " is", " are") +
+                    " frozen and cannot send it until you run `starling node thaw`.");
   } else if (has_winner && !takers.empty()) {
     lines.front() += " " + s_of(takers, " will receive it in the next repair.",
                                 " will receive it in the next repair.");
   }
-  if (has_winner && !frozen.empty()) {
+  if ((has_winner || key_report.has_elements) && !frozen.empty()) {
     lines.push_back(s_of(frozen,
                          " is frozen and receives no records until you run `starling node thaw`.",
                          " are frozen and receive no records until you run `starling node thaw`."));
+  }
+  for (const auto& holder : key_report.holders) {
+    if (holder.disk_problem.empty() || !may_need_repair(holder, key_report)) continue;
+    lines.push_back(escaped(holder.name) + " " + holder.disk_problem +
+                    ", which can block repair until you free up space.");
   }
   if (key_report.has_elements) {
     lines.push_back(
@@ -271,11 +301,17 @@ std::string next_step(const KeyReport& key_report) {
     return nullptr;
   }();
   if (key_report.is_equal) return "";
+  const bool is_blocked = !frozen_sources(key_report).empty() ||
+                          std::ranges::any_of(key_report.holders, [&](const Holder& one) {
+                            return may_need_repair(one, key_report) && cannot_receive(one);
+                          });
   const auto& space = key_report.space;
   const auto database = space.starts_with("db") ? " --db " + shell_word(space.substr(2)) : "";
   if (!key_report.are_elements_equal || key_report.are_elements_partial) {
-    return "starling diff --all" + database + " --prefix " + shell_word(key_report.key);
+    return "starling diff --all" + database + " --prefix " + shell_word(key_report.key) +
+           (is_blocked ? "        starling doctor" : "");
   }
+  if (is_blocked) return "starling doctor";
   if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
   if (differs->verdict == "unknown") return "starling members";
   return "starling check --all --within 30s        starling diff " + shell_word(differs->name) +

@@ -32,8 +32,10 @@ struct Holder {
   // The live elements and shares of the key.
   std::uint64_t elements = 0;
   std::string elements_hash{};
-  std::string type{};  // The type that clients see; empty if there is none.
-  std::string sum{};   // The number that they read, if it has increments.
+  std::string type{};          // The type that clients see; empty if there is none.
+  std::string sum{};           // The number that they read, if it has increments.
+  std::string disk_problem{};  // From the member list: see disk_problem() in client/roster.h.
+  std::string id{};
 };
 
 struct KeyReport {
@@ -60,7 +62,7 @@ Outcome<KeyReport> parse_key_report(const std::string& json);
 std::vector<std::string> row_of(const Holder& holder);
 // Name, answer, verdict, because, stamp, origin, bytes, hash, tombstone, expiry.
 std::vector<std::string> plain_row(const Holder& holder);
-// Number and hash of the elements, for people.
+// A counter's sum or the number of elements, and their hash, for people.
 std::string elements_cell(const Holder& holder);
 // "rule: …": the rule that decided, and which members will take the winning record.
 std::vector<std::string> verdict_lines(const KeyReport& key_report);

@@ -50,4 +50,21 @@ std::string without_password(std::string message, std::string_view argument) {
   return message;
 }
 
+std::string without_misplaced_secret(std::string message, std::string_view argument) {
+  constexpr std::size_t token_length_min = 32;
+  if (argument.starts_with("--")) {
+    argument.remove_prefix(argument.find('=') + 1);
+  } else if (argument.starts_with("-a") && argument != "-a" && argument != "-all" &&
+             argument != "-addr") {
+    mask_secret(message, argument, "-a***");
+  }
+  // An invitation ends in @ADDRESS. Paths, addresses and most keys stay readable.
+  const auto word = argument.substr(0, argument.find('@'));
+  if (word.size() >= token_length_min && !word.starts_with('/') &&
+      word.find_first_of(" .:") == word.npos) {
+    mask_secret(message, word, "***");
+  }
+  return message;
+}
+
 }

@@ -11,4 +11,8 @@ namespace starling::cli {
 // address before its last @, and what follows "password=" or "auth=".
 std::string without_password(std::string message, std::string_view argument);
 
+// `message` with *** in place of `argument` if that looks like a join token, an invitation or
+// redis-cli's -aPASSWORD. Use it only for usage errors, because a key can look the same.
+std::string without_misplaced_secret(std::string message, std::string_view argument);
+
 }
