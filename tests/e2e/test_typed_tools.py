@@ -154,6 +154,38 @@ def events(a, b):
                 watcher.terminate()
 
 
+def expiry_events(cluster, a, b):
+    def read_until(listener, *events):
+        while listener.receive()[2].decode() not in events:
+            pass
+
+    for key, has_expired_before in (("x:new", False), ("x:reused", True)):
+        with checks.case(f"a hash that expires together with its last field is reported as gone ({key})"), a.connect() as near:
+            near.command("SUBSCRIBE", f"__keyspace@0__:{key}")
+            if has_expired_before:
+                run(a, f"HSET {key} old v", f"PEXPIRE {key} 200")
+                read_until(near, "expired")
+            run(a, "MULTI", f"HSETEX {key} EX 1 FIELDS 1 f v", f"EXPIRE {key} 1", "EXEC")
+            read_until(near, "hset")
+            read_until(near, "del", "expired")
+    with checks.case("a string that arrives expired reports the end of the hash it replaces"), b.connect() as gone, b.connect() as kept:
+        run(a, "HSET x:gone f v", "HSET x:kept f v")
+        cluster.wait_equal()
+        says(b, "node", "freeze")
+        run(a, "SET x:gone v PX 100", "SET x:kept v PX 100")
+        time.sleep(0.3)
+        kept.command("SUBSCRIBE", "__keyspace@0__:x:kept")
+        run(b, "HSET x:kept later v")
+        read_until(kept, "hset")
+        gone.command("SUBSCRIBE", "__keyspace@0__:x:gone")
+        says(b, "node", "thaw")
+        cluster.wait_equal()
+        read_until(gone, "expired")
+        read_until(kept, "expired")
+        read_until(kept, "hset")
+        equal([b.redis("HKEYS", key) for key in ("x:gone", "x:kept")], [[], [b"later"]])
+
+
 def backup(a, folder):
     def contents(node):
         return [objects(node, "get", key) for key in ("user", "tags", "board", "hits")], node.redis("DBSIZE")
@@ -177,6 +209,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as name:
         differences(pair, first, second)
         conflicts(pair, first, second)
         events(first, second)
+        expiry_events(pair, first, second)
     with Cluster(pathlib.Path(name, "alone"), 1) as alone:
         checks.nodes = alone.nodes
         backup(alone.nodes[0], pathlib.Path(name))

@@ -183,5 +183,24 @@ TEST_CASE(
   core::left_out = core::Guard::none;
 }
 
+TEST_CASE("waiting streams that did not fit are searched for as soon as most waits have ended") {
+  constexpr core::NodeId us{1}, writer{2};
+  constexpr int streams = 8'000;
+  const stability::Stability stability{us, {}, {}};
+  const replica::HeardWrites heard{us, stability, {}};
+  replica::Clock clock{replica::Persisted{}};
+  replica::WriterWaits waits{us, stability, heard, clock};
+  const auto searches_at = [&](core::Duration time) {
+    clock.set_now({core::Instant{time}, {}});
+    return waits.on_time().has_unlisted;
+  };
+  searches_at(0s);
+  for (int i = 0; i < streams; ++i) waits.set(std::to_string(i), {{{7}, writer}});
+  CHECK(!searches_at(1s));
+  for (int i = 1; i < streams; ++i) waits.set(std::to_string(i), {});
+  CHECK(searches_at(2s));
+  CHECK(!searches_at(3s));
+}
+
 }
 }

@@ -22,8 +22,16 @@ void KeyChanges::on_changed(const ports::Change& change) {
   const auto& before = change.before;
   const auto& after = change.after;
   if (core::is_element(key)) return on_element(core::split_element(key), before, after);
-  // A record that has expired already is reported as expired.
-  if (after.is_expired(replica_.written_since_ms())) return;
+  if (const auto since_ms = replica_.written_since_ms(); after.is_expired(since_ms)) {
+    // ExpiryWatch reports an expired record that replaces a live string, but knows nothing of the
+    // elements that the record replaces. Later elements survive it.
+    if (!change.may_end_elements || (before && before->stamp == after.stamp)) return;
+    if (core::space_of(key) >= core::databases) return;
+    if (!types::is_withdrawal(after) && !(before && before->is_live(since_ms))) on_expired(key);
+    if (change.is_ours || has_siblings(key)) return;
+    last_deleted_.insert(key);
+    return replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
+  }
   if (core::space_of(key) == core::siblings && !after.tombstone) {
     // Its record reads differently now.
     const core::Bytes record{core::record_of_sibling(key)};
@@ -148,8 +156,12 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   if (key.kind == core::Kind::field) {
     const bool is_news =
         !key.is_ttl || collection.has_data_under(encoded) || transaction.lacks_records();
-    if (is_news && !(entry.has_expired && entry.is_empty()))
+    if (entry.has_expired && entry.is_empty() && entry.last_ended != core::Stamp{}) {
+      // The field ended with its key, unless that expiry was of an earlier generation.
+      if (is_news) shrunk_.emplace(key.base);
+    } else if (is_news) {
       add_of_element(key, How::field_expired);
+    }
   } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor)) {
     changed_.changes.push_back(
         {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
@@ -207,6 +219,13 @@ KeysChanged KeyChanges::take() {
   for (const auto& base : std::exchange(counted_, {})) {
     if (last_deleted_.erase(base) > 0)
       add_survivor(base, type_now(base).value_or(types::Type::none));
+  }
+  std::map<core::Bytes, How> last_events;
+  for (const auto& change : changed_.changes) {
+    if (shrunk_.contains(change.key)) last_events[change.key] = change.how;
+  }
+  for (const auto& [base, how] : last_events) {
+    if (how == How::expired) shrunk_.erase(base);
   }
   while (!shrunk_.empty()) {
     auto base = std::move(shrunk_.extract(shrunk_.begin()).value());

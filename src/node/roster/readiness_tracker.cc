@@ -175,7 +175,7 @@ bool ReadinessTracker::has_settled(const CaughtUp& caught_up) const {
   const auto now = shared_.clock.instant();
   if (!storage_.stability.is_current() && now < caught_up.awaits_currency_until) return false;
   auto& sweeper = shared_.replica.sweeper;
-  return (sweeper.pending() == 0 && sweeper.writer_waits().is_empty()) ||
+  return (sweeper.pending() == 0 && !sweeper.is_behind() && sweeper.writer_waits().is_empty()) ||
          now >= caught_up.awaits_currency_until + first_sweeps_timeout;
 }
 

@@ -431,7 +431,9 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
 
   auto& write = batch_.records.add_write(key, std::nullopt, after);
   write.is_ours = is_ours;
-  write.may_end_elements = after.head.tombstone && metadata_filter_.may_have(key);
+  // A string that has already expired deletes the key, too.
+  const bool may_delete = after.head.tombstone || after.head.expiry_ms != 0;
+  write.may_end_elements = may_delete && metadata_filter_.may_have(key);
   write.is_before_corrupt = presence == ports::Presence::corrupt;
   write.is_before_unreadable = write.is_before_corrupt && !record.head.stamp.origin;
   if (!is_new && !write.is_before_unreadable) write.before = record.head;

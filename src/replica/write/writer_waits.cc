@@ -74,7 +74,10 @@ WriterWaits::Due WriterWaits::on_time() {
   const auto now = clock_.instant();
   if (is_empty() || now < looked_at_ + look_interval) return {};
   if (now - std::exchange(looked_at_, now) > look_pause_max) looking_since_ = now;
-  Due due{.has_unlisted = search_at_ && *search_at_ <= now};
+  // When half of the listed streams have stopped waiting, the others can probably be released too.
+  const bool has_drained =
+      purpose_ == Purpose::release && bytes_ <= limits::writer_waits_bytes_max / 2;
+  Due due{.has_unlisted = search_at_ && (has_drained || *search_at_ <= now)};
   if (due.has_unlisted) search_at_.reset();
   decltype(heard_at_) still_awaited;
   for (const auto& [base, awaited] : keys_) {
