@@ -577,6 +577,7 @@ views::Measurements Assembly::Impl::measure() const {
   daemon.pairs = monitor.pairs();
   if (rules) daemon.rules_score = rules->score(measured.node.uptime);
   rules->votes().fill(measured, rules->documents());
+  daemon.precedents = &rules->documents().precedents;
   network->measure(daemon);
   const auto store_memory = data_dir.store().memory_use();
   daemon.store_stalls = driver->stalls();

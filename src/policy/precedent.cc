@@ -30,8 +30,8 @@ std::optional<std::uint64_t> next_end(const Precedents& precedents, std::uint64_
   return next;
 }
 
-std::optional<std::string> same_in_force(const Precedents& precedents, const Precedent& proposed,
-                                         std::uint64_t now_ms) {
+const Precedents::value_type* effective_for(const Precedents& precedents, const Precedent& proposed,
+                                            std::uint64_t now_ms) {
   const Precedents::value_type* newest = nullptr;
   for (const auto& entry : precedents) {
     const auto& one = entry.second;
@@ -39,6 +39,21 @@ std::optional<std::string> same_in_force(const Precedents& precedents, const Pre
     if (one.database != proposed.database || one.prefix != proposed.prefix) continue;
     if (newest == nullptr || newest->second.written < one.written) newest = &entry;
   }
+  return newest;
+}
+
+void inherit_preferences(const Precedents& precedents, Precedent& proposed, std::uint64_t now_ms) {
+  const auto* const replaced = effective_for(precedents, proposed, now_ms);
+  if (replaced == nullptr || proposed.rule.kind != core::ConflictRule::Kind::prefer) return;
+  auto& preferred = proposed.rule.preferred;
+  for (const auto node : replaced->second.rule.preferred) {
+    if (!std::ranges::contains(preferred, node)) preferred.push_back(node);
+  }
+}
+
+std::optional<std::string> same_in_force(const Precedents& precedents, const Precedent& proposed,
+                                         std::uint64_t now_ms) {
+  const auto* const newest = effective_for(precedents, proposed, now_ms);
   const bool is_same = newest != nullptr && newest->second.rule == proposed.rule &&
                        newest->second.until_ms == proposed.until_ms;
   return is_same ? std::optional{newest->first} : std::nullopt;

@@ -38,6 +38,15 @@ core::ConflictRules rules_of(const Precedents& precedents, core::ConflictRules::
 // The time at which the next precedent ends, in milliseconds since 1970.
 std::optional<std::uint64_t> next_end(const Precedents& precedents, std::uint64_t now_ms);
 
+// The precedent that currently decides for exactly the prefix of `proposed`, or null.
+const Precedents::value_type* effective_for(const Precedents& precedents, const Precedent& proposed,
+                                            std::uint64_t now_ms);
+
+// If `proposed` is a `prefer` rule that replaces another, appends that rule's nodes to its own.
+// Rules are applied on read, so keys that those nodes won would otherwise revert to the losing
+// values.
+void inherit_preferences(const Precedents& precedents, Precedent& proposed, std::uint64_t now_ms);
+
 // The id of the precedent in force for the prefix of `proposed`, if both say the same.
 std::optional<std::string> same_in_force(const Precedents& precedents, const Precedent& proposed,
                                          std::uint64_t now_ms);

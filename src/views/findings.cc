@@ -649,6 +649,25 @@ HealthFinding identity(const Measurements& from) {
   return {"identity", Level::ok, "node id " + core::to_text(status.id) + " is unique"};
 }
 
+// A `prefer` rule names node ids, so it does not follow a host that is replaced or restored.
+void stale_preferences(const policy::Precedents& precedents, const Status& status,
+                       std::uint64_t now_ms, Findings& findings) {
+  for (const auto& entry : precedents) {
+    const auto& [id, precedent] = entry;
+    if (precedent.rule.preferred.empty() || !precedent.is_in_force(now_ms)) continue;
+    const auto node = precedent.rule.preferred.front();
+    const auto member = std::ranges::find(status.members, node, &MemberStatus::id);
+    if (member != status.members.end() && member->is_in_roster) continue;
+    if (policy::effective_for(precedents, precedent, now_ms) != &entry) continue;
+    return findings.push_back(
+        {"rules", Level::warning,
+         "conflict rule " + id + " prefers " + core::to_text(node) +
+             ", which is no longer a member",
+         "look up its prefix with starling conflicts rules list, and name the successor: starling "
+         "conflicts rules add prefer --prefer MEMBER --prefix PREFIX"});
+  }
+}
+
 }
 
 bool is_long_gone(const MemberStatus& member, const Status& status) {
@@ -707,6 +726,8 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
     findings.push_back(finding);
   }
   if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
+  if (from.daemon.precedents != nullptr)
+    stale_preferences(*from.daemon.precedents, status, core::hlc_of(now.wall).ms(), findings);
   if (sights.rules != nullptr) {
     for (const auto& [id, refusal] : sights.rules->refusals())
       findings.push_back({"rules", Level::warning,

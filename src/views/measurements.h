@@ -16,6 +16,7 @@
 #include "pacing/traffic.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
+#include "policy/precedent.h"
 
 namespace starling::policy {
 struct Outlook;
@@ -127,7 +128,8 @@ struct Daemon {
   std::optional<core::Duration> longest_turn;  // Of the event loop, since the previous scrape.
   std::uint64_t log_lines_dropped = 0;
 
-  const policy::Outlook* outlook = nullptr;  // Valid until the next turn of the loop.
+  const policy::Outlook* outlook = nullptr;        // Valid until the next turn of the loop.
+  const policy::Precedents* precedents = nullptr;  // Likewise.
   bool is_repair_rate_set = false;
   bool is_repair_slowed = false;                 // By a correction.
   std::optional<core::Duration> turn_in_repair;  // The last measurement for the repair rate.

@@ -167,6 +167,24 @@ def main(folder):
             advice = precedents(a)[1][0]
             equal((advice["rule"], advice["hits"], advice["decisions"], advice["prefix"]), ("union", 29, 31, "seat:"))
             contains(a.cli("conflicts", "rules", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
+
+        with checks.case("a preferred host is replaced, and its values still win"):
+            apart(cluster, [("SET", "price:vat", "19")], [("SET", "price:vat", "default")])
+            former = a.status()["id"]
+            a.cli("cluster", "leave", "--yes", check=True)
+            a.stop()
+            wait_until(lambda: f"prefers {former}" in c.cli("doctor").stdout, 30, "a warning", 0.5)
+            add = "conflicts", "rules", "add", "prefer", "--prefix", "price:", "--prefer"
+            equal(c.cli(*add, c.name, check=True).stdout, c.cli(*add, c.name, check=True).stdout)
+            assert "prefers" not in c.cli("doctor").stdout
+            equal(c.redis("GET", "price:vat"), b"19")
+
+        with checks.case("adding a revoked rule again restores its values, even for a former member"):
+            while rule := precedents(c)[0].get("price:"):
+                contains(c.cli("conflicts", "rules", "revoke", rule["id"], check=True).stderr, "adding the rule again")
+            wait_until(lambda: c.redis("GET", "price:vat") == b"default", 20, "the later value")
+            c.cli(*add, former, check=True)
+            wait_until(lambda: c.redis("GET", "price:vat") == b"19", 20, "the preferred value")
     checks.end()
 
 

@@ -484,8 +484,9 @@ void FleetPolicy::carry_out(policy::Action action, const std::string& text, core
 }
 
 void FleetPolicy::approve(const std::string& text, core::Now now, Answered answered) {
-  const auto precedent = views::parse_precedent(text);
+  auto precedent = views::parse_precedent(text);
   if (!precedent) return answered({false, "invalid conflict rule"});
+  policy::inherit_preferences(documents_.precedents, *precedent, core::hlc_of(now.wall).ms());
   // A tool that sets up hosts again and again adds nothing.
   const auto same =
       policy::same_in_force(documents_.precedents, *precedent, core::hlc_of(now.wall).ms());

@@ -44,6 +44,23 @@ class LeaveOperation final : public AskingOperation {
   core::Duration timeout_;
 };
 
+// Resolves a member's name, or a full node id, which may belong to a former member.
+std::expected<core::NodeId, std::string> preferred_node(const std::string& word,
+                                                        const node::Status& status) {
+  std::optional<core::NodeId> named;
+  for (const auto& member : status.members) {
+    if (member.name != word || !member.is_in_roster) continue;
+    if (named)
+      return std::unexpected("several members are called " + word +
+                             "; use an id from starling members");
+    named = member.id;
+  }
+  if (named) return *named;
+  const core::NodeId id{core::from_hex(word).value_or(0)};
+  if (id && core::to_text(id) == word) return id;
+  return std::unexpected("there is no member " + word + "; see starling members");
+}
+
 // RULE PREFIX p [PREFER member]... [AFTER key] [UNTIL ms]. The error is a sentence.
 std::expected<policy::Precedent, std::string> precedent_of(const Request& request,
                                                            const node::Status& status) {
@@ -64,13 +81,9 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
     } else if (core::equals_ignoring_case(words[at], "after")) {
       precedent.after = value;
     } else if (core::equals_ignoring_case(words[at], "prefer")) {
-      const auto member = std::ranges::find_if(status.members, [&](const auto& one) {
-        return one.name == value || core::to_text(one.id) == value;
-      });
-      if (member == status.members.end()) {
-        return std::unexpected("there is no member " + value + "; see starling members");
-      }
-      precedent.rule.preferred.push_back(member->id);
+      const auto node = preferred_node(value, status);
+      if (!node) return std::unexpected(node.error());
+      precedent.rule.preferred.push_back(*node);
     } else if (const auto ms = parse_unsigned(value);
                ms && core::equals_ignoring_case(words[at], "until")) {
       precedent.until_ms = *ms;

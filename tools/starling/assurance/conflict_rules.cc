@@ -145,6 +145,9 @@ Outcome<Exit> revoke_rule(const ConflictRule& command, Context context) {
   context.output.line(context.output.is_json()
                           ? Json{{"type", "revoke"}, {"text", reply->text}}.dump()
                           : escaped(reply->text));
+  context.output.note(
+      "keys that have not been written since a conflict may now return a different value; adding "
+      "the rule again reverses this");
   return Exit::yes;
 }
 
@@ -155,7 +158,8 @@ void add_rule_options(Command& command, ConflictRule& rule) {
            "The keys that the rule applies to; '' means all. The longest prefix wins")
       .is_required = true;
   command.add("--prefer MEMBER...", rule.preferred,
-              "For the prefer rule: members, in order of priority");
+              "For the prefer rule: members, in order of priority. Those of the rule that it "
+              "replaces follow");
   auto& until =
       command.add("--until DATE", "The day on which the rule expires, such as 2027-03-01");
   until.store = [&rule](const Option&, const std::string& date) -> Outcome<void> {
@@ -202,6 +206,9 @@ Uses this node's conflict journal, and changes nothing.
 Command declare_rules_revoke() {
   Command command{"revoke", "Revoke a conflict rule", R"(
   starling conflicts rules revoke 3f2a91c0
+
+Rules are applied when a key is read, so this also affects earlier conflicts. To keep a key's
+current value, write it again first. To change a rule, add the new one without revoking the old.
 )"};
   auto& options = command.runs<ConflictRule>(revoke_rule);
   command.add("ID", options.word, "The id from starling conflicts rules list");
