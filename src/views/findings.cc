@@ -6,6 +6,7 @@
 #include <map>
 #include <ranges>
 
+#include "core/hybrid_clock.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "views/pairs.h"
@@ -22,6 +23,8 @@ using Findings = std::vector<HealthFinding>;
 
 // Of one topic. A large cluster must not fill the screen; `starling members` lists all.
 constexpr std::size_t rows_max = 8;
+// Long enough for a restart or an upgrade.
+constexpr std::chrono::minutes restart_grace{2};
 // Longer than a weekend with the host switched off.
 constexpr std::chrono::hours long_gone{4 * 24};
 
@@ -114,6 +117,12 @@ bool is_away(const MemberStatus& member) {
   return member.state == MemberState::dead || member.state == MemberState::left;
 }
 
+// Whether the member shut down cleanly and is overdue. It may be running again, but unreachable.
+bool has_not_returned(const MemberStatus& member) {
+  return member.state == MemberState::left && member.is_in_roster &&
+         (!member.heard_ago || *member.heard_ago >= restart_grace);
+}
+
 // Whether this node is in contact with more than half of the roster, or with the half that has the
 // smallest id. At most one side of a partition is, because hosts that join a minority get no vote.
 bool reaches_majority(const Status& status) {
@@ -152,45 +161,24 @@ std::string advice_about_absent(const MemberStatus& member, const Status& status
 
 // All hosts may have got new addresses at once. Members on one local network then find each other.
 void look_for_others(const Status& status, Findings& findings) {
-  std::uint64_t dead = 0;
+  if (status.members.size() <= 1) return;
+  auto level = Level::warning;
   for (const auto& member : status.members) {
-    if (!member.is_self && (member.is_linked || !is_away(member))) return;
-    if (!member.is_self && member.state == MemberState::dead) ++dead;
+    if (member.is_self) continue;
+    if (member.is_linked || !is_away(member)) return;
+    if (member.state == MemberState::dead || has_not_returned(member)) level = Level::failure;
   }
-  if (dead == 0) return;
-  findings.push_back({"member", Level::failure, "no other member is reachable",
-                      "check this host's network; if addresses have changed, run starling cluster "
-                      "meet ADDRESS here with a member's current address, such as 10.0.0.4:7381"});
-}
-
-void members(const Status& status, Findings& findings) {
-  const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
-  const auto summary =
-      std::to_string(alive) + " of " + std::to_string(status.members.size()) + " members are alive";
-  const auto first = findings.size();
-  std::size_t shown = 0;
-  for (const auto& member : status.members) {
-    if (member.is_self || member.state == MemberState::alive || member.state == MemberState::left ||
-        ++shown > rows_max) {
-      continue;
-    }
-    const auto silence =
-        member.heard_ago ? "for " + span_text(*member.heard_ago) : "since this node started";
-    const bool is_dead = member.state == MemberState::dead;
-    // No suspicion lasts this long, unless this node is cut off from the member's neighbours.
-    const bool is_unknown = member.is_distant && member.heard_ago > std::chrono::minutes{1};
-    const auto* const advice =
-        is_unknown ? "this node only hears about it through other members; restore a link to them"
-                   : "wait a few seconds; it may just be slow";
-    findings.push_back(
-        {"member", is_dead ? Level::failure : Level::warning,
-         called(member, status) + " at " + member.address + " has not responded " + silence,
-         is_dead ? advice_about_absent(member, status) : advice});
+  std::string fix =
+      "check that the other members are running, and check this host's network; if addresses have "
+      "changed, run starling cluster meet ADDRESS here with a member's current address, such as "
+      "10.0.0.4:7381";
+  // Anyone can cause a refusal, so the advice must not point to the refused host.
+  if (std::ranges::any_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
+    fix +=
+        "; if the members were replaced while this host was offline, run starling invite on one of "
+        "your current members, then starling join --keep-data on this host";
   }
-  if (shown == 0) findings.push_back({"member", Level::ok, summary});
-  if (shown <= rows_max) return;
-  findings.insert(findings.begin() + static_cast<std::ptrdiff_t>(first),
-                  {"member", Level::failure, summary, "starling members"});
+  findings.push_back({"member", level, "no other member is reachable", fix});
 }
 
 // "edge-b, edge-c, edge-d and 4 more"
@@ -205,6 +193,45 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
   }
   if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
   return names;
+}
+
+void members(const Status& status, Findings& findings) {
+  const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
+  const auto summary =
+      std::to_string(alive) + " of " + std::to_string(status.members.size()) + " members are alive";
+  const auto first = findings.size();
+  std::size_t shown = 0;
+  for (const auto& member : status.members) {
+    if (member.is_self || member.state == MemberState::alive || member.state == MemberState::left ||
+        ++shown > rows_max) {
+      continue;
+    }
+    const auto silence = member.heard_ago ? "for at least " + span_text(*member.heard_ago)
+                                          : "since this node started";
+    const bool is_dead = member.state == MemberState::dead;
+    // No suspicion lasts this long, unless this node is cut off from the member's neighbours.
+    const bool is_unknown = member.is_distant && member.heard_ago > std::chrono::minutes{1};
+    const auto* const advice =
+        is_unknown ? "this node only hears about it through other members; restore a link to them"
+                   : "wait a few seconds; it may just be slow";
+    findings.push_back(
+        {"member", is_dead ? Level::failure : Level::warning,
+         called(member, status) + " at " + member.address + " has not responded " + silence,
+         is_dead ? advice_about_absent(member, status) : advice});
+  }
+  // identity() reports namesakes, because one of them is usually a host's old id.
+  const auto stopped = names_of_those(status, [&](const MemberStatus& member) {
+    return has_not_returned(member) &&
+           std::ranges::count(status.members, member.name, &MemberStatus::name) == 1;
+  });
+  if (!stopped.empty()) {
+    findings.push_back({"member", Level::warning, stopped + " shut down and did not reconnect",
+                        "start or reconnect each host; it will catch up automatically"});
+  }
+  if (findings.size() == first) findings.push_back({"member", Level::ok, summary});
+  if (shown <= rows_max) return;
+  findings.insert(findings.begin() + static_cast<std::ptrdiff_t>(first),
+                  {"member", Level::failure, summary, "starling members"});
 }
 
 void removals(const Status& status, Findings& findings) {
@@ -332,6 +359,13 @@ HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sigh
           advice_about_unequal(member, facts.node)};
 }
 
+// A member without a link is only compared on request, so a write that was in transit then still
+// shows as a difference. If a difference lasts, the member reports it or its proof becomes overdue.
+bool may_only_lag(const MemberStatus& member, const Status& status) {
+  return !member.is_linked && !member.is_frozen && !status.is_frozen &&
+         (member.condition & membership::condition::differs) == 0;
+}
+
 void data(const Facts& facts, const Sights& sights, Findings& findings) {
   const auto& status = facts.node;
   std::vector<const MemberStatus*> shown;
@@ -342,7 +376,8 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
     ++others;
     if (member.is_equal()) {
       ++equal;
-    } else if (member.differs || member.unproven_for > node::limits::equality_counts_for) {
+    } else if ((member.differs && !may_only_lag(member, status)) ||
+               member.unproven_for > node::limits::equality_counts_for) {
       shown.push_back(&member);
     }
   }
@@ -378,7 +413,10 @@ void refused(const Status& status, Findings& findings) {
   for (const auto& peer : status.refused_peers) {
     if (++shown > rows_max) break;
     const auto name = peer.name.empty() ? "" : peer.name + " at ";
-    findings.push_back({"refused", peer.was_dialled ? Level::failure : Level::warning,
+    // This node needs no link to a host that has left or was removed.
+    const bool is_needed =
+        peer.was_dialled && !peer.reason.starts_with("it claims an id that was forgotten");
+    findings.push_back({"refused", is_needed ? Level::failure : Level::warning,
                         "no link to " + name + peer.address + ": " + peer.reason,
                         "fix the cause given in this message"});
   }
@@ -640,7 +678,8 @@ HealthFinding identity(const Measurements& from) {
   }
   std::map<std::string, int> names;
   for (const auto& member : status.members) {
-    if (member.state != MemberState::left && ++names[member.name] == 2) {
+    if ((member.state != MemberState::left || has_not_returned(member)) &&
+        ++names[member.name] == 2) {
       return {"identity", Level::warning, "two members are called " + member.name,
               "if one replaced the other: starling cluster forget ID, using the old id from "
               "starling members; otherwise rename one of them in its configuration and restart it"};

@@ -65,9 +65,13 @@ def run(hosts, checks):
             host.run("iptables", "-A", "INPUT", "-d", f"{NETWORK}.255", "-j", "DROP")
         restart(hosts, [71, 72, 73])
         contains(first.cli("doctor").stdout, "starling cluster meet ADDRESS")
+        isolated = first.cli("check", "--within", "1s")
+        equal(isolated.returncode, 1, "check on a host that reaches no member")
+        contains(isolated.stdout, "not in sync", *(host.name for host in rest))
         for host in rest:
             done = host.cli("cluster", "meet", f"{NETWORK}.71:7381", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
+            contains(done.stdout + done.stderr, f"connected to {first.name} (")
         wait_linked(hosts)
     if pathlib.Path("/proc/net/if_inet6").exists():
         with checks.case("hosts with only IPv6 need no settings"):

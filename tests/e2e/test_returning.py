@@ -71,7 +71,8 @@ def forgotten(cluster):
         contains(cli(a, "cluster", "forget", "edge-c", code=TROUBLE), "--yes")
         contains(cli(a, "cluster", "forget", "edge-a", "--yes", code=TROUBLE), "cannot forget itself")
         contains(cli(a, "cluster", "forget", "edge-z", "--yes", code=TROUBLE), "no member is called edge-z")
-        contains(cli(a, "cluster", "forget", "edge-c", "--yes", code=TROUBLE), "is alive", "--expel")
+        contains(cli(a, "cluster", "forget", "edge-c", "--yes", code=TROUBLE), "is alive", "--expel",
+                 "starling cluster leave", "revoke all join tokens")
         equal(a.status()["roster_members"], 3)
     with checks.case("a forgotten node that returns says what to do, and with an invitation it gets a new id and keeps its records"):
         old, process = identity(c), c.pid()

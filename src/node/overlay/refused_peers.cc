@@ -61,7 +61,8 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
       return is_by_peer
                  ? "it says that this node was forgotten; to rejoin, run starling invite there, "
                    "then starling join here with --keep-data"
-                 : "it claims an id that was forgotten; if that host is yours and should rejoin, "
+                 : "it claims an id that was forgotten; if you retired that host, stop its daemon "
+                   "and this warning will clear in 2 minutes; if it is yours and should rejoin, "
                    "run starling invite here, then starling join there with --keep-data";
     case LinkRefusal::copied:
       return "two hosts are running copies of its data directory; both will take new ids "

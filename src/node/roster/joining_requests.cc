@@ -188,11 +188,13 @@ void Joining::on_forget(const LocalForget& request) {
   const auto contact = *rosters_.newest().find(id);
   const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
-    return refuse(whom +
-                  " is alive. Forgetting it would close its links immediately, and its writes "
-                  "would not reach any other host until it rejoins. If it was just switched off, "
-                  "try again in a minute; to remove it anyway, run: starling cluster forget " +
-                  core::to_text(id) + " --expel");
+    return refuse(
+        whom +
+        " is alive. Forgetting it would close its links immediately, and its writes "
+        "would not reach any other host until it rejoins. If it was just switched off, "
+        "try again in a minute. To retire it, run starling cluster leave on that host. To remove "
+        "it anyway and permanently revoke all join tokens, run: starling cluster forget " +
+        core::to_text(id) + " --expel");
   }
   const auto revoked = revoked_tokens_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
@@ -364,7 +366,9 @@ void Joining::give_up_meeting(std::string why) {
 }
 
 void Joining::meet_with(core::NodeId peer) {
-  const auto whom = core::to_text(peer) + " at " + meeting_->request.address;
+  const auto* const contact = roster().find(peer);
+  const auto whom = (contact != nullptr ? membership::called(*contact) : core::to_text(peer)) +
+                    " at " + meeting_->request.address;
   if (apart_.contains(peer)) {
     return give_up_meeting(whom +
                            " belongs to a separate roster; to join it, run starling invite there, "

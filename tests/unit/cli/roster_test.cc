@@ -65,6 +65,14 @@ TEST_CASE("an unreachable member is reported with --all, and ignored without it"
   CHECK(reachable.ignored.at(0).name == "edge-c");
 }
 
+TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
+  auto former = other("edge-a", std::nullopt);
+  former.state = "left";
+  const auto verdict = verdict_on({former});
+  CHECK(verdict.doubts.at(0).why.contains("id-edge-a"));
+  CHECK(verdict.doubts.at(0).next == "starling doctor");
+}
+
 TEST_CASE("a stopped member counts like a dead one, and a single node is equal") {
   auto gone = other("edge-b", std::nullopt);
   gone.state = "left";

@@ -8,6 +8,7 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
+#include "node/overlay/refused_peers.h"
 #include "views/pairs.h"
 
 namespace starling::views::findings_test {
@@ -48,6 +49,13 @@ Measurements healthy() {
   from.daemon.memory_bytes = 96 << 20;
   from.daemon.resident_bytes = 80 << 20;
   return from;
+}
+
+HealthFinding worst_of(const Measurements& from, std::string_view topic) {
+  auto findings = findings_of(from, {}, now);
+  std::erase_if(findings, [&](const HealthFinding& finding) { return finding.topic != topic; });
+  REQUIRE_FALSE(findings.empty());
+  return *std::ranges::max_element(findings, {}, &HealthFinding::level);
 }
 
 // The topics in which something is wrong. Those of a healthy node have none.
@@ -108,6 +116,54 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.node.counters.same_stamp_conflicts = 1; }) == "identity");
   CHECK(changed_by([](M& m) { m.node.former_origin = {9}; }) == "identity");
   CHECK(changed_by([](M& m) { m.node.members[2].name = "edge-b"; }) == "identity");
+}
+
+TEST_CASE("a stopped member is reported unless it may just be restarting") {
+  auto from = healthy();
+  auto& stopped = from.node.members[2];
+  stopped.state = MemberState::left;
+  stopped.is_linked = false;
+  CHECK(worst_of(from, "member").level == Level::ok);
+  stopped.heard_ago = 2min;
+  CHECK(worst_of(from, "member").level == Level::warning);
+  CHECK(worst_of(from, "member").text == "edge-c shut down and did not reconnect");
+  stopped.name = "edge-b";
+  CHECK(worst_of(from, "identity").text == "two members are called edge-b");
+}
+
+TEST_CASE("a node reports that it is isolated even if the others shut down cleanly") {
+  auto from = healthy();
+  from.node.members.resize(2);
+  auto& office = from.node.members[1];
+  office.state = MemberState::left;
+  office.is_linked = false;
+  CHECK(worst_of(from, "member").level == Level::warning);
+  office.heard_ago = 2min;
+  CHECK(worst_of(from, "member").level == Level::failure);
+  CHECK_FALSE(worst_of(from, "member").fix.contains("starling join"));
+  from.node.refused_peers = {{"", office.address, "its key is not in the roster", 1s, true}};
+  CHECK(worst_of(from, "member").fix.contains("starling invite on one of your current members"));
+}
+
+TEST_CASE("refusing a removed host is not a failure, but being refused as one is") {
+  for (const bool is_by_peer : {false, true}) {
+    auto from = healthy();
+    const node::PeerRefused event{"10.0.0.9:7381", {}, node::LinkRefusal::forgotten, is_by_peer};
+    from.node.refused_peers = {{"", event.address, node::text_of(event, false), 1s, true}};
+    CHECK(worst_of(from, "refused").level == (is_by_peer ? Level::failure : Level::warning));
+  }
+}
+
+TEST_CASE("a difference that only a survey saw counts neither as a problem nor as in sync") {
+  auto from = healthy();
+  auto& shop = from.node.members[2];
+  shop.is_linked = false;
+  shop.differs = true;
+  CHECK(worst_of(from, "data").text == "in sync with 1 of 2 live members; 1 not compared yet");
+  SUBCASE("it lasts") { shop.unproven_for = node::limits::equality_counts_for + 1s; }
+  SUBCASE("the member reports it") { shop.condition = membership::condition::differs; }
+  SUBCASE("the member is frozen") { shop.is_frozen = true; }
+  CHECK(worst_of(from, "data").level == Level::warning);
 }
 
 TEST_CASE("a command names a member by its id if its name cannot be pasted into a shell") {
@@ -202,7 +258,9 @@ TEST_CASE("each cause that holds the purge back has its own remedy") {
   CHECK(advice([](M& m) { m.node.held_by->held_for = 9min; }).empty());
   CHECK(advice([](M& m) { m.node.members[2].is_frozen = true; }) ==
         "on edge-c: starling node thaw");
-  CHECK(advice([](M& m) { m.node.members[2].state = MemberState::dead; }).contains("switch"));
+  CHECK(advice([](M& m) {
+          m.node.members[2].state = MemberState::dead;
+        }).contains("start or reconnect"));
   CHECK(advice([](M& m) { m.node.members[2].is_tcp_blocked = true; }).contains("TCP"));
   CHECK(advice([](M& m) { m.node.members[2].differs = true; }).contains("starling diff edge-c"));
   const auto own = [&](bool is_frozen, bool is_tight) {

@@ -85,7 +85,8 @@ std::string why_not_equal(const Member& member, std::uint64_t cut, const std::st
 }
 
 std::string next_step_for(const Member& member) {
-  if (member.state == "left") return "systemctl start starlingd, on that host";
+  if (member.state == "left")
+    return "systemctl start starlingd, on that host; if it is already running: starling doctor";
   return member.state == "alive" ? diff_command(member) : "starling doctor";
 }
 
@@ -146,14 +147,20 @@ Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
   const auto own_causes = self == nullptr ? "" : known_causes(*self, "this node");
   Verdict verdict;
   for (const Member& member : members) {
-    const auto why = member.is_self ? "" : why_not_equal(member, cut, own_causes);
+    auto why = member.is_self ? "" : why_not_equal(member, cut, own_causes);
+    // This is usually the old id of a host that has rejoined.
+    const bool has_namesake = !why.empty() && member.state != "alive" &&
+                              std::ranges::count(roster.members, member.name, &Member::name) > 1;
+    if (has_namesake)
+      why += "; its id is " + escaped(member.id) + ", and another member has the same name";
     if (!is_whole_roster && member.state != "alive" && !member.is_self) {
       verdict.ignored.push_back({member.name, why});
       continue;
     }
     ++verdict.members;
     if (!why.empty()) {
-      verdict.doubts.push_back({member.name, why, next_step_for(member)});
+      verdict.doubts.push_back(
+          {member.name, why, has_namesake ? "starling doctor" : next_step_for(member)});
       continue;
     }
     ++verdict.equal;

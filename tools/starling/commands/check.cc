@@ -136,6 +136,9 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
                (verdict.members == 1 && seeks_cluster(asked->object))) {
       verdict.doubts.push_back({"the cluster", "this node must rejoin it", "starling doctor"});
       ++verdict.members;
+    } else if (verdict.members == 1) {
+      // Skipping every other member would confirm nothing.
+      verdict = judge(*roster, cut, true);
     }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
       const auto status = asked->client.ask({"STARLING", "STATUS"});
@@ -265,6 +268,9 @@ Command declare_check() {
 Use this to confirm that earlier writes have replicated. Exits with 1 if the members are not in
 sync in time; starling diff then shows which keys differ. To look for damage on this node's disk
 instead, use starling node verify.
+
+Without --all, members that are not alive are skipped, but at least one other member must be in
+sync (unless this node is the only member).
 )"};
   auto& options = command.runs<Check>(run);
   command.add("--all", options.is_whole_roster, "Include members that are not alive");

@@ -226,6 +226,8 @@ Command declare_members() {
   starling members --name 'shop-*' --state dead
   starling members --plain | cut -f 1,2  # all members, for scripts
 
+The state "left" means that the daemon shut down cleanly. That host is still a member.
+
 With more than 30 members, only totals and members with problems are shown by default. With
 --verbose, IN and OUT count the traffic since this node started. PER MONTH is an estimate.
 )"};
