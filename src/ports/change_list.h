@@ -33,7 +33,7 @@ struct Change {
 
   Kind kind = Kind::write;
   bool is_ours = false;            // Written by this node, not received from a peer.
-  bool may_end_elements = false;   // The record deletes a key that had key metadata.
+  bool may_end_elements = false;   // The record deletes or may expire a key with key metadata.
   bool is_overwritten = false;     // By a later write in this list. The store may skip its record.
   bool is_before_corrupt = false;  // It has left the index, but not the store.
   // The replaced record exists, but its head is unreadable. The store must then search the purge

@@ -168,6 +168,21 @@ def main(folder):
             equal((advice["rule"], advice["hits"], advice["decisions"], advice["prefix"]), ("union", 29, 31, "seat:"))
             contains(a.cli("conflicts", "rules", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
 
+        with checks.case("increments last as long as the combined value"):
+            end = a.time_ms() + 20_000
+            apart(cluster, [("SET", "max:stock", 100), ("SET", "max:limit", 5, "PXAT", end + 600_000), ("SET", "max:kept", 100)],
+                  [("SET", "max:stock", 1, "PXAT", end), ("SET", "max:limit", 0), ("DEL", "max:limit"),
+                   ("SET", "max:kept", 1), ("EXPIRE", "max:kept", 600)])
+            equal((a.redis("DECRBY", "max:stock", 30), a.redis("DECR", "max:stock"), a.redis("INCR", "max:limit")), (70, 69, 6))
+            cluster.wait_equal()
+            for node in cluster.nodes:
+                equal((node.redis("TTL", "max:stock"), node.redis("TTL", "max:kept")), (-1, -1))
+                assert 0 < node.redis("TTL", "max:limit") <= 625
+            wait_until(lambda: all(node.time_ms() > end + 2000 for node in cluster.nodes), 60, "the shorter TTL to run out", 0.5)
+            equal(read_by_all(cluster, "max:stock"), b"69")
+            a.redis("PEXPIRE", "max:stock", 1)
+            wait_until(lambda: b.redis("GET", "max:stock") is None, 20, "both values and the increments to expire")
+
         with checks.case("a preferred host is replaced, and its values still win"):
             apart(cluster, [("SET", "price:vat", "19")], [("SET", "price:vat", "default")])
             former = a.status()["id"]

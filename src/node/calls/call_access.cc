@@ -18,6 +18,15 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
   return counts ? record->head.made() : core::Stamp{};
 }
 
+// Adds the TTLs of concurrent strings, which Collection::state() ignores.
+KeyState state_with_siblings(replica::Collection& collection) {
+  auto state = collection.state();
+  if (state.type != Type::string) return state;
+  if (const auto combined = collection.combined_expiry())
+    state.expiry_ms = types::later_end(state.expiry_ms, *combined);
+  return state;
+}
+
 }
 
 void CallAccess::begin(const LocalCall& call, const RunTerms& terms) {
@@ -123,7 +132,7 @@ const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
 const core::Record* CallAccess::get(core::BytesView key) {
   if (is_plain(key)) return string_of(key, call_->want);
   auto& whole = collection(key);
-  const auto state = whole.state();
+  const auto state = state_with_siblings(whole);
   if (state.type > Type::string) return nullptr;
   const auto gain = whole.gain();
   const auto* const string = string_of(key, call_->want);
@@ -137,7 +146,8 @@ const core::Record* CallAccess::get(core::BytesView key) {
 
 KeyState CallAccess::describe(core::BytesView key) {
   if (!is_plain(key)) {
-    if (const auto state = collection(key).state(); state.type != Type::none) return state;
+    if (const auto state = state_with_siblings(collection(key)); state.type != Type::none)
+      return state;
   }
   const auto* const string = string_of(key, Want::heads);
   return string == nullptr ? KeyState{} : KeyState{Type::string, string->head.expiry_ms};

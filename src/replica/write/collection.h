@@ -70,6 +70,9 @@ class Collection {
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
+  // When the last of the concurrent strings that a conflict rule combines expires, in milliseconds
+  // since 1970; 0 means never. Returns nullopt if there are no such strings.
+  std::optional<std::uint64_t> combined_expiry();
   const types::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "core/guards.h"
+#include "core/siblings.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
 
@@ -35,6 +36,20 @@ End Collection::end_of(const core::Stamp& generation) {
   if (is_of_string(generation)) return End::of(*base_);
   if (!entry_.has_ttl_records) return {};
   return End::of(head_at(core::encode_key_ttl(key_, generation)).value_or(core::RecordHead{}));
+}
+
+std::optional<std::uint64_t> Collection::combined_expiry() {
+  const auto& rules = storage_.conflict_rules();
+  const auto* const rule = entry_.may_have_siblings ? rules.rule_for(key_) : nullptr;
+  if (rule == nullptr) return std::nullopt;
+  std::vector<const core::Record*> writes;
+  for (const auto& [place, stored] : transaction_.siblings_of(key_, ports::Want::heads))
+    writes.push_back(&stored->record);
+  if (writes.empty()) return std::nullopt;
+  const auto* const base = transaction_.read(key_, ports::Want::heads);
+  if (base != nullptr && base->presence == ports::Presence::found) writes.push_back(&base->record);
+  const auto combined = rules.read(*rule, core::survivors(writes), now_ms_, false);
+  return combined ? std::optional{combined->head.expiry_ms} : std::nullopt;
 }
 
 // The TTL of the field's generation to which this share belongs, and the record that has it.
@@ -130,6 +145,10 @@ core::Generation Collection::generation_to_write(types::Type type) {
     entry_.count_nothing();
   }
   const auto longest = longest_generation(type);
+  // An increment must last as long as the value that it adds to, which may be a sibling's.
+  const auto combined = type == types::Type::string ? combined_expiry() : std::nullopt;
+  if (combined && (longest ? types::ends_later(*combined, longest->end_ms) : *combined != 0))
+    return begin_generation(*combined);
   if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
   const auto& [generation, end_ms] = *longest;
   if (may_be_set_aside(*longest)) return begin_generation(end_ms);
