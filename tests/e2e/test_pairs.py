@@ -199,20 +199,6 @@ def settings(cluster):
         contains(a.cli("doctor").stdout, "a different [peers] site")
         restart(b, peers__site="hamburg")
         wait_confirming(a, "2 sites")
-    with checks.case("an import waits for the second node, like other writes"):
-        exported = a.folder / "imported.resp"
-        keys = [f"imported:{number}" for number in range(40)]
-        codes(a, *(("SET", key, os.urandom(100_000)) for key in keys), ack="fast")
-        a.cli("kv", "export", exported, "--prefix", "imported:", check=True)
-        restart(a, resp__ack_timeout="10s")
-        equal(a.redis("STARLING", "ACK"), b"2 sites")
-        codes(a, ("DEL", *keys), ack="fast")
-        b.stop()
-        contains(a.cli("kv", "import", exported).stderr, "NOREPLICAS")
-        b.start().wait_ready()
-        wait_confirming(a, "2 sites")
-        a.cli("kv", "import", exported, check=True)
-        equal(b.redis("EXISTS", *keys), len(keys))
     with checks.case('ack_alone = "answer" answers, counts and raises an alarm'):
         restart(a, resp__ack="2", resp__ack_alone="answer")
         b.stop()

@@ -217,7 +217,6 @@ void starling_check(Caller caller, const Request& request, Reply& reply) {
 void starling_ack(Caller caller, const Request& request, Reply& reply) {
   constexpr std::array<std::string_view, node::ack_levels> names{"fast", "durable", "2", "2 sites"};
   const auto& words = request.arguments;
-  if (words.size() == 2) return reply.bulk(names[static_cast<std::size_t>(caller.session.ack)]);
   const auto asked = words.size() == 4 ? words[2] + " " + words[3] : words[2];
   const auto name = std::ranges::find_if(
       names, [&](std::string_view one) { return core::equals_ignoring_case(asked, one); });
@@ -294,9 +293,9 @@ Rows starling_rows() {
       {"starling|check", -2, flags_tells, no_keys, "starling", "0.1.0",
        "[ANY]: returns whether all members are in sync, as JSON. ANY queries only neighbours.",
        starling_check},
-      {"starling|ack", -2, flags_anytime, no_keys, "starling", "0.1.0",
+      {"starling|ack", -3, flags_anytime, no_keys, "starling", "0.1.0",
        "Sets when this connection's writes are acknowledged: FAST, DURABLE (once synced to disk), "
-       "2 (once synced on two hosts) or 2 SITES. Without an argument, returns the current level.",
+       "2 (once synced on two hosts) or 2 SITES.",
        starling_ack},
       {"starling|stream", 3, flags_anytime | flag_no_multi, no_keys, "starling", "0.1.0",
        "ON: RESCUE sends one reply per entry, followed by a summary. OFF: it sends one array.",

@@ -659,10 +659,9 @@ Outcome<Exit> run(const Import& command, Context context) {
   if (!file) return std::unexpected(file.error());
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
-  // Raise the level to durable, but keep a higher one that the node is configured with.
-  auto ack = client->ask({"STARLING", "ACK"});
-  if (ack && ack->text == "fast") ack = client->ask({"STARLING", "ACK", "durable"});
-  if (!ack) return std::unexpected(ack.error());
+  if (auto set = client->ask({"STARLING", "ACK", "durable"}); !set) {
+    return std::unexpected(set.error());
+  }
   // The clock of a server may differ from that of the node.
   Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, *std::move(client),
                     output};
