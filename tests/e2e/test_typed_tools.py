@@ -168,6 +168,14 @@ def expiry_events(cluster, a, b):
             run(a, "MULTI", f"HSETEX {key} EX 1 FIELDS 1 f v", f"EXPIRE {key} 1", "EXEC")
             read_until(near, "hset")
             read_until(near, "del", "expired")
+    with checks.case("DBSIZE stops counting a hash when its last live field is deleted"), a.connect() as near, b.connect() as far:
+        for client in near, far:
+            client.command("SELECT", 9)
+        near.pipeline([("HSET", "k", "kept", 1), ("HSETEX", "k", "PX", 100, "FIELDS", 1, "brief", 1)])
+        swept = a.time_ms() + 3000
+        wait_until(lambda: a.time_ms() > swept and far.command("DBSIZE") == 1, 30, "the sweep after the field's expiry", 0.2)
+        near.command("HDEL", "k", "kept")
+        wait_until(lambda: near.command("DBSIZE") == far.command("DBSIZE") == 0, 20, "an empty database")
     with checks.case("a string that arrives expired reports the end of the hash it replaces"), b.connect() as gone, b.connect() as kept:
         run(a, "HSET x:gone f v", "HSET x:kept f v")
         cluster.wait_equal()

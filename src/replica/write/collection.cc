@@ -128,6 +128,13 @@ bool Collection::has_many_expired() {
   return count_expired() * field_weight_ >= types::dead_weight_free;
 }
 
+// Such a key is absent, but DBSIZE counts it until a sweep has reaped its fields.
+bool Collection::has_only_expired() const {
+  const auto& counts = entry_.counts;
+  return counts.expiring > 0 && counts.expiring == entry_.elements() &&
+         counts.last_expiry_ms <= now_ms_;
+}
+
 std::uint64_t Collection::size_of(Type type) {
   if (type == Type::stream) return entry_.stream.shown;
   const auto counted = entry_.of(type).count;

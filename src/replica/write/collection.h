@@ -209,6 +209,7 @@ class Collection {
   core::Range expired_fields() const;
   std::uint64_t count_expired();
   bool has_many_expired();
+  bool has_only_expired() const;
   std::uint64_t size_of(types::Type type);
 
   // Runs `change`, which changes records of this element, and updates the key metadata and the

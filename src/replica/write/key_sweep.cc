@@ -279,10 +279,9 @@ void KeySweep::remove_old_indexes() {
 // Expired fields stay counted until the horizon passes them, unless they slow calls down, or would
 // keep an absent key in DBSIZE.
 std::uint64_t KeySweep::reap_bound_ms() {
-  const bool have_all_expired =
-      entry_.counts.expiring == entry_.elements() && entry_.counts.last_expiry_ms <= now_ms_;
-  return have_all_expired || collection_.has_many_expired() ? now_ms_
-                                                            : std::min(now_ms_, horizon_.ms());
+  return collection_.has_only_expired() || collection_.has_many_expired()
+             ? now_ms_
+             : std::min(now_ms_, horizon_.ms());
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.

@@ -669,7 +669,8 @@ core::Hlc Transaction::apply() {
     // Without metadata, the purge of the base record would leave no trace.
     if (collection->is_dropped_ && collection->base_)
       records_.recorder().keep_trace(base, *collection->base_);
-    if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
+    if (collection->is_changed_ && !collection->is_dropped_ &&
+        (collection->entry_.needs_sweep() || collection->has_only_expired())) {
       sweeper_.visit(base, collection->entry_.sweep.removes_passed);
     }
   }
