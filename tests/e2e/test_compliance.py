@@ -92,7 +92,7 @@ def scores(node, folder, clock):
 
     with checks.case("a date in a specification moves neither an event nor the first start"):
         apply(node, folder, "A", 4, '[check.history]\nmin = "30d"\n' + anchors_since(began - 3600))
-        wait_until(lambda: "under A version 4" in str(report(node, "1h")["events"]), 30, "the event", interval=0.5)
+        wait_until(lambda: "specification A version 4" in str(report(node, "1h")["events"]), 30, "the event", interval=0.5)
         node.stop()
         node.start().wait_ready()
         contains(health(node, 0, "A"), "since the first start")
