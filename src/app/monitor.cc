@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 constexpr core::Duration attention = 10s;
 constexpr core::Duration pause_min = 1s;
 constexpr core::Duration pause_max = 60s;
+// Comparisons compete with replication on a slow link, so a long one is followed by a longer pause.
+constexpr int pause_per_duration = 9;
 // What all comparisons together may transfer.
 constexpr std::uint64_t bytes_per_second = 64 * 1024;
 constexpr core::Duration comparison_timeout = 30s;
@@ -32,8 +34,7 @@ constexpr node::ClientId own_id{~std::uint64_t{0}};
 }
 
 std::string Monitor::json(const views::Measurements& measured, core::Now now,
-                          views::KeyNames names) {
-  looked_at_ = now.instant;
+                          views::KeyNames names) const {
   return views::monitor_json(measured, sights_, now, names);
 }
 
@@ -46,6 +47,7 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
   });
   if (comparison_ && now.instant - comparison_->begun_at > comparison_timeout) {
     callbacks_.submit(node::LocalCancel{own_id});
+    next_comparison_at_ = now.instant + pause_max;
     comparison_.reset();
   }
   if (pairs_ && now.instant - *surveyed_at_ > 2 * survey_interval) pairs_.reset();
@@ -130,7 +132,9 @@ void Monitor::end(const diff::Page& last, core::Now now) {
   const auto& summary = *last.summary;
   auto [peer, begun_at, found] = *std::exchange(comparison_, std::nullopt);
   const std::chrono::seconds paid_after{summary.bytes / bytes_per_second};
-  next_comparison_at_ = now.instant + std::clamp<core::Duration>(paid_after, pause_min, pause_max);
+  const auto pause =
+      std::max<core::Duration>(paid_after, pause_per_duration * (now.instant - begun_at));
+  next_comparison_at_ = now.instant + std::clamp(pause, pause_min, pause_max);
   if (!summary.failure.empty()) return;
   for (const auto& group : summary.groups)
     found.invisible += group.kinds[std::to_underlying(diff::Kind::invisible)];

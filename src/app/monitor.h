@@ -31,8 +31,9 @@ class Monitor {
   void on_time(const views::Measurements& measured, core::Now now);
 
   // Call it for each request of a live view: comparisons run only for some seconds after that.
+  void note_viewer(core::Instant now) { looked_at_ = now; }
   std::string json(const views::Measurements& measured, core::Now now,
-                   views::KeyNames names = views::KeyNames::shown);
+                   views::KeyNames names = views::KeyNames::shown) const;
   const views::History& history() const { return history_; }
 
   // None unless there was a survey lately.

@@ -26,6 +26,7 @@ std::string OperatorService::show(View view) {
   if (view == View::rules)
     return views::rules_json(parts_.rules.documents(), parts_.rules.enforcer(),
                              parts_.node.status(parts_.loop.now()), parts_.loop.now());
+  if (view == View::monitor) parts_.monitor.note_viewer(parts_.loop.now().instant);
   return monitor(views::KeyNames::shown);
 }
 
@@ -34,6 +35,7 @@ std::string OperatorService::public_monitor() {
   const auto& settings = parts_.configuration.settings();
   const bool is_open = !settings.resp.password && settings.resp.acl_file.empty() &&
                        (settings.admin.listen.is_loopback() || settings.resp.insecure_clients);
+  parts_.monitor.note_viewer(parts_.loop.now().instant);
   return monitor(is_open ? views::KeyNames::shown : views::KeyNames::hidden);
 }
 

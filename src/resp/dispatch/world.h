@@ -97,9 +97,10 @@ using AdminRequest =
 class Administration {
  public:
   enum class View {
-    monitor,  // The data for the web page.
-    history,  // The last 24 hours.
-    rules     // The specifications of the fleet, and the members' compliance with them.
+    monitor,          // The data for the web page.
+    passive_monitor,  // The same, but the request starts no comparisons.
+    history,          // The last 24 hours.
+    rules             // The specifications of the fleet, and the members' compliance with them.
   };
 
   virtual ~Administration() = default;

@@ -170,8 +170,13 @@ void starling_status(Caller caller, const Request&, Reply& reply) {
   reply.bulk(views::status_json(caller.service.world.measure()));
 }
 
-void starling_monitor(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(caller.service.administration.show(Administration::View::monitor));
+void starling_monitor(Caller caller, const Request& request, Reply& reply) {
+  using View = Administration::View;
+  const auto& words = request.arguments;
+  const bool is_passive = words.size() == 3 && core::equals_ignoring_case(words[2], "passive");
+  if (words.size() > 2 && !is_passive) return reply.error(texts::syntax);
+  reply.bulk(
+      caller.service.administration.show(is_passive ? View::passive_monitor : View::monitor));
 }
 
 void starling_history(Caller caller, const Request&, Reply& reply) {
@@ -272,9 +277,9 @@ Rows starling_rows() {
       {"starling|metrics", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns all of this node's metrics with their units and descriptions, as JSON.",
        starling_metrics},
-      {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",
+      {"starling|monitor", -2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns what starling top shows: metrics, members that need attention, differences, as "
-       "JSON.",
+       "JSON. Starts comparisons with members that differ, unless you add PASSIVE.",
        starling_monitor},
       {"starling|history", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns selected metrics for each minute of the last 24 hours, as JSON.", starling_history},

@@ -48,7 +48,10 @@ struct Watched {
       if (compare != nullptr) return compare->reply_to.answer(std::move(reply));
     }
   }
-  nlohmann::json look() { return nlohmann::json::parse(monitor.json(measured, now)); }
+  nlohmann::json look() {
+    monitor.note_viewer(now.instant);
+    return nlohmann::json::parse(monitor.json(measured, now));
+  }
   template <typename Event>
   std::size_t count() const {
     return static_cast<std::size_t>(std::ranges::count_if(
@@ -60,6 +63,7 @@ struct Watched {
 
 TEST_CASE("members are compared only while somebody looks") {
   Watched one;
+  one.monitor.json(one.measured, one.now);  // As for a health probe.
   one.pass(1s);
   CHECK(one.asked.empty());
   one.look();
@@ -110,6 +114,20 @@ TEST_CASE("a comparison that takes too long is cancelled, and its late answers a
   CHECK(one.count<node::LocalCancel>() == 1);
   one.answer(summary(1));
   CHECK(one.look()["members"]["worst"][0]["difference"].is_null());
+}
+
+TEST_CASE("a slow comparison is followed by a long pause") {
+  Watched one;
+  one.look();
+  one.pass(1s);
+  one.pass(5s);
+  one.answer(summary(1));
+  for (int second = 0; second < 45; ++second) {
+    REQUIRE(one.count<node::LocalCompare>() == 1);
+    one.look();
+    one.pass(1s);
+  }
+  CHECK(one.count<node::LocalCompare>() == 2);
 }
 
 TEST_CASE("when the members are equal again, the difference goes") {

@@ -10,7 +10,7 @@ namespace {
 // For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.
 Outcome<Exit> run(const Health& command, Context context) {
   if (command.specification) return health_by_rules(command, context);
-  const auto asked = ask_for_object(context.access, {"STARLING", "MONITOR"});
+  const auto asked = ask_for_object(context.access, {"STARLING", "MONITOR", "PASSIVE"});
   if (!asked) return std::unexpected(asked.error());
   const bool is_ready = is_true(part(asked->object, "node"), "ready");
   auto reasons = Json::array();

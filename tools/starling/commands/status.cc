@@ -215,7 +215,7 @@ Outcome<Exit> run(const Status& command, Context context) {
   if (output.is_plain()) output.table({}, rows_of(status, output));
   if (output.shape() != Shape::people) return Exit::yes;
 
-  const auto monitor = asked->client.ask({"STARLING", "MONITOR"});
+  const auto monitor = asked->client.ask({"STARLING", "MONITOR", "PASSIVE"});
   const auto verdict = status_verdict(asked->text, monitor ? monitor->text : "");
   output.line(output.painted(verdict.paint, verdict.label) + ": " + verdict.text + "\n");
   auto rows = summary_rows(status, output);
