@@ -183,6 +183,13 @@ def main(folder):
             a.redis("PEXPIRE", "max:stock", 1)
             wait_until(lambda: b.redis("GET", "max:stock") is None, 20, "both values and the increments to expire")
 
+        with checks.case("a new TTL also applies to a concurrent increment of the combined value"):
+            end = a.time_ms() + 30_000
+            apart(cluster, [("SET", "max:quota", 100, "PXAT", end)], [("SET", "max:quota", 100, "PXAT", end - 1000)])
+            apart(cluster, [("DECRBY", "max:quota", 30)], [("EXPIRE", "max:quota", 600)])
+            wait_until(lambda: all(node.time_ms() > end + 2000 for node in cluster.nodes), 60, "the old TTL to run out", 0.5)
+            equal(read_by_all(cluster, "max:quota"), b"70")
+
         with checks.case("a preferred host is replaced, and its values still win"):
             apart(cluster, [("SET", "price:vat", "19")], [("SET", "price:vat", "default")])
             former = a.status()["id"]

@@ -22,8 +22,8 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
 KeyState state_with_siblings(replica::Collection& collection) {
   auto state = collection.state();
   if (state.type != Type::string) return state;
-  if (const auto combined = collection.combined_expiry())
-    state.expiry_ms = types::later_end(state.expiry_ms, *combined);
+  if (const auto combined = collection.longest_combined())
+    state.expiry_ms = types::later_end(state.expiry_ms, combined->expiry_ms);
   return state;
 }
 
@@ -230,7 +230,13 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
   }
   // Amends every concurrent write, so that a delete that had seen them all removes them all.
   for (const auto& [place, stored] : transaction_.siblings_of(key, Want::values)) {
-    if (stored->record.head.is_live(now_ms())) transaction_.amend(place, expiry_ms);
+    const auto& sibling = stored->record;
+    if (!sibling.head.is_live(now_ms())) continue;
+    if (types::Decimal::parse(sibling.value)) {
+      collection(key).amend_sibling(place, sibling.head.stamp, expiry_ms);
+    } else {
+      transaction_.amend(place, expiry_ms);
+    }
   }
   return true;
 }

@@ -70,9 +70,9 @@ class Collection {
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
-  // When the last of the concurrent strings that a conflict rule combines expires, in milliseconds
-  // since 1970; 0 means never. Returns nullopt if there are no such strings.
-  std::optional<std::uint64_t> combined_expiry();
+  // Of the concurrent strings that a conflict rule combines, the one that expires last. Returns
+  // nullopt if there are no such strings.
+  std::optional<core::RecordHead> longest_combined();
   const types::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------
@@ -113,6 +113,8 @@ class Collection {
   // Changes the TTL of the key, which exists. Refuses the run if the key has increments whose
   // value has not arrived. So does amend_field().
   void amend(std::uint64_t expiry_ms);
+  // Changes the TTL of the numeric sibling at `place` with this stamp, and of its increments.
+  void amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms);
   // A replacement that takes several transactions. The first function returns its floor. The caller
   // then writes all new elements and erases all others, while the horizon stays below the floor.
   // The second function writes the base record, which ends older elements that only peers have.
@@ -238,6 +240,8 @@ class Collection {
   void follow_ttl(const core::Stamp& generation, const types::End& before);
   void note_ttl_record(const core::Stamp& generation);
   std::uint64_t deadline_from(core::Hlc begin) const;
+  types::Candidate generation_of_string(const core::RecordHead& string) const;
+  core::Generation generation_of_sibling(const core::RecordHead& sibling);
   std::optional<types::Candidate> longest_generation(types::Type type) const;
   core::Generation generation_to_write(types::Type type);
   bool may_be_set_aside(const types::Candidate& candidate);

@@ -38,18 +38,23 @@ End Collection::end_of(const core::Stamp& generation) {
   return End::of(head_at(core::encode_key_ttl(key_, generation)).value_or(core::RecordHead{}));
 }
 
-std::optional<std::uint64_t> Collection::combined_expiry() {
-  const auto& rules = storage_.conflict_rules();
-  const auto* const rule = entry_.may_have_siblings ? rules.rule_for(key_) : nullptr;
-  if (rule == nullptr) return std::nullopt;
+std::optional<core::RecordHead> Collection::longest_combined() {
+  if (!entry_.may_have_siblings || storage_.conflict_rules().rule_for(key_) == nullptr)
+    return std::nullopt;
   std::vector<const core::Record*> writes;
   for (const auto& [place, stored] : transaction_.siblings_of(key_, ports::Want::heads))
     writes.push_back(&stored->record);
   if (writes.empty()) return std::nullopt;
   const auto* const base = transaction_.read(key_, ports::Want::heads);
   if (base != nullptr && base->presence == ports::Presence::found) writes.push_back(&base->record);
-  const auto combined = rules.read(*rule, core::survivors(writes), now_ms_, false);
-  return combined ? std::optional{combined->head.expiry_ms} : std::nullopt;
+  std::optional<core::RecordHead> longest;
+  for (const auto* const write : core::survivors(writes)) {
+    const auto& head = write->head;
+    if (head.is_live(now_ms_) &&
+        (!longest || types::ends_later(head.expiry_ms, longest->expiry_ms)))
+      longest = head;
+  }
+  return longest;
 }
 
 // The TTL of the field's generation to which this share belongs, and the record that has it.
@@ -115,16 +120,28 @@ std::uint64_t Collection::deadline_from(core::Hlc begin) const {
   return limit ? limit->expiry_for(begin.ms(), 0) : 0;
 }
 
+// A string keeps the limit under which it was written, and so do its increments.
+types::Candidate Collection::generation_of_string(const core::RecordHead& string) const {
+  const auto limit = storage_.max_ttl.of(key_, string.stamp.hlc);
+  const auto deadline_ms = limit ? limit->expiry_for(string.stamp.hlc.ms(), 0) : 0;
+  return {{string.stamp, deadline_ms}, string.expiry_ms};
+}
+
+// Like any string, a sibling is its own generation. Its increments follow only the TTL record, so
+// they need a new generation while a change to that record is in transit.
+core::Generation Collection::generation_of_sibling(const core::RecordHead& sibling) {
+  const auto candidate = generation_of_string(sibling);
+  if (sibling.expiry_ms != 0) copy_ttl(core::encode_key_ttl(key_, sibling.stamp), sibling);
+  const bool is_usable =
+      end_of(sibling.stamp).ms == sibling.expiry_ms && !may_be_set_aside(candidate);
+  return is_usable ? candidate.generation : begin_generation(sibling.expiry_ms);
+}
+
 // Of the generations that are read and can take this type, the one that ends last.
 std::optional<types::Candidate> Collection::longest_generation(types::Type type) const {
   std::optional<types::Candidate> longest;
   const bool is_number = type == types::Type::string;
-  if (is_number && entry_.has_live_string) {
-    // A string keeps the limit under which it was written, and so do its increments.
-    const auto limit = storage_.max_ttl.of(key_, base_->stamp.hlc);
-    const auto deadline_ms = limit ? limit->expiry_for(base_->stamp.hlc.ms(), 0) : 0;
-    longest = {{base_->stamp, deadline_ms}, base_->expiry_ms};
-  }
+  if (is_number && entry_.has_live_string) longest = generation_of_string(*base_);
   // A concurrent EXPIRE skips an empty generation, so avoid one that may be empty.
   auto occupied = longest;
   for (const auto& one : entry_.counts.generations) {
@@ -146,9 +163,9 @@ core::Generation Collection::generation_to_write(types::Type type) {
   }
   const auto longest = longest_generation(type);
   // An increment must last as long as the value that it adds to, which may be a sibling's.
-  const auto combined = type == types::Type::string ? combined_expiry() : std::nullopt;
-  if (combined && (longest ? types::ends_later(*combined, longest->end_ms) : *combined != 0))
-    return begin_generation(*combined);
+  const auto combined = type == types::Type::string ? longest_combined() : std::nullopt;
+  if (combined && (!longest || types::ends_later(combined->expiry_ms, longest->end_ms)))
+    return generation_of_sibling(*combined);
   if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
   const auto& [generation, end_ms] = *longest;
   if (may_be_set_aside(*longest)) return begin_generation(end_ms);
@@ -307,6 +324,13 @@ void Collection::amend(std::uint64_t expiry_ms) {
                 types::Decimal::parse(string->record.value).has_value());
     base_ = head_at(key_);
   }
+  entry_.follow_within_call(base_, now_ms_, horizon());
+}
+
+void Collection::amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms) {
+  const auto before = end_of(stamp);
+  amend_value(place, core::encode_key_ttl(key_, stamp), expiry_ms, true);
+  follow_ttl(stamp, before);
   entry_.follow_within_call(base_, now_ms_, horizon());
 }
 
