@@ -85,7 +85,13 @@ int restore(int argc, char** argv) {
     auto& arguments = surroundings.arguments;
     arguments.erase(arguments.begin(), arguments.begin() + 2);
     const auto start_options = config::load(surroundings);
-    if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
+    if (!start_options) {
+      return complain(
+          "cannot tell where to restore to; specify either --data-dir D, or --config FILE with a "
+          "valid configuration (" +
+              start_options.error().detail + ")",
+          exit_bad_configuration);
+    }
     data_dir = start_options->settings.data_dir;
   }
   const auto restored =

@@ -127,6 +127,16 @@ Status Node::status(core::Now now, Members members) {
   status.is_joiner = joining_.is_joiner();
   status.refused_peers = refused_peers_.list(clock_.instant());
   status.former_origin = joining_.former_origin();
+  if (status.former_origin) {
+    // A store restored from another member's backup had the id of that member, which may be
+    // running.
+    for (const auto& member : members_.members().rows()) {
+      if (member.id != status.former_origin) continue;
+      const auto row = status_of(member);
+      if (row.is_linked || (row.is_distant && row.state == membership::MemberState::alive))
+        status.former_origin = {};
+    }
+  }
   status.counters = counters_;
   static_cast<replica::Counters&>(status.counters) = storage_.counters;
   rumours_.fill_status(status);

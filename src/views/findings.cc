@@ -751,7 +751,11 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   const auto& status = from.node;
   const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};
-  look_for_others(status, findings);
+  if (from.daemon.is_restored) {
+    findings.push_back(identity(from));  // This, not the network, is why no member is reachable.
+  } else {
+    look_for_others(status, findings);
+  }
   members(status, findings);
   conditions(status, findings);
   removals(status, findings);
@@ -761,9 +765,10 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   refused(status, findings);
   for (auto& finding : {clock(facts), disk(facts, from.daemon.data_dir), memory(facts),
                         horizon(from), standing(status), frozen(status), certificate(from, now),
-                        rescue(status), conflicts(status), integrity(from), identity(from)}) {
+                        rescue(status), conflicts(status), integrity(from)}) {
     findings.push_back(finding);
   }
+  if (!from.daemon.is_restored) findings.push_back(identity(from));
   if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
   if (from.daemon.precedents != nullptr)
     stale_preferences(*from.daemon.precedents, status, core::hlc_of(now.wall).ms(), findings);

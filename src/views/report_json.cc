@@ -19,6 +19,8 @@ Json members_of(const Evidence& evidence) {
       row["version"] = evidence.measured.daemon.version;
     } else if (told != evidence.documents.members.end()) {
       row["version"] = told->second.program;
+    } else if (!member.version.release.empty()) {
+      row["version"] = member.version.release;
     }
     members.push_back(std::move(row));
   }

@@ -105,6 +105,11 @@ def state(cluster):
     with checks.case("--addr takes HOST:PORT or a socket, and overrides STARLING_ADDR"):
         status = lines(cli(a, "--addr", f"127.0.0.1:{cluster['edge-b'].redis_port}", "status", "--json"))[0]
         equal(status["name"], "edge-b")
+    with checks.case("a hint that changes something keeps the node and the database"):
+        b = cluster["edge-b"]
+        contains(b.cli("cluster", "leave").stderr, f"try: starling --addr {b.socket_path} cluster leave --yes\n")
+        contains(b.cli("--db", "3", "set", "k").stderr, f"try: starling --addr {b.socket_path} --db 3 set KEY VALUE",
+                 f"# for this node, add --addr {b.socket_path} --db 3\n")
 
 
 def redis(node):

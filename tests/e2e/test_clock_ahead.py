@@ -64,7 +64,7 @@ def one_host(cluster, clock):
         equal(a.redis("MGET", "session", "configuration"), [b"1", b"old"])
         a.redis("SET", "meanwhile", 1)
     with checks.case("clock follow needs a confirmation, a member, and a corrected date"):
-        contains(b.cli("node", "clock", "follow", a.name).stderr, "starling node clock follow edge-a --yes")
+        contains(b.cli("node", "clock", "follow", a.name).stderr, f"starling --addr {b.socket_path} node clock follow edge-a --yes")
         equal(b.cli("node", "clock", "follow", "nobody", "--yes").returncode, 2)
         contains(b.cli("node", "clock", "follow", a.name, "--yes").stderr, "date")
     with checks.case("when its date is corrected, the node goes back under a new id"):

@@ -60,6 +60,13 @@ def separate(cluster):
         contains(cli(a, "diff", "edge-b", code=1), "*  db7 same ")
         cli(b, "node", "thaw")
         cluster.wait_equal(timeout=30)
+    with checks.case("conflicts list says that a key in another database needs --db"):
+        cli(b, "node", "freeze")
+        client(b, 7).set("same", "on b")
+        client(a, 7).set("same", "on a")
+        cli(b, "node", "thaw")
+        cluster.wait_equal(timeout=30)
+        wait_until(lambda: any("--db N conflicts show KEY" in cli(node, "conflicts", "list") for node in (a, b)), 10, "the hint")
 
 
 def crash(cluster):

@@ -127,7 +127,7 @@ def four_nodes(cluster):
               ("figures:21:total", None): "100", ("figures:21:z", "m"): "0.1"}
     with checks.case("bad input starts nothing"):
         equal(a.cli("audit", "anchors").returncode, 1)
-        refused(a, "evidence --prefix figures:", "anchors are off", "starling audit anchors start")
+        refused(a, "evidence --prefix figures:", "anchors are off", f"starling --addr {a.socket_path} audit anchors start")
         refused(a, "anchors start --witness edge-a --witness edge-a", "2 to 5 witnesses")
         refused(a, "anchors start --witness edge-x", "no such member")
         refused(a, "anchors start --spec NONE", "no specification")

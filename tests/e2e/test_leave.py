@@ -72,7 +72,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     a, b, c, *_ = checks.nodes = cluster.nodes
     hosts = {node.name: node for node in cluster.nodes}
     with checks.case("six of eight nodes leave at the same time under writes, and no acknowledged write is lost"):
-        contains(c.cli("cluster", "leave").stderr, "starling cluster leave --yes")
+        contains(c.cli("cluster", "leave").stderr, f"starling --addr {c.socket_path} cluster leave --yes")
         a.cli("node", "freeze", check=True)  # So the two that stay have missed writes when the others begin to leave.
         b.cli("node", "freeze", check=True)
         with writers(cluster.nodes) as keys:

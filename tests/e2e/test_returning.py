@@ -3,6 +3,7 @@ copy of a running node, with an empty disk. Each case must be detected and repor
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -136,6 +137,14 @@ def restored(cluster):
         keys += write(d, "restored")
         cluster.wait_equal()
         wait_for_keys(a, keys)
+    with checks.case("the running member that the backup came from is not reported as a former id"):
+        wait_until(lambda: "former_id" not in d.status(), 30, "a link to edge-a")
+        assert "previously had the id" not in d.cli("status").stdout + d.cli("doctor").stdout
+    with checks.case("the report of a new member shows the version of each linked member"):
+        contains(report := cli(d, "audit", "report"), "VERSION")
+        assert not re.search(r"edge-a .* alive .* \? ", report), report
+    with checks.case("a restore without a destination asks for one"):
+        contains(cli(d, "backup", "restore", folder, code=TROUBLE), "cannot tell where to restore to")
     with checks.case("a backup in another format is refused, and a half restored node does not start"):
         d.stop()
         other = cluster.folder / "other"

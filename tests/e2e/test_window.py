@@ -77,7 +77,8 @@ def run(cluster):
     with checks.case("with --keep-data, join asks before it brings deletes"):
         d.redis("DEL", "string")
         invitation = a.invitation()
-        contains(d.cli("join", "--keep-data", invitation).stderr, "will bring 1 delete", "starling join --keep-data INVITATION --yes")
+        contains(d.cli("join", "--keep-data", invitation).stderr, "will bring 1 delete",
+                 f"starling --addr {d.socket_path} join --keep-data INVITATION --yes")
         equal(d.status()["roster_members"], 1)
         d.cli("join", "--keep-data", invitation, "--yes", check=True)
         wait_until(lambda: a.redis("GET", "string") is None, 30, "the delete")

@@ -16,7 +16,7 @@ def says(node, line, code=0):
 
 
 def advice(text):
-    return re.search(r": starling (.*)", text)[1]
+    return re.search(r": starling (.*)", text)[1].partition("   #")[0]
 
 
 def ask(node, *words):

@@ -374,6 +374,7 @@ class CommandLine {
     const auto address = parse_address(address_);
     if (!address) return std::unexpected(address.error());
     invocation_.access.address = *address;
+    set_hint_target(node_options(invocation_.access), database_option(invocation_.access));
     invocation_.has_timeout = has("--timeout");
     auto& look = invocation_.look;
     look.shape = has("--json") ? Shape::json : has("--plain") ? Shape::plain : Shape::people;

@@ -118,6 +118,14 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.node.members[2].name = "edge-b"; }) == "identity");
 }
 
+TEST_CASE("a restored node names the restore before the members that it cannot reach") {
+  const auto topics = changed_by([](Measurements& from) {
+    from.daemon.is_restored = true;
+    from.node.members[2].state = MemberState::dead;
+  });
+  CHECK(topics.starts_with("identity member"));
+}
+
 TEST_CASE("a stopped member is reported unless it may just be restarting") {
   auto from = healthy();
   auto& stopped = from.node.members[2];

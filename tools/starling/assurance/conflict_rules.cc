@@ -69,11 +69,11 @@ Outcome<Exit> list(Context context) {
     context.output.table({"ID", "PREFIX", "RULE", "STATE", "APPROVED", "AFTER"}, rows);
   }
   for (const auto& one : part(reply->object, "advice")) {
-    context.output.note("in " + std::to_string(number_field(one, "hits")) + " of " +
-                        std::to_string(number_field(one, "decisions")) + " conflicts under " +
-                        place_text(one) + " you chose the same value as \"" +
-                        text_field(one, "rule") +
-                        "\". To make that the rule, run: " + command_for(one));
+    context.output.note(targeted("in " + std::to_string(number_field(one, "hits")) + " of " +
+                                 std::to_string(number_field(one, "decisions")) +
+                                 " conflicts under " + place_text(one) +
+                                 " you chose the same value as \"" + text_field(one, "rule") +
+                                 "\". To make that the rule, run: " + command_for(one)));
   }
   return Exit::yes;
 }

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <fstream>
 #include <ranges>
@@ -18,6 +19,13 @@
 
 namespace starling::cli {
 namespace {
+
+// Nothing if the option has this value anyway.
+std::string option_text(const std::string& flag, const std::string& value, const char* variable,
+                        std::string_view standard = "") {
+  const char* const set = std::getenv(variable);
+  return value == (set != nullptr ? set : standard) ? "" : " " + flag + " " + shell_word(value);
+}
 
 using Clock = std::chrono::steady_clock;
 constexpr Milliseconds breath{200};
@@ -134,6 +142,18 @@ Outcome<void> secure(redisContext* context, const Access& access) {
 void Client::Close::operator()(void* context) const { redisFree(opened(context)); }
 
 Client::Client(void* context, Access access) : context_{context}, access_{std::move(access)} {}
+
+std::string node_options(const Access& access) {
+  return option_text("--addr", access.address.to_text(), "STARLING_ADDR", standard_address) +
+         option_text("--password-file", access.password_file, "STARLING_PASSWORD_FILE") +
+         option_text("--user", access.user, "STARLING_USER") +
+         option_text("--cacert", access.certificate_file, "STARLING_CACERT");
+}
+
+std::string database_option(const Access& access) {
+  if (!access.database) return "";
+  return option_text("--db", std::to_string(*access.database), "STARLING_DB", "0");
+}
 
 Outcome<Client> Client::connect(const Access& access) {
   const auto& address = access.address;

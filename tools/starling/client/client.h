@@ -32,6 +32,11 @@ struct Access {
   std::string user{};  // Empty: "default".
 };
 
+// The options that another command needs, in this environment, to reach the same node or database.
+// Each begins with a space.
+std::string node_options(const Access& access);
+std::string database_option(const Access& access);
+
 class Client {
  public:
   static Outcome<Client> connect(const Access& access);

@@ -1,7 +1,6 @@
 #include "tools/starling/client/past.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <set>
 #include <thread>
 #include <utility>
@@ -55,13 +54,6 @@ PastPart past_part_of(const Json& object, std::uint64_t lead_ms, std::set<std::s
   }
   if (is_true(object, "last")) groups.clear();
   return found;
-}
-
-// Nothing if the option has this value anyway.
-std::string option_text(const std::string& flag, const std::string& value, const char* variable,
-                        std::string_view standard = "") {
-  const char* const set = std::getenv(variable);
-  return value == (set != nullptr ? set : standard) ? "" : " " + flag + " " + shell_word(value);
 }
 
 }
@@ -323,11 +315,7 @@ std::string Past::name_of(const std::string& id) const {
 }
 
 std::string Past::program(std::optional<unsigned> database) const {
-  return "starling" +
-         option_text("--addr", access_.address.to_text(), "STARLING_ADDR", standard_address) +
-         option_text("--password-file", access_.password_file, "STARLING_PASSWORD_FILE") +
-         option_text("--user", access_.user, "STARLING_USER") +
-         option_text("--cacert", access_.certificate_file, "STARLING_CACERT") +
+  return "starling" + node_options(access_) +
          (database ? " --db " + std::to_string(*database) : "");
 }
 

@@ -111,9 +111,8 @@ void show_value(const Conflict& conflict, Output& output) {
 
 // The command that does `act` with the key of this one.
 std::string command_for(const std::string& act, const Conflicts& command, const Access& access) {
-  const auto database = access.database ? "--db " + std::to_string(*access.database) + " " : "";
-  return "starling " + database + "conflicts " + act + " " + shell_word(command.key) +
-         (command.element ? " " + shell_word(*command.element) : "");
+  return "starling" + node_options(access) + database_option(access) + " conflicts " + act + " " +
+         shell_word(command.key) + (command.element ? " " + shell_word(*command.element) : "");
 }
 
 void show_conflicts(const Conflicts& command, const std::vector<Conflict>& conflicts,
@@ -141,7 +140,13 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
     for (const auto& conflict : conflicts) show_value(conflict, output);
   }
   if (totals.has_more) output.line("there are more conflicts; use --limit N to show them");
-  output.next(is_list ? "starling conflicts show KEY        starling conflicts restore KEY"
+  const auto has_database = [](const Conflict& one) { return one.space.starts_with("db"); };
+  const auto program =
+      "starling" + node_options(context.access) +
+      (context.access.database.value_or(0) != 0 || std::ranges::any_of(conflicts, has_database)
+           ? " --db N"
+           : database_option(context.access));
+  output.next(is_list ? program + " conflicts show KEY        " + program + " conflicts restore KEY"
                       : command_for("restore", command, context.access));
 }
 

@@ -206,7 +206,7 @@ Outcome<Exit> show_findings(const Lines& lines, Output& output) {
     } else {
       output.line(shown(output, level) + std::string(level == "ok" ? 4 : 2, ' ') + topic +
                   std::string(13 - std::min<std::size_t>(topic.size(), 12), ' ') + escaped(text));
-      if (!fix.empty()) output.line(std::string(19, ' ') + "fix: " + escaped(fix));
+      if (!fix.empty()) output.line(std::string(19, ' ') + "fix: " + targeted(escaped(fix)));
     }
   }
   if (output.is_plain()) {
@@ -228,6 +228,7 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   // Without --addr, the node of this configuration is meant.
   if (access_to_node.address.socket == standard_address && !settings["resp.socket"].empty()) {
     access_to_node.address.socket = settings["resp.socket"];
+    set_hint_target(node_options(access_to_node), database_option(access_to_node));
   }
   const auto& socket = access_to_node.address.socket;
   if (!socket.empty() && access(socket.c_str(), W_OK) != 0 && errno == EACCES) {

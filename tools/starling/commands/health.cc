@@ -17,8 +17,8 @@ Outcome<Exit> run(const Health& command, Context context) {
   for (const auto& finding : part(asked->object, "findings")) {
     if (text_field(finding, "level") == "ok") continue;
     reasons.push_back(finding);
-    context.output.note(escaped(text_field(finding, "text")) + "; " +
-                        escaped(text_field(finding, "fix")));
+    context.output.note(targeted(escaped(text_field(finding, "text")) + "; " +
+                                 escaped(text_field(finding, "fix"))));
   }
   if (context.output.is_json()) {
     context.output.line(Json{{"type", "health"}, {"ready", is_ready}, {"findings", reasons}}.dump(

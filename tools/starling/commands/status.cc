@@ -217,11 +217,12 @@ Outcome<Exit> run(const Status& command, Context context) {
 
   const auto monitor = asked->client.ask({"STARLING", "MONITOR", "PASSIVE"});
   const auto verdict = status_verdict(asked->text, monitor ? monitor->text : "");
-  output.line(output.painted(verdict.paint, verdict.label) + ": " + verdict.text + "\n");
+  output.line(output.painted(verdict.paint, verdict.label) + ": " + targeted(verdict.text) + "\n");
   auto rows = summary_rows(status, output);
   if (!monitor) rows.push_back({"checks", "unavailable: " + monitor.error().what});
   if (command.is_verbose) add_internals(rows, status, output);
-  for (const auto& row : rows) output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
+  for (const auto& row : rows)
+    output.line(row[0] + std::string(10 - row[0].size(), ' ') + targeted(row[1]));
   output.next(is_true(status, "frozen")     ? "starling node thaw"
               : verdict.paint == Paint::bad ? "starling doctor"
               : other_members(status) == 0  ? "starling invite"

@@ -233,8 +233,9 @@ class UndoRun {
     if (lost_writes_++ == 0)
       output_.note(
           "the undo overwrote concurrent writes that other members made to these keys. To recover "
-          "one, run: starling conflicts restore KEY" +
-          (number == "0" ? "" : " --db " + shell_word(number)));
+          "one, run: " +
+          targeted("starling conflicts restore KEY" +
+                   (number == "0" ? "" : " --db " + shell_word(number))));
     output_.note("lost write: " +
                  conflict.element.behind((conflict.space.empty() ? "" : conflict.space + " ") +
                                          escaped(conflict.key)));

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -15,6 +16,48 @@ namespace starling::cli {
 namespace {
 
 std::vector<std::string> arguments_typed;
+std::string hint_node;
+std::string hint_database;
+
+// "history undo" is absent because Past::undo_command writes its options itself.
+bool changes_something(std::string_view command) {
+  constexpr std::string_view changing[] = {"set",
+                                           "del",
+                                           "redis",
+                                           "invite",
+                                           "join",
+                                           "kv import",
+                                           "kv max-ttl",
+                                           "cluster forget",
+                                           "cluster leave",
+                                           "cluster meet",
+                                           "cluster token add",
+                                           "cluster token create",
+                                           "cluster token revoke",
+                                           "node adopt",
+                                           "node clock follow",
+                                           "node expose",
+                                           "node freeze",
+                                           "node rotate-key",
+                                           "node thaw",
+                                           "node verify",
+                                           "backup create",
+                                           "history erase",
+                                           "history points add",
+                                           "history points remove",
+                                           "conflicts restore",
+                                           "conflicts rescue apply",
+                                           "conflicts rescue discard",
+                                           "conflicts rules add",
+                                           "conflicts rules revoke",
+                                           "policy approve",
+                                           "policy spec apply",
+                                           "policy spec remove",
+                                           "policy voters propose",
+                                           "policy voters trust",
+                                           "audit anchors start"};
+  return std::ranges::any_of(changing, [&](auto name) { return command.starts_with(name); });
+}
 
 std::string without_passwords(std::string message) {
   for (const auto& argument : arguments_typed) message = without_password(message, argument);
@@ -84,7 +127,7 @@ void Output::note(std::string_view text) const {
 
 void Output::next(std::string_view text) {
   if (options_.shape != Shape::people || options_.is_quiet) return;
-  line(painted(Paint::dim, "next: " + std::string{text}));
+  line(painted(Paint::dim, "next: " + targeted(std::string{text})));
 }
 
 void Output::progress(std::string_view text) {
@@ -120,10 +163,37 @@ void hide_passwords_in(std::vector<std::string> arguments) {
   arguments_typed = std::move(arguments);
 }
 
+void set_hint_target(std::string node, std::string database) {
+  hint_node = std::move(node);
+  hint_database = std::move(database);
+}
+
+std::string targeted(std::string hint) {
+  constexpr std::string_view program = "starling ";
+  constexpr std::string_view gap = "        ";  // Between alternative commands.
+  const auto options = hint_node + (hint.contains(" --db ") ? "" : hint_database);
+  if (options.empty()) return hint;
+  bool needs_comment = false;
+  for (auto at = hint.find(program); at != std::string::npos; at = hint.find(program, at + 1)) {
+    const auto before = hint.substr(0, at);
+    const auto command = hint.substr(at + program.size());
+    if (!changes_something(command)) continue;
+    const bool stands_alone =
+        at == 0 || before == "sudo " || (before.ends_with(gap) && !before.contains('\''));
+    const bool names_host = command.substr(0, command.find_first_of(";'")).contains(" on ");
+    if (stands_alone && !names_host) {
+      hint.insert(at + program.size() - 1, options);
+    } else {
+      needs_comment = true;
+    }
+  }
+  return needs_comment ? hint + "   # for this node, add" + options : hint;
+}
+
 void complain(const Failure& failure) {
-  std::fprintf(stderr, "starling: %s\n", without_passwords(failure.what).c_str());
+  std::fprintf(stderr, "%s\n", without_passwords(targeted("starling: " + failure.what)).c_str());
   if (!failure.remedy.empty())
-    std::fprintf(stderr, "try: %s\n", without_passwords(failure.remedy).c_str());
+    std::fprintf(stderr, "try: %s\n", without_passwords(targeted(failure.remedy)).c_str());
 }
 
 }

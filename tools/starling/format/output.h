@@ -62,6 +62,12 @@ class Output {
 bool wants_color(std::string_view choice);
 // From now on, no error or note shows a password that is part of one of these arguments.
 void hide_passwords_in(std::vector<std::string> arguments);
+// Sets the options for `targeted`, such as " --addr h:1" and " --db 3".
+void set_hint_target(std::string node, std::string database);
+// Keeps a suggested command that changes something from acting on the default node or database. A
+// command that stands alone gets the options. One in a sentence may be meant for another host, so
+// the options follow in a shell comment. `next` and `complain` call this themselves.
+std::string targeted(std::string hint);
 // Prints an error and its remedy on stderr.
 void complain(const Failure& failure);
 
