@@ -8,6 +8,7 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
+#include "node/limits.h"
 #include "node/overlay/refused_peers.h"
 #include "views/pairs.h"
 
