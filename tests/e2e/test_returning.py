@@ -138,7 +138,7 @@ def restored(cluster):
         cluster.wait_equal()
         wait_for_keys(a, keys)
     with checks.case("the running member that the backup came from is not reported as a former id"):
-        wait_until(lambda: "former_id" not in d.status(), 30, "a link to edge-a")
+        wait_until(lambda: d.status()["former_id"] is None, 30, "a link to edge-a")
         assert "previously had the id" not in d.cli("status").stdout + d.cli("doctor").stdout
     with checks.case("the report of a new member shows the version of each linked member"):
         contains(report := cli(d, "audit", "report"), "VERSION")

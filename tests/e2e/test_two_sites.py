@@ -37,8 +37,9 @@ def old_backup(cluster):
         assert not (c.folder / "data/cluster.secret.next").exists()
         c.kill()  # The invitation has one use, and the first attempt has shown it.
         c.start().wait_ready()
-        advice = stopped.stderr[stopped.stderr.index(f"starling --addr {c.socket_path} join"):].splitlines()[0]
-        c.cli(*advice.replace("INVITATION", invitation).split()[3:], check=True)
+        advice, _, comment = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0].partition("#")
+        contains(comment, f"--addr {c.socket_path}")
+        c.cli(*advice.replace("INVITATION", invitation).split()[1:], check=True)
         cluster.wait_equal()
         equal(a.status()["roster_members"], 3)
         equal(c.redis("MGET", "session", "coupon"), [b"valid", None])
