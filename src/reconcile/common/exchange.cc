@@ -17,6 +17,17 @@ namespace {
 using core::Errc;
 using core::fail;
 
+// A list of this many hashes is cheap to send again, and can share a question with other lists.
+constexpr std::size_t unsplit_keys_max = 128;
+
+// Keys that share a hash must stay in one question, or the peer might send the first key twice and
+// never the second.
+bool should_split(std::vector<std::uint32_t> hashes) {
+  if (hashes.size() <= unsplit_keys_max) return false;
+  std::ranges::sort(hashes);
+  return std::ranges::adjacent_find(hashes) == hashes.end();
+}
+
 }
 
 bool is_removable(core::BytesView key) {
@@ -32,6 +43,21 @@ void Pulls::want(Wish wish) {
 void Pulls::wait_first(Wish wish) {
   keys_waiting_ += wish.records();
   wishes_.push_front(std::move(wish));
+}
+
+// Takes the whole first wish, or at most `room` of its keys if it is split.
+Pulls::Wish Pulls::take_first(std::size_t room) {
+  auto wish = std::move(wishes_.front());
+  wishes_.pop_front();
+  keys_waiting_ -= wish.records();
+  if (wish.is_split && wish.wanted.keys.size() > room) {
+    auto rest = wish;
+    auto& keys = rest.wanted.keys;
+    keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(room));
+    wait_first(std::move(rest));
+    wish.wanted.keys.resize(room);
+  }
+  return wish;
 }
 
 bool Pulls::may_get_large() const {
@@ -53,21 +79,22 @@ std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   while (room > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
          question.wishes.size() < core::limits::ranges_per_message_max) {
     const auto count = wishes_.front().records();
-    // A wish is never split: two parts of it in one question would overlap.
-    if (count > room && !question.wishes.empty()) break;
+    const bool is_split = wishes_.front().is_split;
+    if ((is_split || count > room) && !question.wishes.empty()) break;
     if (is_stream != (wishes_.front().streamed > 0)) break;
+    auto part = take_first(room);
     room -= std::min(room, count);
-    keys_waiting_ -= count;
-    auto part = std::move(wishes_.front());
-    wishes_.pop_front();
     bytes += size_of(part.wanted);
     question.round = std::max(question.round, part.round + 1);
     question.wishes.push_back(std::move(part));
+    if (is_split) break;
   }
   std::ranges::sort(question.wishes, {}, [](const Wish& wish) { return wish.wanted.range.begin; });
   Pull pull{.request = request, .defers_large = question.defers_large};
-  if (batch_bytes_ < core::limits::batch_bytes_max) {
-    pull.bytes_max = static_cast<std::uint32_t>(batch_bytes_);
+  // Without a margin, a part with slightly larger records would need another round trip.
+  const auto bytes_max = batch_bytes_ + (question.wishes.front().is_split ? batch_bytes_ / 4 : 0);
+  if (bytes_max < core::limits::batch_bytes_max) {
+    pull.bytes_max = static_cast<std::uint32_t>(bytes_max);
   }
   for (const auto& wish : question.wishes) pull.wanted.push_back(wish.wanted);
   questions_.emplace(request, std::move(question));
@@ -149,6 +176,7 @@ core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
       rest.surplus += at->key - expected;
     } else {
       keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(at->key));
+      rest.is_split = rest.is_split || should_split(keys);
     }
     if (rest.records() == 0 || rest.wanted.range.is_empty()) return to_list;
     if (rest.surplus > limits::stream_surplus_max) {

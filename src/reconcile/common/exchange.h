@@ -27,6 +27,9 @@ class Pulls {
     std::uint64_t round = 0;
     std::size_t streamed = 0;  // Not 0: all records of the range are wanted, about this many.
     std::size_t surplus = 0;   // The records that its stream has brought beyond that estimate.
+    // The keys are spread over several questions. Only their hashes are known, so the ranges of the
+    // parts overlap, and each part needs a question of its own.
+    bool is_split = false;
 
     std::size_t records() const { return streamed + wanted.keys.size(); }
   };
@@ -68,6 +71,7 @@ class Pulls {
 
   core::Result<Position> check(const Question& question, const PullReply& reply) const;
   void wait_first(Wish wish);
+  Wish take_first(std::size_t room);
   bool may_get_large() const;
   std::size_t keys_per_question() const;
 

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "reconcile/common/size.h"
 #include "unit/reconcile/fixture.h"
 
 namespace starling::reconcile::exchange_test {
@@ -102,7 +103,7 @@ TEST_CASE("the size of a question adapts to the size of the received records") {
   CHECK(pulls.take_question(2)->wanted.size() == 2);
 }
 
-TEST_CASE("a wish is never split, so the ranges of a question never overlap") {
+TEST_CASE("a new wish is asked for as a whole") {
   Pulls pulls{pair_key()};
   pulls.want(wish_for(0, 300));
   pulls.want(wish_for(300, 301));
@@ -110,6 +111,48 @@ TEST_CASE("a wish is never split, so the ranges of a question never overlap") {
   CHECK(pulls.take_question(1)->wanted.size() == 1);
   CHECK(pulls.take_question(2)->wanted.size() == 1);
   CHECK(pulls.take_question(3)->wanted.at(0).keys.size() == 300);
+}
+
+// The first answer has brought only key 0. Further questions have room for 100 keys.
+struct Truncated {
+  explicit Truncated(Pulls::Wish wish) {
+    pulls.set_batch_bytes(100 * size_of(record_of(numbered_key(0))));
+    pulls.want(std::move(wish));
+    REQUIRE(pulls.take_question(1).has_value());
+    auto reply = reply_with(1, {0});
+    reply.is_complete = false;
+    REQUIRE(pulls.on_reply(reply).has_value());
+  }
+  std::vector<std::uint32_t> ask(std::uint32_t request) {
+    const auto question = pulls.take_question(request).value();
+    REQUIRE(question.wanted.size() == 1);
+    return question.wanted.at(0).keys;
+  }
+  Pulls pulls{pair_key()};
+};
+
+TEST_CASE("the rest of a long wish is spread over concurrent questions, one part in each") {
+  Truncated one{wish_for(0, 230)};
+  one.pulls.want(wish_for(300, 301));
+  CHECK(one.ask(2) == wish_for(1, 101).wanted.keys);
+  CHECK(one.ask(3) == wish_for(101, 201).wanted.keys);
+  CHECK(one.pulls.keys_waiting() == 30);
+
+  auto reply = reply_with(2, {98});
+  reply.is_complete = false;
+  REQUIRE(one.pulls.on_reply(reply).has_value());
+  CHECK(one.ask(4) == wish_for(99, 101).wanted.keys);
+  CHECK(one.ask(5) == wish_for(201, 230).wanted.keys);
+  CHECK(one.ask(6) == wish_for(300, 301).wanted.keys);
+  CHECK_FALSE(one.pulls.has_question());
+}
+
+TEST_CASE("the rest of a wish is not split if it is short, or if two keys share a hash") {
+  auto wish = wish_for(0, 129);
+  SUBCASE("short") {}
+  SUBCASE("a shared hash") { wish.wanted.keys.push_back(hash_of(numbered_key(5))); }
+  Truncated one{wish};
+  CHECK(one.ask(2).size() == wish.wanted.keys.size() - 1);
 }
 
 TEST_CASE("a stream does not follow appended keys for ever: the rest of its range is listed") {
