@@ -190,6 +190,16 @@ def main(folder):
             wait_until(lambda: all(node.time_ms() > end + 2000 for node in cluster.nodes), 60, "the old TTL to run out", 0.5)
             equal(read_by_all(cluster, "max:quota"), b"70")
 
+        with checks.case("a sibling and its increments expire with one event"), a.connect() as listener:
+            apart(cluster, [("SET", "max:once", 5)], [("SET", "max:once", 0), ("DEL", "max:once")])
+            equal(a.redis("INCR", "max:once"), 6)
+            listener.command("SUBSCRIBE", "__keyspace@0__:max:once")
+            a.redis("PEXPIRE", "max:once", 500)
+            while listener.receive()[2] != b"expired":
+                pass
+            a.redis("SET", "max:once", 1)
+            equal(listener.receive()[2], b"set")
+
         with checks.case("a preferred host is replaced, and its values still win"):
             apart(cluster, [("SET", "price:vat", "19")], [("SET", "price:vat", "default")])
             former = a.status()["id"]

@@ -145,7 +145,7 @@ void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
 }
 
 // A TTL record may have outlived its data, and a field may have ended with its key. Requires that
-// the base record and the key metadata are pinned.
+// the base record, its siblings and the key metadata are pinned.
 void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   const auto key = core::split_element(encoded);
   auto& transaction = replica_.transaction;
@@ -162,7 +162,8 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
     } else if (is_news) {
       add_of_element(key, How::field_expired);
     }
-  } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor)) {
+  } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor) &&
+             !collection.is_of_sibling(generation)) {
     changed_.changes.push_back(
         {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
     // The key has been created anew since, and its last event must not say that it is gone.
@@ -182,7 +183,7 @@ void KeyChanges::on_expired(const core::Bytes& key) {
   if (!wanted_.to_changes) return;
   if (core::is_element(key)) {
     const core::Bytes base{core::key_for_users(key)};
-    return storage_.when_readable({base, core::metadata_key(base)}, ports::Want::heads, key.size(),
+    return storage_.when_readable(records_of(base), ports::Want::heads, key.size(),
                                   [this, key] { on_end_within_key(key); });
   }
   const core::Bytes record{core::key_for_users(key)};
@@ -250,6 +251,14 @@ std::optional<types::Type> KeyChanges::type_now(core::BytesView base) {
   const bool is_known = !transaction.lacks_records();
   transaction.drop();
   return is_known ? std::optional{type} : std::nullopt;
+}
+
+// The keys of the base record, its siblings and the key metadata.
+std::vector<core::Bytes> KeyChanges::records_of(const core::Bytes& base) const {
+  auto keys = storage_.records.siblings().of(base);
+  keys.push_back(base);
+  keys.push_back(core::metadata_key(base));
+  return keys;
 }
 
 bool KeyChanges::is_ruled(core::BytesView key) const {

@@ -43,6 +43,7 @@ class KeyChanges {
   void on_ttl_record(const core::ElementKey& key, const core::RecordHead& after);
   void on_end_within_key(const core::Bytes& encoded);
   void add_of_element(const core::ElementKey& key, How how);
+  std::vector<core::Bytes> records_of(const core::Bytes& base) const;
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;
   void add_survivor(const core::Bytes& base, types::Type type);

@@ -73,6 +73,8 @@ class Collection {
   // Of the concurrent strings that a conflict rule combines, the one that expires last. Returns
   // nullopt if there are no such strings.
   std::optional<core::RecordHead> longest_combined();
+  // Whether a sibling holds the string that began this generation. It may have expired.
+  bool is_of_sibling(const core::Stamp& generation);
   const types::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------

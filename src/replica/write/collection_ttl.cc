@@ -57,6 +57,13 @@ std::optional<core::RecordHead> Collection::longest_combined() {
   return longest;
 }
 
+bool Collection::is_of_sibling(const core::Stamp& generation) {
+  for (const auto& [place, stored] : transaction_.siblings_of(key_, ports::Want::heads)) {
+    if (stored->record.head.stamp == generation) return !stored->record.head.tombstone;
+  }
+  return false;
+}
+
 // The TTL of the field's generation to which this share belongs, and the record that has it.
 std::pair<End, core::Bytes> Collection::field_end_of(const core::ElementKey& share) {
   const auto generation = share.first_generation();
@@ -314,7 +321,8 @@ void Collection::amend(std::uint64_t expiry_ms) {
   for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
     if (!one.is_read(now_ms_) || is_of_string(id)) continue;
-    if (awaits_value(id, known)) return transaction_.refuse(Refusal::value_in_transit);
+    if (awaits_value(id, known) && !is_of_sibling(id))
+      return transaction_.refuse(Refusal::value_in_transit);
     write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));
   }
   const auto* const string =
