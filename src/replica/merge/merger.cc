@@ -77,12 +77,18 @@ bool is_late(const core::RecordHead& head, const ports::ReadResult& stored) {
 
 // A change of the TTL has crossed a later write of the key. It would lose even with its value, so
 // nothing is missing here. A refusal would keep this node from confirming the sender's next writes.
-bool is_obsolete(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
-                 core::Hlc horizon) {
+bool is_obsolete(const ports::KeyedRecord& incoming, const RecordTable& records, core::Hlc horizon) {
   const auto& [key, record] = incoming;
+  const auto& stored = records.pinned(key);
   // A rumour cannot bring a value from below the horizon.
   const bool is_only_ttl =
       record.is_bare || (record.head.stamp.hlc <= horizon && record.head.made().hlc > horizon);
+  if (is_only_ttl && core::space_of(key) == core::siblings) {
+    // The write that has replaced a sibling is stored under the key itself.
+    const auto& base = records.pinned(core::record_of_sibling(key));
+    if (base.presence == ports::Presence::found && core::replaces(base.record, record.head.stamp))
+      return true;
+  }
   return is_only_ttl && !core::is_share(key) && stored.presence == ports::Presence::found &&
          record.head.stamp < stored.record.head.stamp &&
          !core::stays_as_sibling(stored.record, record, {});
@@ -304,7 +310,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   }
   if (!may_take(work, incoming, stored)) {
     work.merged.is_locked_out |= storage_.isolated_keys.contains(of_users);
-    if (work.terms || !is_obsolete(incoming, stored, storage_.stability.horizon()))
+    if (work.terms || !is_obsolete(incoming, records, storage_.stability.horizon()))
       ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));

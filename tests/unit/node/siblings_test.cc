@@ -157,6 +157,22 @@ TEST_CASE("concurrent writes are combined on all nodes alike, until one write ha
   CHECK(pair.a.node.status(pair.a.now).live_records[core::siblings] == 0);
 }
 
+TEST_CASE("a peer confirms a write that has overtaken the new TTL of a sibling") {
+  RuledPair pair{Kind::max};
+  // Values of this size are not sent again with a new TTL.
+  pair.write_apart("r:key", std::string(10'000, 'a'), std::string(10'000, 'b'));
+  const auto key = core::encode_key("r:key");
+  pair.a.call({key}, true, [&](RecordAccess& records) {
+    CHECK(records.amend(key, records.now_ms() + 60'000));
+    return core::Bytes{};
+  });
+  const auto stamp = std::get<Answer>(*pair.a.set("r:key", "new")).written;
+  const auto ticket = ++pair.a.tickets;
+  pair.a.deliver(LocalWait{pair.a.make_reply_to(ticket), stamp, 1});
+  pair.carry();
+  CHECK(pair.a.node.status(pair.a.now).waits == 0);
+}
+
 TEST_CASE("a delete removes what it had seen") {
   RuledPair pair{Kind::together};
   pair.a.set("r:cart", "tea");
