@@ -2,12 +2,33 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "core/limits.h"
 #include "replica/limits.h"
 
 namespace starling::replica {
+namespace {
+
+// The removals of live siblings, by base key. Leaves out those that are part of a write to the base
+// record, if that write has its own event.
+std::map<core::BytesView, const ports::Change*> sibling_removals(const ports::ChangeList& changes,
+                                                                 std::uint64_t now_ms) {
+  std::map<core::BytesView, const ports::Change*> removals;
+  for (const auto& change : changes.all()) {
+    const bool was_live = change.before && change.before->is_live(now_ms);
+    if (change.is_write() && (was_live || !change.after.is_expired(now_ms))) {
+      removals.erase(change.key);
+    } else if (change.kind == ports::Change::Kind::removal && was_live &&
+               core::space_of(change.key) == core::siblings) {
+      removals[core::record_of_sibling(change.key)] = &change;
+    }
+  }
+  return removals;
+}
+
+}
 
 Replica::Replica(const Options& options, const Persisted& persisted, const ports::StoreView& store,
                  Clock& clock, Callbacks callbacks)
@@ -137,6 +158,8 @@ void Replica::settle_written() {
       if (change.kind == ports::Change::Kind::removal && !change.after.stamp.origin)
         expiry_watch_.on_removed(change.key, *change.before, in_flight_since_ms_);
     }
+    for (const auto& [base, removal] : sibling_removals(changes, in_flight_since_ms_))
+      on_changed_(*removal);
   }
   expiry_watch_.end_batch();
   storage.outbox.on_written(answer.batch, clock_.instant());

@@ -40,7 +40,8 @@ class Replica {
     // A record that this node wrote is in the store. Called in the order of stamps.
     // `call_bytes`: see LocalWriter::take_call_bytes.
     std::move_only_function<void(const ports::Change&, std::size_t call_bytes)> on_written_here;
-    // The store has a changed record, from any writer. Called only after set_observed(true).
+    // The store has a changed record, from any writer, or has removed a live sibling. Called only
+    // after set_observed(true).
     std::move_only_function<void(const ports::Change&)> on_changed;
     // A record has expired. Called only after set_observed(true).
     ExpiryWatch::OnExpired on_expired;

@@ -32,7 +32,14 @@ void KeyChanges::on_changed(const ports::Change& change) {
     last_deleted_.insert(key);
     return replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
   }
-  if (core::space_of(key) == core::siblings && !after.tombstone) {
+  if (core::space_of(key) == core::siblings && (after.tombstone || !change.is_write())) {
+    const core::Bytes base{core::record_of_sibling(key)};
+    const bool was_read = before && before->is_live(replica_.written_since_ms()) && is_ruled(base);
+    if (!was_read || core::space_of(base) >= core::databases) return;
+    return storage_.when_readable(records_of(base), ports::Want::heads, key.size(),
+                                  [this, base] { on_sibling_removed(base); });
+  }
+  if (core::space_of(key) == core::siblings) {
     // Its record reads differently now.
     const core::Bytes record{core::record_of_sibling(key)};
     if (core::space_of(record) < core::databases) {
@@ -75,6 +82,21 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
     last_deleted_.insert(key);
     replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
   }
+}
+
+// Requires that records_of(base) are pinned. A collection hides siblings, so it has not changed.
+void KeyChanges::on_sibling_removed(const core::Bytes& base) {
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::upkeep);
+  auto& collection = transaction.collection(base);
+  const auto type = collection.state().type;
+  const bool is_gone = type == types::Type::none && !collection.longest_combined();
+  if (transaction.lacks_records()) {
+    changed_.has_more = true;
+  } else if (type <= types::Type::string) {
+    changed_.changes.push_back({base, is_gone ? How::deleted : How::written});
+  }
+  transaction.drop();
 }
 
 void KeyChanges::on_ttl_record(const core::ElementKey& key, const core::RecordHead& after) {

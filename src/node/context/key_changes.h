@@ -37,6 +37,7 @@ class KeyChanges {
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
   void on_base_tombstone(const ports::Change& change);
+  void on_sibling_removed(const core::Bytes& base);
   void on_replacement(const core::Bytes& key);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);

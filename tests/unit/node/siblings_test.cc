@@ -173,6 +173,21 @@ TEST_CASE("a peer confirms a write that has overtaken the new TTL of a sibling")
   CHECK(pair.a.node.status(pair.a.now).waits == 0);
 }
 
+TEST_CASE("a delete that removes only a sibling has an event") {
+  RuledPair pair{Kind::max};
+  pair.b.deliver(Listen{.to_changes = true});
+  pair.a.set("r:n", "9");
+  pair.a.pass(20ms);
+  pair.a.del("r:n");
+  pair.a.pass(20ms);
+  pair.b.pass(40ms);
+  pair.b.set("r:n", "2");
+  pair.b.del("r:n");
+  pair.pass(5s);
+  CHECK(pair.read("r:n") == "(none)");
+  CHECK(last_event(pair.b, "r:n") == KeysChanged::How::deleted);
+}
+
 TEST_CASE("a delete removes what it had seen") {
   RuledPair pair{Kind::together};
   pair.a.set("r:cart", "tea");
