@@ -77,7 +77,8 @@ bool is_late(const core::RecordHead& head, const ports::ReadResult& stored) {
 
 // A change of the TTL has crossed a later write of the key. It would lose even with its value, so
 // nothing is missing here. A refusal would keep this node from confirming the sender's next writes.
-bool is_obsolete(const ports::KeyedRecord& incoming, const RecordTable& records, core::Hlc horizon) {
+bool is_obsolete(const ports::KeyedRecord& incoming, const RecordTable& records,
+                 core::Hlc horizon) {
   const auto& [key, record] = incoming;
   const auto& stored = records.pinned(key);
   // A rumour cannot bring a value from below the horizon.
