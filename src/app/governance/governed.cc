@@ -2,10 +2,14 @@
 
 #include "core/limits.h"
 #include "identity/signed_text.h"
+#include "replica/merge/merge_decision.h"
 #include "replica/state/max_ttl.h"
 
 namespace starling::app {
 namespace {
+
+static_assert(replica::signed_document_header_bytes ==
+ 1 + identity::public_key_bytes + identity::signature_bytes);
 
 constexpr auto precedent_use = "starling/precedent/v1";
 constexpr std::array governed_prefixes{"spec/", "precedent/", "erase/", "life/"};

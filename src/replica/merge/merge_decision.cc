@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/key.h"
 #include "replica/limits.h"
 
 namespace starling::replica {
@@ -48,6 +49,23 @@ bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core
   return !was_held_by_all && !has_passed && !loser.head.is_expired(facts.now_ms);
 }
 
+bool is_document_under(core::BytesView key, core::BytesView prefix) {
+  return core::space_of(key) == core::documents &&
+         key.starts_with(core::begin_of_user_keys(prefix, core::documents));
+}
+
+}
+
+bool is_signed_document(core::BytesView key) {
+  return is_document_under(key, "spec/") || is_document_under(key, "precedent/");
+}
+
+bool are_copies_of_document(core::BytesView key, core::BytesView one, core::BytesView other) {
+  // Voters also store their decision locally, and write it again if another record replaces it.
+  if (is_document_under(key, "decision/")) return true;
+  constexpr auto header = signed_document_header_bytes;
+  return is_signed_document(key) && one.size() > header && other.size() > header &&
+         one.substr(header) == other.substr(header);
 }
 
 bool may_be_unseen(const stability::Stability& stability, const core::Record& winner,

@@ -2,6 +2,7 @@
 // Decides how to merge a peer's record with the stored record for the same key (last writer wins).
 // The function is pure; Merger::merge_record applies the decision.
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 
@@ -32,6 +33,15 @@ struct MergeDecision {
 };
 
 MergeDecision decide_merge(const MergeFacts& facts);
+
+// A signed document has a format byte, a public key and a signature before its text.
+inline constexpr std::size_t signed_document_header_bytes = 1 + 1952 + 3309;
+
+// Whether this is the key of a specification or a conflict rule (policy/documents.h).
+bool is_signed_document(core::BytesView key);
+// Every member that sees a vote pass writes the result, with its own signature or its own selection
+// of votes. Such copies are not a conflict. False for a signed document whose value was not read.
+bool are_copies_of_document(core::BytesView key, core::BytesView one, core::BytesView other);
 
 // Whether a write under a conflict rule replaces this sibling by a mark that proves nothing here.
 bool may_be_unseen(const stability::Stability& stability, const core::Record& winner,

@@ -474,6 +474,7 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
   const auto places =
       core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
+  const bool is_copy = are_copies_of_document(key, record.value, stored.record.value);
   const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
       {.incoming = record,
        .stored = stored,
@@ -481,10 +482,11 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
        .stability = storage_.stability,
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
        .now_ms = clock_.hlc().ms(),
-       .is_no_conflict = is_no_conflict});
+       .is_no_conflict = is_no_conflict || is_copy});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
-  if (needs_stored_value && stored.bytes_left_out > 0) {
+  const bool may_be_copy = journals_loser && is_signed_document(key);
+  if ((needs_stored_value || may_be_copy) && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return false;
   }

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "fake_pair.h"
+#include "replica/merge/merge_decision.h"
 
 namespace starling::node::databases_test {
 namespace {
@@ -57,6 +58,28 @@ TEST_CASE("documents and databases reach other nodes by rumours and by repair") 
   CHECK(value_at(pair.b, key) == "three");
   CHECK(value_at(pair.b, core::encode_key("k")) == "none");
   CHECK(pair.a.node.status(pair.a.now).root == pair.b.node.status(pair.b.now).root);
+}
+
+TEST_CASE("documents that differ only in their signatures are not a conflict") {
+  const auto conflicts = [](const char* name, core::Space space, const char* second_text) {
+    constexpr auto header = replica::signed_document_header_bytes;
+    const auto key = core::encode_key(name, space);
+    FakePair pair;
+    pair.start();
+    pair.partition();
+    put(pair.a, key, core::Bytes(header, 'a') + "text");
+    put(pair.b, key, core::Bytes(header, 'b') + second_text);
+    pair.link();
+    for (int second = 0; second < 10; ++second) pair.pass(1s);
+    CHECK(value_at(pair.a, key) == value_at(pair.b, key));
+    return pair.a.node.status(pair.a.now).counters.conflicts +
+           pair.b.node.status(pair.b.now).counters.conflicts;
+  };
+  CHECK(conflicts("decision/1", core::documents, "other votes") == 0);
+  CHECK(conflicts("precedent/1", core::documents, "text") == 0);
+  CHECK(conflicts("spec/A/1", core::documents, "text") == 0);
+  CHECK(conflicts("spec/A/1", core::documents, "other text") > 0);
+  CHECK(conflicts("spec/A/1", 0, "text") > 0);
 }
 
 TEST_CASE("records are counted by key space, also after a restart") {
