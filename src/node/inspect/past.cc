@@ -13,7 +13,12 @@ namespace {
 std::uint64_t unreadable_seconds(history::Cuts within, const history::Ledger& ledger,
                                  const std::vector<history::Erasure>& erasures) {
   std::vector<history::Cuts> spans(1);
-  for (const auto& one : erasures) spans[0].end = std::max(spans[0].end, core::cut_of(one.at));
+  // Erasing a prefix is routine, and leaves the history of the database's other keys readable.
+  const auto database_prefix_bytes = core::begin_of_user_keys("").size();
+  for (const auto& one : erasures) {
+    if (one.prefix.size() <= database_prefix_bytes)
+      spans[0].end = std::max(spans[0].end, core::cut_of(one.at));
+  }
   for (const auto& gap : ledger.gaps) spans.push_back(gap.cuts);
   std::ranges::sort(spans, {}, &history::Cuts::first);
   std::uint64_t seconds = 0;

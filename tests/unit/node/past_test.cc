@@ -266,6 +266,8 @@ TEST_CASE_FIXTURE(Members, "refused rumours leave a gap, which ends with their r
   const auto gap = ledger_of(b).gaps.at(0).cuts;
   CHECK(status().unreadable_seconds == gap.end.second - gap.first.second);
   b.deliver(HistoryRules{{}, {{core::range_of_prefix("k", 0).begin, core::end_of(after)}}});
+  CHECK(status().unreadable_seconds == gap.end.second - gap.first.second);
+  b.deliver(HistoryRules{{}, {{core::range_of_prefix("", 0).begin, core::end_of(after)}}});
   CHECK(status().unreadable_seconds == after.second - status().reach.back().second);
 }
 
