@@ -7,6 +7,7 @@ import hashlib
 import json
 import pathlib
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -214,6 +215,15 @@ def four_nodes(cluster):
         next_hour(a)
         times = [one["hour_ms"] for one in anchors(a)["hours"]]
         equal(max(later - earlier for later, earlier in zip(times, times[1:])), HOUR * 1000)
+    with checks.case("a restored cluster has evidence without values, and says why"):
+        b.cli("backup", "create", cluster.folder / "backup", check=True)
+        cluster.stop()
+        shutil.rmtree(b.folder / "data")
+        b.cli("backup", "restore", cluster.folder / "backup", "--config", b.config_path, check=True)
+        b.start().wait_ready().cli("node", "adopt", "--yes", check=True)
+        made = evidence(b.wait_ready(), "figures:21:", first)
+        contains(made.stderr, "6 only as a hash", "former cluster's secret")
+        verify(made.stdout, 0, "the file has 0 values")
 
 
 def wrong_clock(cluster):

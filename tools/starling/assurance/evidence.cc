@@ -48,6 +48,12 @@ void show_evidence_summary(const Json& summary, Output& output) {
     text += ", " + grouped(hashed) + " only as a hash";
   if (is_true(summary, "compared")) text += "; " + grouped(items - changed) + " unchanged since";
   output.note(added == 0 ? text : text + "; " + grouped(added) + " added");
+  if (!is_true(summary, "compared")) {
+    output.note(
+        "this hour was signed before this node was restored or moved to another cluster. Without "
+        "the former cluster's secret, the evidence cannot include any values, and items cannot be "
+        "compared with the current data");
+  }
   const auto& changes = part(summary, "changes");
   for (const auto& one : changes) {
     const auto element = bytes_field(one, "element");
