@@ -44,7 +44,7 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
                         unreadable_ms <= readable_ms + start_ms_max;
   return {.value = readable_ms,
           .about = is_whole            ? "(since the first start)"
-                   : unreadable_ms > 0 ? "(excluding gaps and erased periods)"
+                   : unreadable_ms > 0 ? "(excluding gaps)"
                                        : "",
           .is_enough = is_whole};
 }

@@ -9,7 +9,7 @@ namespace starling::app {
 namespace {
 
 static_assert(replica::signed_document_header_bytes ==
- 1 + identity::public_key_bytes + identity::signature_bytes);
+              1 + identity::public_key_bytes + identity::signature_bytes);
 
 constexpr auto precedent_use = "starling/precedent/v1";
 constexpr std::array governed_prefixes{"spec/", "precedent/", "erase/", "life/"};

@@ -173,7 +173,7 @@ struct HistoryStatus {
   std::uint64_t bytes = 0;
   std::size_t gaps = 0;
   std::vector<Point> points{};
-  // Within the reach: the time in gaps, and that before the last erasure of a whole database.
+  // Within the reach: the time in gaps.
   std::uint64_t unreadable_seconds = 0;
 };
 

@@ -10,15 +10,9 @@
 namespace starling::node {
 namespace {
 
-std::uint64_t unreadable_seconds(history::Cuts within, const history::Ledger& ledger,
-                                 const std::vector<history::Erasure>& erasures) {
-  std::vector<history::Cuts> spans(1);
-  // Erasing a prefix is routine, and leaves the history of the database's other keys readable.
-  const auto database_prefix_bytes = core::begin_of_user_keys("").size();
-  for (const auto& one : erasures) {
-    if (one.prefix.size() <= database_prefix_bytes)
-      spans[0].end = std::max(spans[0].end, core::cut_of(one.at));
-  }
+// An erased prefix does not count, because the history of all other keys remains readable.
+std::uint64_t unreadable_seconds(history::Cuts within, const history::Ledger& ledger) {
+  std::vector<history::Cuts> spans;
   for (const auto& gap : ledger.gaps) spans.push_back(gap.cuts);
   std::ranges::sort(spans, {}, &history::Cuts::first);
   std::uint64_t seconds = 0;
@@ -237,9 +231,8 @@ HistoryStatus Past::status() const {
   const auto erased = core::cut_of(history::erased_at(shared_.erasures, ""));
   for (auto& first : status.reach) first = std::max(first, erased);
   for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
-  status.unreadable_seconds =
-      unreadable_seconds({status.reach.back(), core::cut_of(shared_.clock.hlc())},
-                         recorder.ledger(), shared_.erasures);
+  status.unreadable_seconds = unreadable_seconds(
+      {status.reach.back(), core::cut_of(shared_.clock.hlc())}, recorder.ledger());
   if (points_.empty()) return status;
   auto node = circumstances();
   node.ledger.excluded = node.ledger.readmitted = 0;  // A point concerns all databases.
