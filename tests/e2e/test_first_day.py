@@ -58,6 +58,8 @@ def run(a, b):
         config.write_text(before := config.read_text() + 'listen = [\n  "127.0.0.1:7379",  # one\n  "127.0.0.1:7400",\n]\n# mine\n')
         for odd in ("nowhere", "/tmp/socket", "localhost:7400", "127.0.0.1:7401", "224.0.0.1:7401", "[::1]:7401", "0.0.0.0:07401"):
             equal(a.cli("node", "expose", odd, "--config", config, "--yes").returncode, 2, odd)
+        contains(a.cli("node", "expose", "nowhere", "--config", config).stderr, f"--config {config}")
+        contains(a.cli("node", "expose", "--config", config).stderr, f"--config {config} --yes")
         equal(config.read_text(), before)
         for changes in (True, False):
             equal(json.loads(says("expose", "--config", config, "--yes", "--json"))["changed"], changes)

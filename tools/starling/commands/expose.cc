@@ -28,6 +28,11 @@ struct Expose {
 namespace fs = std::filesystem;
 constexpr std::size_t config_bytes_max = 1024 * 1024;
 
+std::string expose_hint(const std::string& address, const std::string& config) {
+  return "starling node expose " + shell_word(address) +
+         (config == standard_config ? "" : " --config " + shell_word(config));
+}
+
 // Why other hosts could never connect to this address; empty: they may.
 std::string fault_of_address(const std::string& text) {
   const auto address = parse_address(text);
@@ -95,7 +100,8 @@ std::vector<std::string> with_address(std::vector<std::string> listened,
 }
 
 // Only the owner of the data directory, who runs the daemon, can read it.
-Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
+Outcome<void> make_password(const Expose& command, const fs::path& path,
+                            const std::string& data_dir) {
   std::string secret(24, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(secret.data()),
                  static_cast<int>(secret.size())) != 1) {
@@ -109,11 +115,12 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
       chown(path.c_str(), data.st_uid, data.st_gid) == 0)
     return {};
   return failure("cannot change the owner of " + path.string() + " to match " + data_dir,
-                 "sudo starling node expose");
+                 "sudo " + expose_hint(command.address, command.config));
 }
 
 // Changes nothing unless the daemon accepts the text.
-Outcome<void> replace_config(const std::string& config, const std::string& text) {
+Outcome<void> replace_config(const Expose& command, const std::string& text) {
+  const auto& config = command.config;
   std::error_code error;
   const auto path = fs::weakly_canonical(config, error);
   const auto draft = path.string() + "." + std::to_string(getpid());
@@ -127,7 +134,8 @@ Outcome<void> replace_config(const std::string& config, const std::string& text)
   }
   fs::remove(draft, error);
   if (checked.exit_code == 0)
-    return failure("cannot replace " + config, "sudo starling node expose");
+    return failure("cannot replace " + config,
+                   "sudo " + expose_hint(command.address, command.config));
   return failure(
       config + " was not changed: " + checked.output.substr(0, checked.output.find('\n')),
       "starling node expose --help");
@@ -137,14 +145,14 @@ Outcome<void> replace_config(const std::string& config, const std::string& text)
 Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
   const auto before = read_whole(command.config, config_bytes_max);
   if (!before) return std::unexpected(before.error());
-  if (auto done = replace_config(command.config, with_settings(*before, settings)); !done)
+  if (auto done = replace_config(command, with_settings(*before, settings)); !done)
     return std::unexpected(done.error());
   const auto service = [](const char* verb) {
     return run_program({"systemctl", verb, "starlingd"}).exit_code == 0;
   };
   if (command.config != standard_config || !service("is-active")) return false;
   if (service("restart")) return true;
-  const bool is_back = replace_config(command.config, *before) && service("restart");
+  const bool is_back = replace_config(command, *before) && service("restart");
   return failure("the node failed to start with " + command.address +
                      (is_back ? ", so it was restarted with its previous configuration"
                               : ", and could not be restarted with its previous configuration"),
@@ -153,9 +161,9 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
 
 Outcome<Exit> run(const Expose& command, Context context) {
   if (const auto fault = fault_of_address(command.address); !fault.empty()) {
-    return failure(
-        "cannot expose " + escaped(command.address) + ": " + fault,
-        "starling node expose 0.0.0.0:7379, or specify one of this host's addresses and a port");
+    return failure("cannot expose " + escaped(command.address) + ": " + fault,
+                   expose_hint(Expose{}.address, command.config) +
+                       "   # or specify one of this host's addresses and a port");
   }
   auto present = settings_in(command.config);
   if (!present.contains("name")) {
@@ -176,11 +184,11 @@ Outcome<Exit> run(const Expose& command, Context context) {
     const auto is_agreed = agreed(command.has_yes,
                                   "The node will restart. All TCP clients, including those on this "
                                   "host, will then need its password.",
-                                  "starling node expose " + shell_word(command.address));
+                                  expose_hint(command.address, command.config));
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
     if (access(password.c_str(), F_OK) != 0) {
-      if (auto made = make_password(password, present["data_dir"]); !made)
+      if (auto made = make_password(command, password, present["data_dir"]); !made)
         return std::unexpected(made.error());
     }
     const auto runs = put_in_force(
