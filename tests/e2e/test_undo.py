@@ -1,6 +1,6 @@
 """Looking back and undoing on real nodes. The test types the commands that `starling` prints.
 
-    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, three, five
+    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, pair, three, five
     test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
 """
 import argparse
@@ -324,6 +324,36 @@ def small():
             equal(node.redis("GET", "visits"), b"7")
 
 
+def pair():
+    with cluster_of(2) as cluster, checks.case("the advice undoes a shop's offline mistake, and keeps what the office wrote meanwhile"):
+        nodes = office, shop = cluster.nodes
+        send(office, ["SET price 1", "WAIT 1 0"])
+        cluster.wait_equal()
+        moment(*nodes)
+        cluster.wait_equal()  # The gap begins later than the history.
+        cluster.partition([office.name], [shop.name])
+        send(office, ["SET price 2"])
+        moment(*nodes)
+        since = moment(*nodes)
+        send(shop, ["SET price wrong"])
+        line = f"undo price --since {since} --until {moment(*nodes)}"
+        send(shop, ["SET sold 1"])
+        wait_until(lambda: all("was offline" in node.cli(*line.split(), "--dry-run").stderr for node in nodes),
+                   90, "both outages are noted", interval=1)
+        for node in nodes:
+            restart(node)  # Now only a repair can bring the writes, which leaves gaps.
+        cluster.heal()
+        cluster.wait_equal()
+        contains(printed(run(office, line + " --yes", 2), "or")[0], f"--by {shop.name} --dry-run")
+        advice = printed(run(shop, line + " --yes", 2), "try")[0]
+        contains(advice, f"# on {office.name}")
+        advice = printed(run(office, advice.removeprefix("starling"), 2), "or")[0]
+        contains(advice, f"if {shop.name} made the mistake while offline")
+        follow(office, shell(office, advice))
+        cluster.wait_equal()
+        equal([send(node, ["GET price", "GET sold"]) for node in nodes], [[b"2", b"1"]] * 2)
+
+
 def three():
     count = options.keys or (10_000 if IS_SANITIZED else 100_000)
     keys = list(chunks(count, lambda n: [f"cart:{n}"]))
@@ -443,7 +473,7 @@ def five():
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
             refused = run(e, line + " --yes", 2)
             contains(refused, "did not receive every write", "nearest available")
-            contains(follow(e, refused, "or", 1), "not kept: price")
+            contains(shell(e, printed(refused, "or")[-1], 1), "not kept: price")
             equal(e.redis("GET", "price"), b"2")
             run(a, line + " --yes")
             equal(a.redis("GET", "price"), b"1")
@@ -460,7 +490,7 @@ def five():
             cluster.wait_equal()
             refused = run(e, line + " --yes", 2)
             contains(refused, "was offline")
-            contains(follow(e, refused, "or"), "would be restored")
+            contains(follow(e, refused, "or"), "would be restored", "DISCARDS valid writes")
             follow(b, run(b, printed(refused, "try")[0].removeprefix("starling")))
             equal(b.redis("GET", "price"), b"3")
         with checks.case("a name that two members have is refused, and their ids work"):
@@ -521,11 +551,11 @@ parser.add_argument("--large", action="store_true")
 parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
-parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, three, five))}
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, three, five))}
 if not options.parts and not options.large:
     # These mostly wait for the next second, so they run at once, each in its own network namespace.
     isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
-    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "five")]:
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "pair", "five")]:
         with checks.case(f"part {name}"):
             equal(child.wait(), 0)
     options.parts = ["three"]

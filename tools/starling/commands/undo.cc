@@ -115,6 +115,11 @@ class UndoRun {
 
   Outcome<Exit> run() {
     warn_of_absent_members();
+    if (command_.allows_stale)
+      output_.note(
+          "--stale restores the values that this node had. This DISCARDS valid writes that other "
+          "members made to the same keys while this node was offline, and the plan cannot show "
+          "those writes.");
     if (command_.is_dry_run || !command_.has_yes) {
       if (auto planned = pass(true); !planned) return std::unexpected(advice(planned.error()));
       report(true, true);
@@ -254,14 +259,51 @@ class UndoRun {
            (command_.allows_stale ? " --stale" : "");
   }
 
-  // The other half of a pair was offline, too, and would refuse to undo its own changes.
+  // The name of the only other member; empty if the cluster is not a pair.
+  std::string partner_name() const {
+    std::vector<std::string> others;
+    for (const auto& member : past_.roster().members) {
+      if (member.is_in_roster && !member.is_self) others.push_back(member.id);
+    }
+    return others.size() == 1 ? past_.name_of(others[0]) : std::string{};
+  }
+
+  // Both halves of a pair were offline, but each can undo the changes of the other.
   std::string advice_after_outage() const {
+    const auto elsewhere = [&](const Selection& selection) {
+      return "starling" + command_for(selection).substr(past_.program({}).size()) + " --dry-run";
+    };
+    const auto here = command_for(selection_);
+    const auto stale = "\n or: " + here +
+                       " --stale --dry-run   # if every member refuses, on the one that wrote the "
+                       "correct values; DISCARDS writes to these keys that it missed";
+    const auto partner = partner_name();
+    if (partner.empty() || command_.is_even_changed || selection_.by.size() > 1)
+      return elsewhere(selection_) + "   # on a member that stayed connected, if any did" + stale;
     auto own = selection_;
-    if (own.by.empty() && past_.roster().members.size() == 2) own.by = {past_.roster().self()->id};
-    return "starling" + command_for(own).substr(past_.program({}).size()) +
-           " --dry-run   # on a member that stayed connected, once this node is back\n or: " +
-           command_for(selection_) +
-           " --stale --dry-run   # restores the values that this node had";
+    own.by = {past_.roster().self()->id};
+    auto text = elsewhere(own) + "   # on " + escaped(partner) + ", once it is connected";
+    if (selection_.by.empty()) {
+      text += ", if the mistake was made here\n or: " + here + " --by " + shell_word(partner) +
+              " --dry-run   # if the mistake was made on " + escaped(partner);
+    }
+    return text + stale;
+  }
+
+  // A member that made its mistake offline refuses to undo it, and the others have a gap. They can
+  // still undo all of that member's changes in the gap. `wider` has one bound moved out of the gap.
+  std::string advice_for_whole_gap(Selection wider) const {
+    const auto writer = text_field(past_.obstacle(), "origin_id");
+    if (wider.by.empty() && !writer.empty()) wider.by = {writer};
+    const bool has_grown =
+        (wider.since_ms != 0 && wider.since_ms < selection_.since_ms) ||
+        (wider.since_ms == selection_.since_ms && wider.until_ms > selection_.until_ms);
+    if (!has_grown || wider.by.size() != 1 || command_.is_even_changed) return {};
+    wider.until_ms =
+        std::max<std::uint64_t>(wider.until_ms, number_field(past_.obstacle(), "later_ms"));
+    return command_for(wider) + " --dry-run   # if " + escaped(past_.name_of(wider.by[0])) +
+           " made the mistake while offline; also undoes its VALID changes to these keys in this "
+           "longer period\n or: ";
   }
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
@@ -282,11 +324,11 @@ class UndoRun {
       // A period that includes the whole gap would also undo the right writes in it.
       const std::string elsewhere =
           "the same command on another member; on the member where the mistake was made, add --by "
-          "with its name";
+          "with its name, unless that member was offline";
       const bool is_near =
           at == selection_.since_ms && earlier != 0 && at - earlier <= undo_near_ms;
       refused.remedy = (is_near ? command_for(other) + " --dry-run   # or " : "") + elsewhere +
-                       "\n or: " + refused.remedy;
+                       "\n or: " + advice_for_whole_gap(other) + refused.remedy;
       return refused;
     }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
