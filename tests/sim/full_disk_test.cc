@@ -180,6 +180,22 @@ TEST_CASE("with more space, a full office passes on the writes and deletes of it
   disks.check_recovery();
 }
 
+TEST_CASE("a host that rejoins becomes current while another member has no disk space") {
+  SmallDisks disks{{.hosts = 3}, {1}};
+  auto& fleet = disks.fleet;
+  disks.write_live(0, 600);
+  fleet.run_for(10s);
+  // After a restart, the inviter has no frontier of the full member to share.
+  fleet.kill(0);
+  fleet.start(0);
+  fleet.run_for(1min);
+  fleet.rejoin(2, 0);
+  fleet.run_for(3min);
+  REQUIRE(disks.status(1).live_records[0] < disks.status(0).live_records[0]);
+  CHECK(disks.status(2).is_current);
+  CHECK(disks.status(2).live_records[0] == disks.status(0).live_records[0]);
+}
+
 TEST_CASE("more space helps a full shop after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);

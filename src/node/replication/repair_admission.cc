@@ -51,6 +51,11 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
       state.backoff.retry();
     }
   }
+  if (storage_.stability.is_current()) return;
+  for (const auto id : storage_.stability.membership_history().members()) {
+    const auto* const member = id == options_.id ? nullptr : members.members().find(id);
+    if (member != nullptr && (member->condition & no_room) != 0) return seek_current_peer();
+  }
 }
 
 RepairFacts Sessions::facts_of(core::NodeId peer) const {
@@ -83,7 +88,7 @@ bool Sessions::admit(core::NodeId peer, const reconcile::Probe& probe) {
   facts.is_peer_current = probe.is_current;
   const auto decision = decide_repair(facts);
   const bool is_partner = decision.action == Action::start || decision.action == Action::wait;
-  if (is_partner && !probe.is_current && !storage_.stability.is_current()) on_both_behind();
+  if (is_partner && !probe.is_current && !storage_.stability.is_current()) seek_current_peer();
   if (apply(peer, decision)) return true;
   refuse(peer, probe,
          decision.action == Action::wait       ? reconcile::Verdict::stalled

@@ -183,9 +183,9 @@ void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontie
   }
 }
 
-// The peer may reach no other member. Then each of the two waits for the other one for good. Only a
-// repair tells whether a peer with an equal root is current.
-void Sessions::on_both_behind() {
+// This node is behind, and may never cover a member that is also behind or has no disk space. Only
+// a repair tells whether a peer with an equal root is current.
+void Sessions::seek_current_peer() {
   const auto now = clock_.instant();
   if (!ask_if_current_at_) ask_if_current_at_ = now + both_behind_timeout;
   if (now < *ask_if_current_at_) return;
@@ -491,7 +491,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (ended.lacks_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
-    on_both_behind();
+    seek_current_peer();
   }
   if (!is_done && ended.outcome == Outcome::incomplete &&
       obstacle_of(ended.peer) != Obstacle::refused &&

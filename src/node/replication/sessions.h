@@ -95,7 +95,7 @@ class Sessions {
   }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
-  void on_both_behind();
+  void seek_current_peer();
   void mark_caught_up_from_peer(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
