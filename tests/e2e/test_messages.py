@@ -243,6 +243,46 @@ def check_late_delete(cluster, here, there):
     assert events == [b"del", b"hset"], events
 
 
+def check_expiry_in_transit(cluster, here, there):
+    """Every key is reported as expired, even if its TTL runs out on the way to the other host."""
+    keys = {b"transit:%d" % number for number in range(2000)}
+    here.mset(dict.fromkeys(keys, "text"))
+    cluster.wait_equal()
+    with there.pubsub() as listener:
+        listener.subscribe("__keyevent@0__:expired")
+        listener.get_message(timeout=60)
+        for key in keys:
+            here.pexpire(key, 1)
+        while keys:
+            keys.discard(next_message(listener, 30)["data"])
+
+
+def check_late_changes_of_expired_keys(cluster, here, there):
+    """A hash that comes back generates a write event, and a write to a hash that stays expired is followed by "del"."""
+    keys = ("late:revived", "late:gone")
+    for key in keys:
+        here.hset(key, "old", 1)
+    cluster.wait_equal()
+    cluster["edge-b"].cli("node", "freeze", check=True)
+    with here.pubsub() as revived, here.pubsub() as gone:
+        def read_until(listener, event):
+            while next_message(listener, 30)["data"] != event:
+                pass
+
+        for key, listener in zip(keys, (revived, gone)):
+            listener.subscribe(f"__keyspace@0__:{key}")
+            listener.get_message(timeout=60)
+            here.pexpire(key, 600)
+            read_until(listener, b"expired")
+        there.expire("late:revived", 3600)
+        there.hset("late:gone", "new", 1)
+        cluster["edge-b"].cli("node", "thaw", check=True)
+        read_until(revived, b"hset")
+        read_until(gone, b"hset")
+        read_until(gone, b"del")
+    assert [here.exists(key) for key in keys] == [1, 0]
+
+
 def main():
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
@@ -254,6 +294,8 @@ def main():
             check_order(here, there)
             check_events(here, there)
             check_late_delete(cluster, here, there)
+            check_expiry_in_transit(cluster, here, there)
+            check_late_changes_of_expired_keys(cluster, here, there)
             check_watch(cluster, folder)
             check_interrupted_watch(cluster, folder)
             check_new_disk(cluster, folder)

@@ -1,6 +1,7 @@
 #include "node/context/key_changes.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "node/limits.h"
@@ -18,6 +19,7 @@ void KeyChanges::touch(core::BytesView record, core::Hlc written_here) {
 void KeyChanges::on_changed(const ports::Change& change) {
   touch(change.key, change.is_ours ? change.after.made().hlc : core::Hlc{});
   if (!wanted_.to_changes) return;
+  if (!change.is_ours) plan_check(change);
   const core::Bytes key{change.key};
   const auto& before = change.before;
   const auto& after = change.after;
@@ -28,9 +30,7 @@ void KeyChanges::on_changed(const ports::Change& change) {
     if (!change.may_end_elements || (before && before->stamp == after.stamp)) return;
     if (core::space_of(key) >= core::databases) return;
     if (!types::is_withdrawal(after) && !(before && before->is_live(since_ms))) on_expired(key);
-    if (change.is_ours || has_siblings(key)) return;
-    last_deleted_.insert(key);
-    return replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
+    return;
   }
   if (core::space_of(key) == core::siblings && (after.tombstone || !change.is_write())) {
     const core::Bytes base{core::record_of_sibling(key)};
@@ -57,14 +57,12 @@ void KeyChanges::on_changed(const ports::Change& change) {
 
 void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                            const core::RecordHead& after) {
-  const bool had_value = before && !before->tombstone;
   auto how = How::written;
-  last_deleted_.erase(key);
-  if (had_value && before->stamp == after.stamp) {
+  if (!before || !before->is_live(replica_.written_since_ms())) {
+    how = How::created;
+  } else if (before->stamp == after.stamp) {
     if (types::is_withdrawal(after)) return;
     how = after.expiry_ms == 0 ? How::expiry_removed : How::expiry_set;
-  } else if (!had_value || !before->is_live(replica_.written_since_ms())) {
-    how = How::created;
   }
   changed_.changes.push_back({key, how, after.expiry_ms});
 }
@@ -78,9 +76,6 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
   if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {
     changed_.changes.push_back({key, has_siblings(key) ? How::written : How::deleted});
     shrunk_.erase(key);
-    if (change.is_ours || !change.may_end_elements || has_siblings(key)) return;
-    last_deleted_.insert(key);
-    replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
   }
 }
 
@@ -158,7 +153,6 @@ void KeyChanges::on_element(const core::ElementKey& key,
 
 void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
   if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.base);
-  if (!last_deleted_.empty()) last_deleted_.erase(core::Bytes{key.base});
   const auto type = types::type_of(key.kind);
   auto& changes = changed_.changes;
   const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
@@ -175,6 +169,9 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   auto& collection = transaction.collection(key.base);
   const auto& entry = collection.entry();
   const auto generation = key.first_generation();
+  const bool is_of_string =
+      key.kind != core::Kind::field &&
+      ((entry.has_string && generation == entry.floor) || collection.is_of_sibling(generation));
   if (key.kind == core::Kind::field) {
     const bool is_news =
         !key.is_ttl || collection.has_data_under(encoded) || transaction.lacks_records();
@@ -184,8 +181,8 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
     } else if (is_news) {
       add_of_element(key, How::field_expired);
     }
-  } else if (generation == entry.last_ended && !(entry.has_string && generation == entry.floor) &&
-             !collection.is_of_sibling(generation)) {
+  } else if (generation == entry.last_ended && !is_of_string) {
+    checks_.try_emplace(core::Bytes{key.base});
     changed_.changes.push_back(
         {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
     // The key has been created anew since, and its last event must not say that it is gone.
@@ -196,6 +193,9 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
                                                    : How::incremented;
       changed_.changes.push_back({core::Bytes{key.base}, how, 0, type});
     }
+  } else if (!is_of_string && (entry.hidden_since_ms != 0 || entry.sweep.is_counting())) {
+    // The metadata does not name a generation that ended during a recount.
+    checks_[core::Bytes{key.base}].may_seem_present = true;
   }
   transaction.drop();
 }
@@ -210,6 +210,8 @@ void KeyChanges::on_expired(const core::Bytes& key) {
   }
   const core::Bytes record{core::key_for_users(key)};
   if (core::space_of(record) >= core::databases) return;
+  // Increments and elements can outlive the string.
+  if (storage_.records.metadata_filter().may_have(record)) checks_.try_emplace(record);
   auto writes = storage_.records.siblings().of(record);
   if (writes.empty()) return changed_.changes.push_back({record, How::expired});
   writes.push_back(record);
@@ -229,6 +231,7 @@ KeysChanged KeyChanges::take() {
     for (const auto& change : changed_.changes) taken_.erase(change.key);
     for (const auto& [base, type] : std::exchange(taken_, {})) {
       changed_.changes.push_back({base, How::incremented, 0, type});
+      checks_.try_emplace(base);
     }
   }
   while (!replaced_.empty()) {
@@ -239,10 +242,6 @@ KeysChanged KeyChanges::take() {
     changed_.changes.push_back({base, How::deleted});
     add_survivor(base, *type);
   }
-  for (const auto& base : std::exchange(counted_, {})) {
-    if (last_deleted_.erase(base) > 0)
-      add_survivor(base, type_now(base).value_or(types::Type::none));
-  }
   std::map<core::Bytes, How> last_events;
   for (const auto& change : changed_.changes) {
     if (shrunk_.contains(change.key)) last_events[change.key] = change.how;
@@ -252,10 +251,84 @@ KeysChanged KeyChanges::take() {
   }
   while (!shrunk_.empty()) {
     auto base = std::move(shrunk_.extract(shrunk_.begin()).value());
-    if (type_now(base) != types::Type::none) continue;
+    const auto type = type_now(base);
+    if (!type) checks_[base].may_seem_present = true;
+    if (type != types::Type::none) continue;
     changed_.changes.push_back({std::move(base), How::deleted});
   }
+  if (!checks_.empty()) run_checks();
   return std::exchange(changed_, {});
+}
+
+void KeyChanges::plan_check(const ports::Change& change) {
+  const auto base = core::key_for_users(change.key);
+  const bool is_element = core::is_element(change.key);
+  if (core::space_of(is_element ? base : change.key) >= core::databases) return;
+  const auto& before = change.before;
+  const auto& after = change.after;
+  const auto since_ms = replica_.written_since_ms();
+  const bool is_ttl = core::is_ttl_record(change.key);
+  const bool may_revive = is_element && before && before->is_expired(since_ms) &&
+                          !after.is_expired(since_ms) && (is_ttl || !after.tombstone);
+  const bool may_end =
+      before && before->is_live(since_ms) &&
+      (types::is_withdrawal(after) || (is_element && !is_ttl && after.is_expired(since_ms)));
+  const bool may_mislead = is_element ? !is_ttl || after.kind == core::ChangeKind::write
+                                      : change.may_end_elements && !after.is_live(since_ms);
+  if (!may_revive && !may_end && !may_mislead) return;
+  auto& check = checks_[core::Bytes{base}];
+  check.may_seem_absent |= may_revive;
+  check.may_seem_present |= may_end;
+  check.found.reset();
+}
+
+// Sets Check::found, immediately if the records are in memory. No transaction may be open.
+void KeyChanges::look_up(const core::Bytes& base, replica::WorkingSet working_set) {
+  auto& check = checks_.at(base);
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::admitted);
+  auto& collection = transaction.collection(base);
+  const auto state = collection.state();
+  const auto how = state.type == types::Type::none     ? How::deleted
+                   : state.type != types::Type::string ? How::element_written
+                   : collection.entry().is_empty()     ? How::written
+                                                       : How::incremented;
+  const bool is_known = !transaction.lacks_records();
+  replica::Lacks lacks;
+  transaction.drop(&lacks);
+  if (is_known) check.found = KeysChanged::Change{base, how, 0, state.type};
+  check.is_waiting = !is_known && !lacks.refusal;
+  if (!check.is_waiting) return;
+  auto needs = working_set.extend(std::move(lacks));
+  replica_.sweeper.when_available(std::move(needs),
+                                  [this, base, working_set] { look_up(base, working_set); });
+}
+
+void KeyChanges::run_checks() {
+  for (const auto& change : changed_.changes) {
+    const auto at = checks_.find(change.key);
+    if (at == checks_.end()) continue;
+    auto& check = at->second;
+    const auto how = change.how;
+    const bool is_gone = how == How::deleted || how == How::expired;
+    const bool is_write = how == How::created || how == How::written ||
+                          how == How::element_written || how == How::incremented;
+    check.may_seem_present = !is_gone;
+    if (is_gone || is_write) check.may_seem_absent = is_gone;
+    check.found.reset();
+  }
+  for (auto at = checks_.begin(); at != checks_.end();) {
+    auto& [base, check] = *at;
+    if (!check.found && !check.is_waiting && (check.may_seem_present || check.may_seem_absent))
+      look_up(base, replica::WorkingSet{});
+    if (check.found) {
+      const bool is_misleading = check.found->how == How::deleted
+                                     ? check.may_seem_present && !has_siblings(base)
+                                     : check.may_seem_absent;
+      if (is_misleading) changed_.changes.push_back(*check.found);
+    }
+    at = check.is_waiting ? std::next(at) : checks_.erase(at);
+  }
 }
 
 // The last event of a key that exists must not say that it is gone.

@@ -33,6 +33,19 @@ class KeyChanges {
  private:
   using How = KeysChanged::How;
 
+  // A single record does not tell whether its key exists: a peer's write may belong to an expired
+  // generation, survive a delete, or revive expired data. Such keys are looked up after their
+  // events, and get another event if subscribers would otherwise draw the wrong conclusion.
+  struct Check {
+    bool may_seem_present = false;
+    bool may_seem_absent = false;
+    bool is_waiting = false;
+    std::optional<KeysChanged::Change> found;  // An event that describes the key as it is.
+  };
+
+  void plan_check(const ports::Change& change);
+  void look_up(const core::Bytes& base, replica::WorkingSet working_set);
+  void run_checks();
   void touch(core::BytesView record, core::Hlc written_here = {});
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
@@ -59,9 +72,7 @@ class KeyChanges {
   KeysChanged changed_;
   std::set<core::Bytes> shrunk_;    // Keys that have lost an element, which may have been the last.
   std::set<core::Bytes> replaced_;  // Keys whose replacement came later than its elements.
-  // Keys whose last event is the delete of a peer, which later elements may have survived.
-  std::set<core::Bytes> last_deleted_;
-  std::set<core::Bytes> counted_;  // Those of them whose elements have been counted since.
+  std::map<core::Bytes, Check> checks_;
   // Keys with a share that a replacement has taken. The replacing record may arrive separately.
   std::map<core::Bytes, types::Type> taken_;
 };

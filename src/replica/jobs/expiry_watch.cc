@@ -51,6 +51,8 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
                              const core::RecordHead& after, std::uint64_t since) {
   const bool was_live = before && before->is_live(since);
   const bool has_ended = before && before->is_expired(since);
+  if (since_snapshot_ && (has_ended || after.is_expired(since)))
+    since_snapshot_->insert_or_assign(key, after);
   if (before && has_ttl(key, *before)) {
     if (has_ended && !is_reported(key, *before)) on_expired_(key);
     expired_in_batch_.erase(key);
@@ -87,6 +89,7 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
   if (!next_ || *next_ > up_to || now < may_list_at_ || !storage_.may_list_purgeable()) return;
   may_list_at_ = now + pause;
   next_.reset();
+  since_snapshot_.emplace();
   storage_.list_purgeable(*reported_, up_to, limits::horizon_part_entries,
                           [this, up_to](ports::PurgeListing listing) {
                             on_listed(core::PurgePoint::end_of(up_to), std::move(listing));
@@ -95,6 +98,7 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
 
 void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   const auto changed = storage_.records.end_watch();
+  const auto since_snapshot = *std::exchange(since_snapshot_, std::nullopt);
   if (!reported_) return;
   if (changed && listing.is_complete) {
     late_at_.reset();
@@ -106,16 +110,23 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     next_ = core::Hlc{};
     return;
   }
-  for (const auto& [key, head, value_bytes] : listing.records) {
-    // If the record has changed since, on_changed() has reported its expiry.
-    const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
-                         !reported_->has_passed(key, head);
-    if (!is_news) continue;
+  const auto report = [this](const core::Bytes& key, const core::RecordHead& head) {
+    if (!has_ttl(key, head) || is_reported(key, head)) return;
     on_expired_(key);
     may_list_at_ += pause_for_each;
+  };
+  for (const auto& [key, head, value_bytes] : listing.records) {
+    const auto change = changed->find(key);
+    const bool is_removed = change != changed->end() && !change->second;
+    // If on_changed() has seen the record being replaced, it has reported the expiry.
+    if (!is_removed && !since_snapshot.contains(key)) report(key, head);
   }
-  reported_ =
-      std::max(*reported_, listing.is_complete ? std::move(end) : std::move(listing.covered));
+  if (!listing.is_complete) end = std::move(listing.covered);
+  // These records came too late for this listing, and the next one starts after them.
+  for (const auto& [key, head] : since_snapshot) {
+    if (end.has_passed(key, head)) report(key, head);
+  }
+  reported_ = std::max(*reported_, end);
   core::take_earlier(next_, listing.is_complete ? listing.next : core::Hlc{});
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -58,6 +59,8 @@ class ExpiryWatch {
   std::optional<core::PurgePoint> reported_;  // Reported up to here; none: the watch is off.
   std::optional<core::Hlc> next_;             // No record that is listed in time expires earlier.
   std::set<core::Bytes> expired_in_batch_;    // No listing will report these.
+  // Set while a listing runs: the new heads of records that were expired before or after a change.
+  std::optional<std::map<core::Bytes, core::RecordHead>> since_snapshot_;
   core::Instant may_list_at_{};
   std::optional<core::Instant> late_at_;  // Set while listings do not reach the present.
   bool is_late_ = false;
