@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "core/limits.h"
+#include "core/siblings.h"
 #include "replica/write/rewrite.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
@@ -171,6 +172,11 @@ class ConflictsOperation final : public AskingOperation {
   bool may_restore() {
     if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
     const auto& loser = lost_->record;
+    if (is_merged_by_rule()) {
+      summary_.failure =
+          "a conflict rule merges this write with others, and restoring it alone would discard "
+          "them; to replace the value anyway, give the new one with --value";
+    }
     if (loser.is_bare)
       summary_.failure = "the lost value was unreadable when the conflict was recorded";
     if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
@@ -180,6 +186,13 @@ class ConflictsOperation final : public AskingOperation {
       summary_.failure = "the lost value is damaged";
     }
     return summary_.failure.empty();
+  }
+
+  bool is_merged_by_rule() const {
+    const auto* const rule = rules_.rule_for(lost_->key);
+    if (rule == nullptr || !core::stays_as_sibling(lost_->winner, lost_->record, {})) return false;
+    return rule->kind == core::ConflictRule::Kind::together ||
+           rule->kind == core::ConflictRule::Kind::merge_json;
   }
 
   bool is_loser_well_formed() const {

@@ -140,6 +140,12 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
     for (const auto& conflict : conflicts) show_value(conflict, output);
   }
   if (totals.has_more) output.line("there are more conflicts; use --limit N to show them");
+  if (!is_list && conflicts.front().is_kept) {
+    output.line(
+        "A conflict rule kept the losing write, so the current value may already include it.");
+    return output.next("starling" + node_options(context.access) + database_option(context.access) +
+                       " get " + shell_word(command.key));
+  }
   const auto has_database = [](const Conflict& one) { return one.space.starts_with("db"); };
   const auto program =
       "starling" + node_options(context.access) +
