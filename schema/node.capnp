@@ -310,6 +310,16 @@ enum Holding {
   # Too many requests are waiting: ask again.
 }
 
+enum ConflictRule {
+  latest @0;
+  max @1;
+  min @2;
+  together @3;
+  # The rule that users know as "union".
+  mergeJson @4;
+  prefer @5;
+}
+
 struct KeyFinding {
   # One node's durable version of a key. It is used only for display and is never merged.
   holding @0 :Holding;
@@ -327,6 +337,7 @@ struct KeyFinding {
   # How many live elements and shares the key has. The node stops counting at 100,000.
   elementsHash @7 :UInt64;
   # The low 64 bits of the sum of their digests. For an element, both are those of its shares.
+  # For a key, the sum includes the digests of `siblings`.
   floorAt @8 :UInt64;
   floorBy @9 :UInt64;
   # For an element: the stamp of the base record of its key; 0: none.
@@ -336,6 +347,10 @@ struct KeyFinding {
   # These three describe the key or element as clients see it.
   sum @13 :Text;
   # The numeric value, if it has been incremented. At most 64 bytes.
+  conflictRule @14 :ConflictRule;
+  # The rule that this node applies to the key.
+  siblings @15 :UInt8;
+  # How many live concurrent writes the node keeps beside `head`. It stops counting at 255.
 }
 
 struct Hello {

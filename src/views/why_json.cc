@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/conflict_rules.h"
 #include "core/limits.h"
 #include "types/stub.h"
 #include "views/json.h"
@@ -131,12 +132,42 @@ std::optional<bool> are_elements_equal(const node::WhyReport& report) {
   return versions.size() == 1;
 }
 
+// Whether a conflict rule may select or combine values, so that the newest record need not win.
+// Heads do not tell whether two writes were concurrent, so any two count.
+bool is_decided_by_rule(const node::WhyReport& report) {
+  bool has_rule = false;
+  bool has_siblings = false;
+  bool has_string = false;
+  std::set<core::Stamp> stamps;
+  for (const auto& row : report.rows) {
+    has_rule |= row.finding.conflict_rule != core::ConflictRule::Kind::latest;
+    has_siblings |= row.finding.siblings > 0;
+    has_string |= row.finding.type == types::Type::string;
+    if (is_holding(row, Holding::found)) stamps.insert(row.finding.head->stamp);
+  }
+  return has_rule && has_string && (has_siblings || stamps.size() > 1);
+}
+
+// Replaces the verdict on a member's record with what the member makes of the concurrent writes.
+void put_rule_verdict(Json& json, const node::WhyRow& row) {
+  const auto& finding = row.finding;
+  const bool has_only_siblings = is_holding(row, Holding::absent) && finding.siblings > 0;
+  if (!is_holding(row, Holding::found) && !has_only_siblings) return;
+  json["verdict"] = "ruled";
+  json.erase("because");
+  json["conflict_rule"] = core::name_of(finding.conflict_rule);
+  json["siblings"] = std::uint64_t{finding.siblings};
+  if (finding.type != types::Type::none) json["reads_hash"] = core::to_hex(finding.values_hash);
+}
+
 // How the members that have answered differ, in the words of a comparison. Empty: they do not.
 std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
                                 core::Hlc now) {
   std::set<types::Type> read_types;
   std::set<std::uint64_t> values;
   std::set<std::uint64_t> ttls;
+  std::set<std::uint64_t> digests;  // Of elements, shares and siblings.
+  std::set<core::ConflictRule::Kind> rules;
   bool differs = !are_elements_equal(report).value_or(true);
   bool is_deleted = judgement.rule() == "deleted";
   for (const auto& row : report.rows) {
@@ -148,6 +179,8 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
     read_types.insert(row.finding.type);
     values.insert(row.finding.values_hash);
     ttls.insert(row.finding.ttls_hash);
+    digests.insert(row.finding.elements_hash);
+    if (row.finding.siblings > 0) rules.insert(row.finding.conflict_rule);
   }
   if (read_types.size() > 1) {
     if (!read_types.contains(types::Type::none)) return "type";
@@ -156,7 +189,7 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
   }
   if (values.size() > 1) return "value";
   if (ttls.size() > 1) return "ttl";
-  return differs ? "invisible" : "";
+  return differs || digests.size() > 1 || rules.size() > 1 ? "invisible" : "";
 }
 
 Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
@@ -207,12 +240,14 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
     json["elements_equal"] = *elements_equal;
     json["elements_partial"] = is_partial;
   }
-  json["rule"] = judgement.rule();
+  const bool is_ruled = is_decided_by_rule(report);
+  json["rule"] = is_ruled ? std::string_view{"conflict_rule"} : judgement.rule();
   json["below_horizon"] = judgement.is_below_horizon();
   json["horizon"] = text_of(report.horizon);
   json["members"] = Json::array();
   for (const auto& row : report.rows) {
     json["members"].push_back(row_object(report.key, row, judgement, names, now));
+    if (is_ruled) put_rule_verdict(json["members"].back(), row);
   }
   if (!kind.empty() && !is_partial) json["kind"] = kind;
   return dump(json);

@@ -37,6 +37,7 @@ static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
 static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));
 static_assert(are_equal(schema::diff::Reason::NO_MEMBER, diff::Declined::Reason::no_member));
 static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
+static_assert(are_equal(schema::ConflictRule::PREFER, core::ConflictRule::Kind::prefer));
 static_assert(are_equal(schema::Metering::ALWAYS, node::Metering::always));
 static_assert(are_equal(schema::Topic::METRICS, node::Survey::Topic::metrics));
 

@@ -106,6 +106,8 @@ void fields(auto& pass, Is<node::KeyFinding> auto& finding) {
   pass(FIELD(ValuesHash), finding.values_hash);
   pass(FIELD(TtlsHash), finding.ttls_hash);
   pass.optional(FIELD(Sum), finding.sum, Text{node::KeyFinding::sum_bytes_max, "sum"});
+  pass(FIELD(ConflictRule), finding.conflict_rule, UpTo{core::ConflictRule::Kind::prefer});
+  pass(FIELD(Siblings), finding.siblings);
 }
 
 // ---- publications -------------------------------------------------------------------------------

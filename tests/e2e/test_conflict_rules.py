@@ -94,6 +94,19 @@ def main(folder):
             equal(a.redis("STRLEN", "cart:1"), 13)
             equal(a.redis("MGET", "max:1", "plain:1"), [b"10", b"second"])
 
+        with checks.case("why names no winner when a rule decides"):
+            said = b.cli("why", "price:1", check=True).stdout
+            contains(said, "All members agree; a conflict rule decides", "(prefer of 2 writes)")
+            assert "wins" not in said, said
+
+        with checks.case("a merged value is not replaced by one of its parts"):
+            contains(a.cli("conflicts", "show", "cart:1", check=True).stdout, "A conflict rule kept", "get cart:1")
+            for key in "cart:1", "user:1":
+                done = a.cli("conflicts", "restore", key)
+                equal(done.returncode, 2, done.stdout + done.stderr)
+                contains(done.stderr, "--value")
+            equal(a.redis("GET", "cart:1"), b"tea\nsalt\nrice")
+
         with checks.case("a rule that is in force already is not added again"):
             known = precedents(b)[0]["max:"]["id"]
             contains(b.cli("conflicts", "rules", "add", "max", "--prefix", "max:", check=True).stdout, known)
@@ -199,6 +212,30 @@ def main(folder):
                 pass
             a.redis("SET", "max:once", 1)
             equal(listener.receive()[2], b"set")
+
+        with checks.case("why notices that a member lacks a sibling or a rule"):
+            def why(key):
+                report = json.loads(b.cli("why", key, "--json").stdout)
+                return report["equal"], report.get("kind"), {row["verdict"] for row in report["members"]}
+
+            apart(cluster, [("SET", "max:turned", 9)], [("SET", "max:turned", 1)])
+            a.cli("node", "freeze", check=True)
+            a.redis("MSET", "max:shown", 9, "max:hidden", 0)
+            written = clock(a)
+            wait_until(lambda: clock(b) > written, 10, "the clock of edge-b to pass that of edge-a")
+            b.redis("MSET", "max:shown", 1, "max:hidden", 1)
+            keys = "max:shown", "max:hidden", "max:turned"
+            wait_until(lambda: c.redis("MGET", *keys) == [b"1", b"1", b"9"], 20, "the later writes on edge-c")
+            unmerged = why("max:shown")
+            c.cli("node", "freeze", check=True)
+            a.cli("node", "thaw", check=True)
+            b.cli("conflicts", "rules", "add", "min", "--prefix", "max:turned", check=True)
+            wait_until(lambda: all(node.redis("MGET", *keys) == [b"9", b"1", b"1"] for node in (a, b)), 60, "the merge")
+            merged = [why(key) for key in keys]
+            c.cli("node", "thaw", check=True)
+            cluster.wait_equal()
+            equal([unmerged, *merged], [(False, kind, {"ruled"}) for kind in ("value", "value", "invisible", "value")])
+            equal(why("max:shown"), (True, None, {"ruled"}))
 
         with checks.case("a preferred host is replaced, and its values still win"):
             apart(cluster, [("SET", "price:vat", "19")], [("SET", "price:vat", "default")])

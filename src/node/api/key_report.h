@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/conflict_rules.h"
 #include "core/ids.h"
 #include "core/record.h"
 #include "core/stamp.h"
@@ -31,15 +32,17 @@ struct KeyFinding {
   bool is_frozen = false;
   bool is_current = true;  // False: the node is behind and sends no records from below the horizon.
   // The live elements and shares of the key, up to core::limits::key_report_elements_max, and their
-  // hash. For an element: its shares.
+  // hash, which also covers the siblings. For an element: its shares.
   std::uint64_t elements = 0;
   std::uint64_t elements_hash = 0;
   core::Stamp floor{};  // For an element: the stamp of the base record of its key.
-  // What clients read of the key or element, without regard to a conflict rule.
+  // What clients read of the key or element.
   types::Type type = types::Type::none;
   std::uint64_t values_hash = 0;
   std::uint64_t ttls_hash = 0;
   std::string sum{};  // The number, if it has increments.
+  core::ConflictRule::Kind conflict_rule = core::ConflictRule::Kind::latest;
+  std::uint8_t siblings = 0;  // The live concurrent writes beside `head`, up to 255.
   static constexpr std::size_t sum_bytes_max = 64;
   friend bool operator==(const KeyFinding&, const KeyFinding&) = default;
 };

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "core/siblings.h"
 #include "diff/excerpts.h"
 #include "diff/key_reader.h"
+#include "diff/limits.h"
 #include "node/limits.h"
 
 namespace starling::node {
@@ -124,13 +126,38 @@ struct KeyReports::Tally {
     return reader.end_element(element, core::split_element(element).kind);
   }
 
-  KeyFinding finish() {
+  // Adds the key's record or a sibling. Keeps as much of the values as a comparison does.
+  void add_write(core::Bytes place, core::Record record) {
+    constexpr auto bytes_max = diff::limits::ruled_value_bytes_max;
+    const std::size_t kept_bytes = writes_bytes <= 4 * bytes_max ? bytes_max : 0;
+    writes.push_back(diff::excerpt_of(std::move(place), std::move(record), kept_bytes));
+    writes_bytes += writes.back().record.value.size();
+  }
+
+  void count_siblings(const merkle::DigestKey& digest_key) {
+    std::vector<const core::Record*> records;
+    for (const auto& one : writes) records.push_back(&one.record);
+    for (const auto* record : core::survivors(records)) {
+      const auto& head = record->head;
+      if (!head.is_live(now_ms) || (finding.head && finding.head->stamp == head.stamp)) continue;
+      if (finding.siblings < UINT8_MAX) ++finding.siblings;
+      finding.elements_hash += digest_key.item(key, head).low;
+    }
+  }
+
+  KeyFinding finish(replica::Storage& storage) {
+    const auto& rules = storage.conflict_rules();
+    if (const auto* const rule = rules.rule_for(key)) {
+      finding.conflict_rule = rule->kind;
+      if (!writes.empty()) reader.combine(rules, *rule, writes);
+    }
     auto read = end_element();
     if (!core::is_element(key)) read = reader.content();
     finding.type = read.state.type;
     finding.values_hash = read.values_hash;
     finding.ttls_hash = read.ttls_hash + read.state.expiry_ms;
     if (finding.elements == 0) finding.elements_hash = 0;  // A TTL without data.
+    count_siblings(storage.index.digest_key());
     if (finding.elements > 0 && types::Decimal::parse(read.state.value)) {
       finding.sum = read.state.value.substr(0, KeyFinding::sum_bytes_max);
     }
@@ -144,6 +171,9 @@ struct KeyReports::Tally {
   std::vector<core::Range> ranges;  // To be listed, the last one first.
   std::set<core::Stamp> ended;      // Generations of the key.
   core::Bytes element;              // The open one.
+  // The key's record and its siblings. Empty if the key is known to have no siblings.
+  std::vector<diff::Excerpt> writes;
+  std::size_t writes_bytes = 0;
 };
 
 void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFinding)> done) {
@@ -178,12 +208,19 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
           tally->reader.set_base(diff::excerpt_of(base, of_base.record, 0));
           if (base != key) tally->finding.floor = of_base.record.head.stamp;
         }
-        if (!storage_.records.metadata_filter().may_have(base)) return then(tally->finish());
-        tally->ranges = {core::range_beginning(core::begin_of_elements(base))};
-        if (base != key) {
-          tally->ranges = {types::range_of_element(key),
-                           core::range_beginning(core::begin_of_elements(base, core::Kind::ttl))};
+        if (storage_.records.metadata_filter().may_have(base)) {
+          tally->ranges = {core::range_beginning(core::begin_of_elements(base))};
+          if (base != key) {
+            tally->ranges = {types::range_of_element(key),
+                             core::range_beginning(core::begin_of_elements(base, core::Kind::ttl))};
+          }
         }
+        if (const auto places = storage_.records.siblings().of(key);
+            base == key && !places.empty()) {
+          if (stored.presence == ports::Presence::found) tally->add_write(key, stored.record);
+          tally->ranges.push_back(core::Range{places.front(), places.back() + '\0'});
+        }
+        if (tally->ranges.empty()) return then(tally->finish(storage_));
         // The listing must have all that clients have seen.
         out_.after_written([this, tally = std::move(tally), then = std::move(then)]() mutable {
           add_elements(std::move(tally), std::move(then));
@@ -193,15 +230,19 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
 
 void KeyReports::add_elements(std::unique_ptr<Tally> tally,
                               std::move_only_function<void(KeyFinding)> done) {
-  if (tally->ranges.empty()) return done(tally->finish());
+  if (tally->ranges.empty()) return done(tally->finish(storage_));
   const auto range = tally->ranges.back();
   auto on_listed = [this, tally = std::move(tally),
                     done = std::move(done)](ports::Listing listing) mutable {
     for (auto& [key, record, bytes] : listing.records) {
+      if (core::space_of(key) == core::siblings) {
+        tally->add_write(std::move(key), std::move(record));
+        continue;
+      }
       tally->add(diff::excerpt_of(std::move(key), std::move(record), 0),
                  storage_.index.digest_key());
       if (tally->finding.elements == core::limits::key_report_elements_max) {
-        return done(tally->finish());
+        return done(tally->finish(storage_));
       }
     }
     tally->ranges.back().begin = listing.covered.end;

@@ -54,7 +54,7 @@ class KeyReports {
   void on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
                    const SurveyReply& found);
   struct Tally;
-  // Adds the elements and shares of its ranges to the tally.
+  // Adds the siblings, elements and shares of its ranges to the tally.
   void add_elements(std::unique_ptr<Tally> tally, std::move_only_function<void(KeyFinding)> done);
   KeyFinding finding_of(const ports::ReadResult& stored) const;
 

@@ -32,7 +32,10 @@ Holder holder_of(const Json& row) {
           .elements_hash = text_field(row, "elements_hash"),
           .type = text_field(row, "reads_type"),
           .sum = text_field(row, "sum"),
-          .id = text_field(row, "id")};
+          .id = text_field(row, "id"),
+          .conflict_rule = text_field(row, "conflict_rule"),
+          .siblings = number_field(row, "siblings"),
+          .reads_hash = text_field(row, "reads_hash")};
 }
 
 std::string why_unknown(const Holder& holder) {
@@ -60,7 +63,17 @@ std::string kind_text(const std::string& kind) {
   return kind == "invisible" ? "invisible to clients" : "different " + escaped(kind);
 }
 
+// "reads 5f1c09ab… (max of 2 writes)"
+std::string fate_under_rule(const Holder& holder) {
+  if (holder.reads_hash.empty()) return "reads as absent";
+  const std::uint64_t writes = holder.siblings + (holder.hlc.empty() ? 0U : 1U);
+  return "reads " + escaped(holder.reads_hash.substr(0, hash_digits_shown)) + "… (" +
+         escaped(holder.conflict_rule) + " of " + grouped(writes) +
+         (writes == 1 ? " write)" : " writes)");
+}
+
 std::string fate_of(const Holder& holder) {
+  if (holder.verdict == "ruled") return fate_under_rule(holder);
   if (holder.verdict == "wins") return "wins";
   if (holder.verdict == "loses") return "loses (" + why_it_loses(holder.because) + ")";
   if (holder.verdict == "lacks") return "missing";
@@ -112,7 +125,17 @@ const Holder* winner_of(const KeyReport& key_report) {
   return found == key_report.holders.end() ? nullptr : &*found;
 }
 
+bool differs_under_rule(const KeyReport& key_report) {
+  return key_report.rule == "conflict_rule" && !key_report.kind.empty();
+}
+
 std::string headline(const KeyReport& key_report) {
+  if (key_report.rule == "conflict_rule") {
+    return key_report.is_equal
+               ? "All members agree; a conflict rule decides between concurrent writes."
+               : "rule: a conflict rule decides between concurrent writes; otherwise the later "
+                 "write wins.";
+  }
   const auto* winner = winner_of(key_report);
   if (key_report.rule == "deleted") {
     return "rule: the key was deleted or replaced later, which removes this element.";
@@ -161,9 +184,9 @@ std::vector<const Holder*> frozen_sources(const KeyReport& key_report) {
   return winners;
 }
 
-// When elements differ, the report does not say which member is missing some.
+// When elements or concurrent writes differ, the report does not say which member is missing some.
 bool may_need_repair(const Holder& holder, const KeyReport& key_report) {
-  return must_take(holder) || !key_report.are_elements_equal;
+  return must_take(holder) || !key_report.are_elements_equal || differs_under_rule(key_report);
 }
 
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the
@@ -241,6 +264,10 @@ std::string elements_cell(const Holder& holder) {
 
 std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   std::vector<std::string> lines{headline(key_report)};
+  if (key_report.rule == "conflict_rule") {
+    lines.push_back(
+        "WRITTEN and BY describe the newest write, which may not be the one that clients read.");
+  }
   const auto takers =
       those(key_report, [](const Holder& one) { return must_take(one) && !cannot_receive(one); });
   const auto frozen = those(key_report, [&](const Holder& one) {
@@ -261,7 +288,8 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.front() += " " + s_of(takers, " will receive it in the next repair.",
                                 " will receive it in the next repair.");
   }
-  if ((has_winner || key_report.has_elements) && !frozen.empty()) {
+  if ((has_winner || key_report.has_elements || differs_under_rule(key_report)) &&
+      !frozen.empty()) {
     lines.push_back(s_of(frozen,
                          " is frozen and receives no records until you run `starling node thaw`.",
                          " are frozen and receive no records until you run `starling node thaw`."));
@@ -296,6 +324,7 @@ std::string next_step(const KeyReport& key_report) {
     return "starling conflicts rescue list";
   const auto* differs = [&]() -> const Holder* {
     for (const auto& holder : key_report.holders) {
+      if (holder.verdict == "ruled") continue;
       if (!holder.is_self && holder.verdict != "wins" && holder.verdict != "agrees") return &holder;
     }
     return nullptr;
@@ -307,7 +336,8 @@ std::string next_step(const KeyReport& key_report) {
                           });
   const auto& space = key_report.space;
   const auto database = space.starts_with("db") ? " --db " + shell_word(space.substr(2)) : "";
-  if (!key_report.are_elements_equal || key_report.are_elements_partial) {
+  if (!key_report.are_elements_equal || key_report.are_elements_partial ||
+      differs_under_rule(key_report)) {
     return "starling diff --all" + database + " --prefix " + shell_word(key_report.key) +
            (is_blocked ? "        starling doctor" : "");
   }

@@ -16,7 +16,7 @@ struct Holder {
   std::string name;
   bool is_self = false;
   std::string answer;   // found absent corrupt loading busy unlinked silent omitted
-  std::string verdict;  // wins loses lacks agrees corrupt unknown
+  std::string verdict;  // wins loses ruled lacks agrees corrupt unknown
   std::string because;  // Why its record loses: as KeyReport::rule.
   std::string hlc;      // "<milliseconds>+<logical>"; empty: no record.
   std::string origin;
@@ -36,6 +36,11 @@ struct Holder {
   std::string sum{};           // The number that they read, if it has increments.
   std::string disk_problem{};  // From the member list: see disk_problem() in client/roster.h.
   std::string id{};
+  // If the verdict is "ruled": the member's rule, the number of concurrent writes beside its
+  // record, and the hash of the value that clients read.
+  std::string conflict_rule{};
+  std::uint64_t siblings = 0;
+  std::string reads_hash{};
 };
 
 struct KeyReport {
@@ -44,6 +49,7 @@ struct KeyReport {
   // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is
   // "only" if there is one version, "nobody" if no member has a record, and "unknown" if none was
   // found but some may have one. "deleted": a later SET or DEL of the key has ended the element.
+  // "conflict_rule": a conflict rule decides, so no record is named as the winner.
   std::string rule;
   bool is_below_horizon = false;
   std::string horizon;
