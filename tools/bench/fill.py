@@ -62,7 +62,8 @@ def fill(cluster, records, has_clients):
     clients = has_clients and OtherClient(sender.redis_port, lambda _, is_over: use(AnyConnection(sender), is_over))
     began = time.monotonic()
     receiver.start().wait_ready().cli("redis", "STARLING", "JOIN", sender.invitation(), check=True)
-    wait_until(lambda: receiver.name in sender.members(), 60, "the join")
+    # The receiver restarts after it enters the roster, and serves no metrics meanwhile.
+    wait_until(lambda: sender.members().get(receiver.name, {}).get("linked"), 60, "the link to the receiver")
     # A command would count as a client of the receiver, which then paces the repair.
     wait_until(lambda: metric(receiver, 'exchange_records_total{direction="in"') >= records, 3600, "all records", interval=0.25)
     took = time.monotonic() - began

@@ -278,7 +278,13 @@ verb_bench() {
     need_packages_of "$top/tools/manual/benchmarks.py"
     exec python3 -B "$top/tools/manual/benchmarks.py"
   fi
-  verb_build benchmarks starlingd starling
+  targets=
+  for source in "$top"/tools/bench/*_bench.cc; do
+    name=$(basename "$source" _bench.cc)
+    ! is_wanted "$name" "$@" || targets="$targets starling_bench_$name"
+  done
+  # shellcheck disable=SC2086  # A list of words.
+  verb_build starlingd starling $targets
   cd "$top" || exit
   ran=
   failed=
