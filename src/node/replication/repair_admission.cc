@@ -52,6 +52,13 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
     }
   }
   if (storage_.stability.is_current()) return;
+  // If all peers are behind too, asking them would only repeat the same repairs.
+  bool has_current_peer = false;
+  for (const auto peer : shared_.links.up()) {
+    const auto* const member = members.members().find(peer);
+    has_current_peer |= member != nullptr && (member->condition & condition::behind) == 0;
+  }
+  if (!has_current_peer) return;
   for (const auto id : storage_.stability.membership_history().members()) {
     const auto* const member = id == options_.id ? nullptr : members.members().find(id);
     if (member != nullptr && (member->condition & no_room) != 0) return seek_current_peer();
