@@ -74,8 +74,12 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
   const bool is_delete = !before || before->stamp != after.stamp;
   const bool had_value = before && !before->tombstone;
   if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {
-    changed_.changes.push_back({key, has_siblings(key) ? How::written : How::deleted});
     shrunk_.erase(key);
+    if (!has_siblings(key)) return changed_.changes.push_back({key, How::deleted});
+    // The siblings may all be dead, so the lookup chooses the event.
+    auto& check = checks_[key];
+    check.may_seem_present = check.may_seem_absent = true;
+    check.found.reset();
   }
 }
 
@@ -87,7 +91,9 @@ void KeyChanges::on_sibling_removed(const core::Bytes& base) {
   const auto type = collection.state().type;
   const bool is_gone = type == types::Type::none && !collection.longest_combined();
   if (transaction.lacks_records()) {
-    changed_.has_more = true;
+    auto& check = checks_[base];
+    check.may_seem_present = check.may_seem_absent = true;
+    check.found.reset();
   } else if (type <= types::Type::string) {
     changed_.changes.push_back({base, is_gone ? How::deleted : How::written});
   }
@@ -282,21 +288,28 @@ void KeyChanges::plan_check(const ports::Change& change) {
   check.found.reset();
 }
 
-// Sets Check::found, immediately if the records are in memory. No transaction may be open.
+// Sets Check::found, immediately if the records are in memory and stored. No transaction may be
+// open.
 void KeyChanges::look_up(const core::Bytes& base, replica::WorkingSet working_set) {
   auto& check = checks_.at(base);
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::admitted);
   auto& collection = transaction.collection(base);
-  const auto state = collection.state();
+  auto state = collection.state();
+  if (state.type == types::Type::none && collection.longest_combined())
+    state.type = types::Type::string;
   const auto how = state.type == types::Type::none     ? How::deleted
                    : state.type != types::Type::string ? How::element_written
                    : collection.entry().is_empty()     ? How::written
                                                        : How::incremented;
   const bool is_known = !transaction.lacks_records();
+  // A change that is not stored yet will have its own event, which this one must not anticipate.
+  const bool is_early = transaction.has_read_unwritten() &&
+                        (how == How::deleted ? check.may_seem_present : check.may_seem_absent);
   replica::Lacks lacks;
   transaction.drop(&lacks);
-  if (is_known) check.found = KeysChanged::Change{base, how, 0, state.type};
+  if (is_known && !is_early) check.found = KeysChanged::Change{base, how, 0, state.type};
+  if (lacks.refusal) check.may_seem_present = check.may_seem_absent = false;
   check.is_waiting = !is_known && !lacks.refusal;
   if (!check.is_waiting) return;
   auto needs = working_set.extend(std::move(lacks));
@@ -322,12 +335,12 @@ void KeyChanges::run_checks() {
     if (!check.found && !check.is_waiting && (check.may_seem_present || check.may_seem_absent))
       look_up(base, replica::WorkingSet{});
     if (check.found) {
-      const bool is_misleading = check.found->how == How::deleted
-                                     ? check.may_seem_present && !has_siblings(base)
-                                     : check.may_seem_absent;
+      const bool is_misleading =
+          check.found->how == How::deleted ? check.may_seem_present : check.may_seem_absent;
       if (is_misleading) changed_.changes.push_back(*check.found);
     }
-    at = check.is_waiting ? std::next(at) : checks_.erase(at);
+    const bool is_open = !check.found && (check.may_seem_present || check.may_seem_absent);
+    at = check.is_waiting || is_open ? std::next(at) : checks_.erase(at);
   }
 }
 

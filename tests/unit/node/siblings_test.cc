@@ -188,6 +188,21 @@ TEST_CASE("a delete that removes only a sibling has an event") {
   CHECK(last_event(pair.b, "r:n") == KeysChanged::How::deleted);
 }
 
+TEST_CASE("concurrent deletes under a rule end with the event of a delete") {
+  RuledPair pair{Kind::max};
+  pair.a.set("r:n", "1");
+  pair.pass(5s);
+  pair.a.deliver(Listen{.to_changes = true});
+  pair.partition();
+  pair.a.set("r:n", "2");
+  pair.a.del("r:n");
+  pair.pass(1s);
+  pair.b.del("r:n");
+  pair.rejoin();
+  CHECK(pair.read("r:n") == "(none)");
+  CHECK(last_event(pair.a, "r:n") == KeysChanged::How::deleted);
+}
+
 TEST_CASE("a delete removes what it had seen") {
   RuledPair pair{Kind::together};
   pair.a.set("r:cart", "tea");
