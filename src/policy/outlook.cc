@@ -43,9 +43,10 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
   const bool is_whole = first_ms <= node.in_stamps(first_start).ms + start_ms_max &&
                         unreadable_ms <= readable_ms + start_ms_max;
   return {.value = readable_ms,
-          .about = is_whole            ? "(since the first start)"
-                   : unreadable_ms > 0 ? "(excluding gaps)"
-                                       : "",
+          .about = node.history.has_erased_prefix ? "(except for erased prefixes)"
+                   : is_whole                     ? "(since the first start)"
+                   : unreadable_ms > 0            ? "(excluding gaps)"
+                                                  : "",
           .is_enough = is_whole};
 }
 

@@ -175,6 +175,7 @@ struct HistoryStatus {
   std::vector<Point> points{};
   // Within the reach: the time in gaps.
   std::uint64_t unreadable_seconds = 0;
+  bool has_erased_prefix = false;  // Within the reach.
 };
 
 // See node/roster/readiness_tracker.h.

@@ -233,6 +233,8 @@ HistoryStatus Past::status() const {
   for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
   status.unreadable_seconds = unreadable_seconds(
       {status.reach.back(), core::cut_of(shared_.clock.hlc())}, recorder.ledger());
+  for (const auto& one : shared_.erasures)
+    status.has_erased_prefix |= core::cut_of(one.at) > status.reach.back();
   if (points_.empty()) return status;
   auto node = circumstances();
   node.ledger.excluded = node.ledger.readmitted = 0;  // A point concerns all databases.

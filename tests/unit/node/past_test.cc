@@ -267,6 +267,7 @@ TEST_CASE_FIXTURE(Members, "refused rumours leave a gap, which ends with their r
   CHECK(status().unreadable_seconds == gap.end.second - gap.first.second);
   b.deliver(HistoryRules{{}, {{core::range_of_prefix("k", 0).begin, core::end_of(after)}}});
   CHECK(status().unreadable_seconds == gap.end.second - gap.first.second);
+  CHECK(status().has_erased_prefix);
   b.deliver(HistoryRules{{}, {{core::Bytes{}, core::end_of(after)}}});
   CHECK(status().reach.back().second == after.second);
 }
