@@ -196,6 +196,20 @@ TEST_CASE("a host that rejoins becomes current while another member has no disk 
   CHECK(disks.status(2).live_records[0] == disks.status(0).live_records[0]);
 }
 
+TEST_CASE("a host that rejoins becomes current while another member is offline") {
+  SmallDisks disks{{.hosts = 3}, {1}};
+  auto& fleet = disks.fleet;
+  fleet.kill(1);
+  disks.write_live(0, 10);
+  fleet.run_for(10s);
+  fleet.kill(0);
+  fleet.start(0);
+  fleet.run_for(1min);
+  fleet.rejoin(2, 0);
+  fleet.run_for(3min);
+  CHECK(disks.status(2).is_current);
+}
+
 TEST_CASE("more space helps a full shop after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);

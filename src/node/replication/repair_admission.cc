@@ -52,16 +52,12 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
     }
   }
   if (storage_.stability.is_current()) return;
-  // If all peers are behind too, asking them would only repeat the same repairs.
-  bool has_current_peer = false;
-  for (const auto peer : shared_.links.up()) {
-    const auto* const member = members.members().find(peer);
-    has_current_peer |= member != nullptr && (member->condition & condition::behind) == 0;
-  }
-  if (!has_current_peer) return;
   for (const auto id : storage_.stability.membership_history().members()) {
-    const auto* const member = id == options_.id ? nullptr : members.members().find(id);
-    if (member != nullptr && (member->condition & no_room) != 0) return seek_current_peer();
+    if (id == options_.id) continue;
+    const auto* const member = members.members().find(id);
+    const bool is_available = member != nullptr && (member->condition & no_room) == 0 &&
+                              member->state == membership::MemberState::alive;
+    if (!is_available) return seek_current_peer();
   }
 }
 

@@ -27,6 +27,7 @@ namespace {
 // Nodes that join together mostly become current within this time.
 constexpr std::chrono::seconds both_behind_timeout{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
+constexpr std::chrono::seconds ask_if_current_pause{30};
 
 // Expired data counts as the number of tombstones that would take the same space.
 std::uint64_t tombstones_to_purge(const replica::Storage& storage) {
@@ -183,8 +184,8 @@ void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontie
   }
 }
 
-// This node is behind, and may never cover a member that is also behind or has no disk space. Only
-// a repair tells whether a peer with an equal root is current.
+// This node is behind, and may never cover a member that is offline, has no disk space or is also
+// behind. Only a repair tells whether a peer with an equal root is current.
 void Sessions::seek_current_peer() {
   const auto now = clock_.instant();
   if (!ask_if_current_at_) ask_if_current_at_ = now + both_behind_timeout;
@@ -197,7 +198,10 @@ void Sessions::seek_current_peer() {
   }
   if (equal.empty()) return;
   const auto next = std::ranges::upper_bound(equal, asked_if_current_);
-  ask_if_current(next == equal.end() ? equal.front() : *next);
+  const auto peer = next == equal.end() ? equal.front() : *next;
+  // All peers may stay behind for a long time, so pause after each round.
+  if (peer == equal.back()) ask_if_current_at_ = now + ask_if_current_pause;
+  ask_if_current(peer);
 }
 
 void Sessions::ask_if_current(core::NodeId peer) {
