@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/siblings.h"
 #include "node/limits.h"
 #include "stability/replacement.h"
 
@@ -303,6 +304,12 @@ void KeyChanges::look_up(const core::Bytes& base, replica::WorkingSet working_se
                    : collection.entry().is_empty()     ? How::written
                                                        : How::incremented;
   const bool is_known = !transaction.lacks_records();
+  // The key has expired only just now, and ExpiryWatch has yet to report it.
+  if (const auto& entry = collection.entry(); is_known && how == How::deleted &&
+                                              entry.has_expired &&
+                                              entry.hidden_since_ms > replica_.written_since_ms()) {
+    check.may_seem_present = false;
+  }
   // A change that is not stored yet will have its own event, which this one must not anticipate.
   const bool is_early = transaction.has_read_unwritten() &&
                         (how == How::deleted ? check.may_seem_present : check.may_seem_absent);
@@ -382,17 +389,27 @@ bool KeyChanges::has_siblings(core::BytesView key) const {
 // reported as expired when the last of them has.
 void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                                  const std::vector<core::Bytes>& writes) {
+  std::vector<const core::Record*> found;
+  for (const auto& write : writes) {
+    const auto& stored = storage_.records.pinned(write);
+    if (stored.presence == ports::Presence::found) found.push_back(&stored.record);
+  }
+  const auto current = core::survivors(found);
+  auto& check = checks_[record];
+  check.found.reset();
   std::pair<std::uint64_t, core::Bytes> last;
   for (const auto& write : writes) {
     const auto& stored = storage_.records.pinned(write);
     const auto& head = stored.record.head;
-    if (stored.presence != ports::Presence::found || head.tombstone) continue;
+    if (!std::ranges::contains(current, &stored.record) || head.tombstone) continue;
     if (head.is_live(clock_.hlc().ms())) {
       return changed_.changes.push_back({record, How::written});
     }
     last = std::max(last, {head.expiry_ms, write});
   }
-  if (last.second == key) changed_.changes.push_back({record, How::expired});
+  if (last.second == key) return changed_.changes.push_back({record, How::expired});
+  // `key` may have replaced a live value after the last expiry was reported.
+  check.may_seem_present |= last.first <= replica_.written_since_ms();
 }
 
 }
