@@ -233,7 +233,7 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
   fleet.host(0).put_image(nullptr);
   fleet.host(0).join(fleet.host(1));
   fleet.start(0);
-  // The new office usually becomes current at the end of its first sync. Let that attempt fail.
+  // The new office usually becomes current by itself. Let its attempts fail until the shop waits.
   fleet.alter_frame = [](std::size_t to, node::Frame& frame) {
     auto* const reply =
         std::get_if<reconcile::ProbeReply>(std::get_if<reconcile::Message>(&frame.body));
@@ -241,7 +241,6 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
       reply->is_current = false;
   };
   fleet.run_for(1min);
-  fleet.alter_frame = {};
   REQUIRE_FALSE(fleet.host(0).status()->is_current);
   fleet.network().block(3, 1);
   fleet.network().block(1, 3);
@@ -249,6 +248,7 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
   fleet.run_for(30s);
   CHECK(fleet.host(3).status()->live_records[0] == 0);
   CHECK(fleet.host(3).node().is_loading());
+  fleet.alter_frame = {};
   CHECK(fleet.run_until([&] { return fleet.host(3).status()->is_ready(); }, 3min));
   CHECK(fleet.host(3).status()->live_records[0] == 1);
 }
