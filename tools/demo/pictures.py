@@ -11,7 +11,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from browser import Browser  # noqa: E402
 from cluster import TOP, Cluster  # noqa: E402
 
-PICTURES = {"page.png": {"width": 1140, "height": 600},
+PICTURES = {"page.png": {"width": 1340, "height": 605},
             "page-phone.png": {"width": 375, "height": 812, "scheme": "dark", "touch": True}}
 
 
