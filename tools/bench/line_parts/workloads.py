@@ -18,7 +18,8 @@ IDLE = 120
 WARM_UP, WRITING = 4, 24
 OUTAGE = 65  # Valkey gives a connection up after 60.
 AFTERMATH = 8  # Acknowledgements and comparisons that follow a transfer belong to its cost.
-SETTLING, SETTLING_OF_STAR = 20, 70
+SETTLING = 20
+SETTLING_OF_STAR = 130  # A new spoke tests twice whether it can accept connections, which is not idle traffic.
 
 
 def sleep_until(moment):
