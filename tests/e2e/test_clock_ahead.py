@@ -130,7 +130,7 @@ def unseen_correction(cluster, clock):
         forget(b, former)
     with checks.case("without NTP, it goes back when the operator says so"):
         former = write_ahead_and_reboot(cluster, clock, "second")
-        follow({"here": b}, "clocks.md", "Choose a side")
+        follow({"here": b}, "clocks.md", "Choose which clock to trust")
         wait_new_id(b, former)
         cluster.wait_equal()
         contains(b.cli("conflicts", "rescue", "list").stdout, "first", "second")

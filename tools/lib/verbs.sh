@@ -163,7 +163,7 @@ fetch() { # Downloads the files of the demonstration now, because it later runs 
 step_prepare_up() {
   step_prepare_image
   if grep -qx 'STARLING_ROCKSDB:FILEPATH=' "$top/build/release/CMakeCache.txt"; then
-    say "to save several minutes, this build uses Debian's RocksDB, so writes take about a third more CPU time;"
+    say "to save several minutes, this build uses Debian's RocksDB, which makes writes slower;"
     say "tools/dev bench, image, package and release compile an optimised RocksDB instead"
   fi
   fetch

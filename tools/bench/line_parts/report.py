@@ -55,7 +55,7 @@ def replace_section(path, heading, text):
 
 
 def measured_commit():
-    return run("git", "-C", TOP, "log", "-1", "--format=%h", "--", "src", "schema").stdout.strip()
+    return run("git", "-C", TOP, "log", "-1", "--format=%h", "--", "src", "schema", ":!*.md").stdout.strip()
 
 
 def publish(results, commit):
