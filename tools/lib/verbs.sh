@@ -13,7 +13,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   release [--packages LIST] build the release files for amd64 and arm64 in build/dist; pass the
                             build-packages.txt of an earlier build to reproduce it exactly
   test quick                run tidy, the unit tests for changed directories, and 20 simulations
-  test                      run the tests required for a merge (about 45 minutes on two cores after "up")
+  test                      run the tests required for a merge (about 47 minutes on two cores after "up")
   soak [PART...]            run the long tests with new seeds and print a summary
                             (--minutes N, --seed N, --list)
   test unit [DIR...]        run the unit tests of all or some directories in src/, with sanitizers
