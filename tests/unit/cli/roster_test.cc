@@ -76,7 +76,7 @@ TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
 TEST_CASE("a stopped member counts like a dead one, and a single node is equal") {
   auto gone = other("edge-b", std::nullopt);
   gone.state = "left";
-  CHECK(verdict_on({gone}, true).doubts.at(0).why.starts_with("it is stopped"));
+  CHECK(verdict_on({gone}, true).doubts.at(0).why.starts_with("stopped: "));
   CHECK(verdict_on({gone}, false).ignored.at(0).name == "edge-b");
   CHECK(verdict_on({}).members == 1);
 }

@@ -75,7 +75,7 @@ std::string why_not_equal(const Member& member, std::uint64_t cut, const std::st
     const auto heard = member.heard_ago_ms
                            ? "last seen " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
                            : std::string{"not seen since this node started"};
-    return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
+    return (member.state == "left" ? "stopped" : member.state) + ": " + heard;
   }
   if (!member.equal_at) {
     return (member.differs ? "differs, never seen in sync" : "not compared yet") + causes;

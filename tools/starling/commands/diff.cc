@@ -111,7 +111,7 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
     end.failure = {
         escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
         why.contains("no link")
-            ? "starling members   (diff reaches at most two hops; compare one hop at a time)"
+            ? "starling members   (the member may be stopped, unreachable, or over two hops away)"
             : "the same command again, then starling status"};
   }
   return end;
