@@ -180,17 +180,20 @@ TEST_CASE("with more space, a full office passes on the writes and deletes of it
   disks.check_recovery();
 }
 
-TEST_CASE("a host that rejoins becomes current while another member has no disk space") {
-  SmallDisks disks{{.hosts = 3}, {1}};
-  auto& fleet = disks.fleet;
-  disks.write_live(0, 600);
+// Host 2 rejoins. After a restart, its inviter has no frontier of host 1 to share.
+void rejoin_through_restarted_inviter(Fleet& fleet) {
   fleet.run_for(10s);
-  // After a restart, the inviter has no frontier of the full member to share.
   fleet.kill(0);
   fleet.start(0);
   fleet.run_for(1min);
   fleet.rejoin(2, 0);
   fleet.run_for(3min);
+}
+
+TEST_CASE("a host that rejoins becomes current while another member has no disk space") {
+  SmallDisks disks{{.hosts = 3}, {1}};
+  disks.write_live(0, 600);
+  rejoin_through_restarted_inviter(disks.fleet);
   REQUIRE(disks.status(1).live_records[0] < disks.status(0).live_records[0]);
   CHECK(disks.status(2).is_current);
   CHECK(disks.status(2).live_records[0] == disks.status(0).live_records[0]);
@@ -198,15 +201,9 @@ TEST_CASE("a host that rejoins becomes current while another member has no disk 
 
 TEST_CASE("a host that rejoins becomes current while another member is offline") {
   SmallDisks disks{{.hosts = 3}, {1}};
-  auto& fleet = disks.fleet;
-  fleet.kill(1);
+  disks.fleet.kill(1);
   disks.write_live(0, 10);
-  fleet.run_for(10s);
-  fleet.kill(0);
-  fleet.start(0);
-  fleet.run_for(1min);
-  fleet.rejoin(2, 0);
-  fleet.run_for(3min);
+  rejoin_through_restarted_inviter(disks.fleet);
   CHECK(disks.status(2).is_current);
 }
 

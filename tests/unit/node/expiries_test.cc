@@ -168,6 +168,30 @@ TEST_CASE("a key that ends before the store has it is told of all the same") {
   CHECK(events_of(host, "key") == std::vector{How::created, How::expired});
 }
 
+TEST_CASE("a hash that expires while a peer's field is being stored is not reported as deleted") {
+  FakePair pair;
+  pair.start();
+  pair.pass(5s);
+  const auto write_field = [&](const std::string& name) {
+    const auto key = core::encode_key("key");
+    pair.a.call({key}, true, [&](RecordAccess& records) {
+      records.collection(key).put(types::Type::hash, {name, "value"});
+      return core::Bytes{};
+    });
+    pair.pass(100ms, 10ms);
+  };
+  write_field("first");
+  end_at(pair.a, "key", static_cast<std::uint64_t>(pair.a.now.wall.ms) + 1'000);
+  pair.pass(500ms);
+  listen(pair.b);
+  pair.b.takes_batches = false;
+  write_field("second");
+  pair.b.now = testing::after(pair.b.now, 500ms);
+  take_stalled(pair.b);
+  pair.b.pass(1s);
+  CHECK(events_of(pair.b, "key") == std::vector{How::element_written, How::expired});
+}
+
 TEST_CASE("an expiry is reported on time after the wall clock was set back") {
   Host host;
   listen(host);

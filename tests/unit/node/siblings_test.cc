@@ -114,6 +114,32 @@ TEST_CASE("a key with several writes expires when the last of them does") {
   CHECK(last_event(pair.b, "r:key") == How::expired);
 }
 
+TEST_CASE("a late expiry that leaves no value under a rule is reported as a delete") {
+  RuledPair pair{Kind::together};
+  pair.b.deliver(Listen{.to_changes = true});
+  const auto key = core::encode_key("r:key");
+  const auto sibling_expiry_ms = static_cast<std::uint64_t>(pair.b.now.wall.ms) + 40'000;
+  pair.partition();
+  pair.b.call({key}, true, [&](RecordAccess& records) {
+    records.put(key, "expiring", sibling_expiry_ms);
+    return core::Bytes{};
+  });
+  pair.pass(1s);
+  pair.a.set("r:key", "lasting");
+  pair.rejoin();
+  pair.partition();
+  pair.pass(15s);
+  REQUIRE(pair.read("r:key") == "lasting");
+  // The sibling remains the last write to expire, and its event has been sent already.
+  pair.a.call({key}, true, [&](RecordAccess& records) {
+    CHECK(records.amend(key, sibling_expiry_ms - 1'000));
+    return core::Bytes{};
+  });
+  pair.rejoin();
+  CHECK(pair.read("r:key") == "(none)");
+  CHECK(last_event(pair.b, "r:key") == KeysChanged::How::deleted);
+}
+
 TEST_CASE("events tell of a key that a delete had not seen, and of its end") {
   using How = KeysChanged::How;
   RuledPair pair{Kind::together};
