@@ -56,6 +56,15 @@ def program_itself(node):
     with checks.case("version"):
         contains(cli(node, "version").decode(), "starling 0.")
         equal(lines(cli(node, "version", "--json"))[0]["type"], "version")
+    with checks.case("output that cannot be written: exit 2, with a message unless the pipe was closed"):
+        reader, writer = os.pipe()
+        os.close(reader)
+        with open("/dev/full", "wb") as full, open(writer, "wb") as closed:
+            for words in (["invite"], ["invite", "--quiet"], ["status"], ["--help"]):
+                for output, message in (full, "starling: cannot write: No space left on device\n"), (closed, ""):
+                    done = subprocess.run([node.cluster.binary("starling"), "--addr", node.socket_path, *words],
+                                          stdout=output, stderr=subprocess.PIPE, text=True, timeout=120)
+                    equal((done.returncode, done.stderr), (TROUBLE, message), words)
     with checks.case("no node at the address: exit 2, for a socket and for a port"):
         for address in ("/nowhere/resp.sock", "127.0.0.1:1"):
             cli(node, "--addr", address, "status", code=TROUBLE)

@@ -24,7 +24,6 @@ Outcome<Exit> perform(const Invocation& invocation) {
   Output output{invocation.look};
   const auto result = invocation.command.run({invocation.access, output});
   output.end_progress();
-  output.flush();
   return result;
 }
 
@@ -64,6 +63,7 @@ int main(int argc, char** argv) {
 
   const auto parsed = parse_command_line({argv + 1, argv + argc});
   const auto result = parsed ? perform(*parsed) : Outcome<Exit>{std::unexpected(parsed.error())};
+  Output::flush();
   if (!result) complain(result.error());
   return static_cast<int>(result ? *result : Exit::failure);
 }

@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <iostream>
 
+#include "tools/starling/format/output.h"
+
 namespace starling::cli {
 
 Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command) {
@@ -13,7 +15,7 @@ Outcome<bool> agreed(bool has_yes, const std::string& question, const std::strin
     return failure("this needs confirmation, but there is no terminal to prompt on; pass --yes",
                    command + " --yes");
   }
-  std::fflush(stdout);
+  Output::flush();
   std::fprintf(stderr, "%s Type yes to continue: ", question.c_str());
   std::string answer;
   return std::getline(std::cin, answer) && answer == "yes";

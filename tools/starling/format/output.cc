@@ -64,6 +64,11 @@ std::string without_passwords(std::string message) {
   return message;
 }
 
+[[noreturn]] void exit_on_write_error() {
+  if (errno != EPIPE) std::fprintf(stderr, "starling: cannot write: %s\n", std::strerror(errno));
+  std::_Exit(static_cast<int>(Exit::failure));
+}
+
 bool is_set(const char* variable) {
   const char* const value = std::getenv(variable);
   return value != nullptr && *value != '\0';
@@ -82,9 +87,7 @@ std::string Output::painted(Paint paint, std::string_view text) const {
 
 void Output::bytes(std::string_view data) {
   end_progress();
-  if (std::fwrite(data.data(), 1, data.size(), stdout) == data.size()) return;
-  if (errno != EPIPE) std::fprintf(stderr, "starling: cannot write: %s\n", std::strerror(errno));
-  std::_Exit(static_cast<int>(Exit::failure));
+  if (std::fwrite(data.data(), 1, data.size(), stdout) != data.size()) exit_on_write_error();
 }
 
 void Output::line(std::string_view text) {
@@ -97,9 +100,8 @@ void Output::value(std::string_view data) {
 }
 
 void Output::flush() {
-  if (std::fflush(stdout) == 0) return;
-  if (errno != EPIPE) std::fprintf(stderr, "starling: cannot write: %s\n", std::strerror(errno));
-  std::_Exit(static_cast<int>(Exit::failure));
+  // The error flag remembers a failed write whose data stdio has already discarded.
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) exit_on_write_error();
 }
 
 void Output::table(const std::vector<std::string>& header,
@@ -121,7 +123,7 @@ void Output::table(const std::vector<std::string>& header,
 
 void Output::note(std::string_view text) const {
   if (options_.is_quiet) return;
-  std::fflush(stdout);
+  flush();
   std::fprintf(stderr, "%s\n", without_passwords(std::string{text}).c_str());
 }
 

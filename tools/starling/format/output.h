@@ -36,7 +36,8 @@ class Output {
   void line(std::string_view text);
   // Writes a value byte for byte. On a terminal and with --plain: escaped, with a newline.
   void value(std::string_view bytes);
-  void flush();
+  // Ends the process if any write to stdout has failed.
+  static void flush();
   // Aligned columns under a header; with --plain, tabs and no header. The caller has escaped the
   // cells.
   void table(const std::vector<std::string>& header,
