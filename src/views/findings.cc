@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <optional>
 #include <ranges>
 
 #include "core/hybrid_clock.h"
@@ -228,6 +229,14 @@ void members(const Status& status, Findings& findings) {
     findings.push_back({"member", Level::warning, stopped + " shut down and did not reconnect",
                         "start or reconnect each host; it will catch up automatically"});
   }
+  const auto restarting = names_of_those(status, [](const MemberStatus& member) {
+    return member.state == MemberState::left && member.is_in_roster && !has_not_returned(member);
+  });
+  if (!restarting.empty()) {
+    findings.push_back({"member", Level::ok,
+                        (findings.size() == first ? summary + "; " : "") + restarting +
+                            " just shut down and may be restarting"});
+  }
   if (findings.size() == first) findings.push_back({"member", Level::ok, summary});
   if (shown <= rows_max) return;
   findings.insert(findings.begin() + static_cast<std::ptrdiff_t>(first),
@@ -316,7 +325,13 @@ void network(const Status& status, Findings& findings) {
         {"network", Level::ok, "other members relay traffic between this node and " + far, ""});
   }
   if (!tcp.empty() || !udp.empty() || !far.empty()) return;
-  findings.push_back({"network", Level::ok, "no ports appear to be blocked between members"});
+  // A blocked port can be the reason why a member does not respond.
+  const bool reaches_all = std::ranges::all_of(status.members, [](const MemberStatus& member) {
+    return member.is_self || !member.is_in_roster ||
+           (member.state == MemberState::alive && (member.is_linked || member.is_distant));
+  });
+  if (reaches_all && std::ranges::any_of(status.members, &MemberStatus::is_linked))
+    findings.push_back({"network", Level::ok, "no ports appear to be blocked between members"});
 }
 
 // What to do about a living member that is not equal.
@@ -324,7 +339,8 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   const auto there = "on " + called(member, status) + ": ";
   const auto diff = "starling diff " + called(member, status);
   if (status.is_frozen) return "starling node thaw; to list the keys: " + diff;
-  if (member.is_frozen) return there + "starling node thaw; to list the keys: " + diff;
+  if (member.is_frozen)
+    return there + "starling node thaw; on " + status.name + ", to list the keys: " + diff;
   if (member.obstacle == node::Obstacle::no_room)
     return "free up space on the disk that holds data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
@@ -394,6 +410,9 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
          "starling members"});
   }
   if (!shown.empty()) return;
+  if (status.members.size() <= 1)
+    return findings.push_back({"data", Level::ok, "there is no other member to compare with"});
+  if (equal == 0) return;
   const auto some = std::to_string(equal) + " of " + plural(others, "live member", "live members");
   const bool has_distant = std::ranges::any_of(status.members, [](const MemberStatus& member) {
     return member.is_distant && member.is_equal();
@@ -401,10 +420,6 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
   auto text = status.is_large || has_distant ? some + " are in sync with their neighbours"
                                              : "in sync with " + some;
   if (equal < others) text += "; " + std::to_string(others - equal) + " not compared yet";
-  if (others == 0) {
-    text = status.members.size() > 1 ? "no other member is available to compare with"
-                                     : "there is no other member to compare with";
-  }
   findings.push_back({"data", Level::ok, text});
 }
 
@@ -430,26 +445,37 @@ std::string offset_text(std::int64_t offset_ms) {
          (offset_ms > 0 ? " ahead of" : " behind");
 }
 
-HealthFinding clock(const Facts& facts) {
+std::optional<HealthFinding> clock(const Facts& facts) {
   const auto& status = facts.node;
   for (const auto& member : status.members) {
     if (!member.apart_ms) continue;
-    return {"clock", Level::failure,
-            "the time on " + called(member, status) + " is " + offset_text(*member.apart_ms) +
-                " this node's, so their data cannot converge",
-            "run timedatectl status on both hosts and correct whichever date is wrong; if the "
-            "times still differ: starling node clock --help"};
+    return HealthFinding{
+        "clock", Level::failure,
+        "the time on " + called(member, status) + " is " + offset_text(*member.apart_ms) +
+            " this node's, so their data cannot converge",
+        "run timedatectl status on both hosts and correct whichever date is wrong; if the "
+        "times still differ: starling node clock --help"};
   }
   const auto judged = judge(Check::clock, facts);
-  if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
+  if (status.members.size() <= 1)
+    return HealthFinding{"clock", Level::ok, "no other clock to compare with"};
+  if (!judged.about) return std::nullopt;
   const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);
   const auto offset = *farthest->offset_ms;
   const auto name = called(*farthest, status);
-  if (judged.result == policy::Result::pass)
-    return {"clock", Level::ok, "largest offset " + std::to_string(offset) + " ms, to " + name};
-  return {"clock", Level::warning,
-          "the clock on " + name + " is " + offset_text(offset) + " this host's",
-          "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
+  if (judged.result == policy::Result::pass) {
+    // The offsets of unreachable members may be outdated.
+    const bool is_recent = std::ranges::any_of(status.members, [](const MemberStatus& member) {
+      return !member.is_self && member.state == MemberState::alive && member.offset_ms;
+    });
+    if (!is_recent) return std::nullopt;
+    return HealthFinding{"clock", Level::ok,
+                         "largest offset " + std::to_string(offset) + " ms, to " + name};
+  }
+  return HealthFinding{
+      "clock", Level::warning,
+      "the clock on " + name + " is " + offset_text(offset) + " this host's",
+      "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
 std::string advice_about_disk(const Status& status) {
@@ -469,20 +495,19 @@ std::string advice_about_disk(const Status& status) {
 }
 
 // What the store needs decides the level, not the share that is free.
-HealthFinding disk(const Facts& facts, const std::string& data_dir) {
+std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_dir) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
-  if (judged.result == policy::Result::unknown)
-    return {"disk", Level::ok, "disk space has not been measured yet"};
+  if (judged.result == policy::Result::unknown) return std::nullopt;
   const auto text = std::to_string(judged.value) + " % of the disk is free";
   const auto fix = advice_about_disk(status);
   const auto path = data_dir.empty() ? "" : " (data_dir is " + data_dir + ")";
   if (status.is_disk_full)
-    return {"disk", Level::failure, text + ": writes are refused" + path, fix};
+    return HealthFinding{"disk", Level::failure, text + ": writes are refused" + path, fix};
   if (status.is_disk_tight)
-    return {"disk", Level::warning,
-            text + ": repair is limited to deletes and small backlogs" + path, fix};
-  return {"disk", Level::ok, text};
+    return HealthFinding{"disk", Level::warning,
+                         text + ": repair is limited to deletes and small backlogs" + path, fix};
+  return HealthFinding{"disk", Level::ok, text};
 }
 
 // Of the clients' connections.
@@ -733,8 +758,8 @@ std::string advice_about_holder(const Status& status) {
       member.obstacle == node::Obstacle::no_room_there)
     return advice_about_unequal(member, status);
   if (member.differs)
-    return "starling diff " + called(member, status) + "; on that host: starling doctor";
-  return "on that host: starling doctor";
+    return "on " + status.name + ": starling diff " + name + "; on " + name + ": starling doctor";
+  return "on " + name + ": starling doctor";
 }
 
 std::vector<core::Cut> lost_points(const node::HistoryStatus& status) {
@@ -763,9 +788,12 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   add_proxy_finding(from, findings);
   data(facts, sights, findings);
   refused(status, findings);
-  for (auto& finding : {clock(facts), disk(facts, from.daemon.data_dir), memory(facts),
-                        horizon(from), standing(status), frozen(status), certificate(from, now),
-                        rescue(status), conflicts(status), integrity(from)}) {
+  for (const auto& finding : {clock(facts), disk(facts, from.daemon.data_dir)}) {
+    if (finding) findings.push_back(*finding);
+  }
+  for (auto& finding :
+       {memory(facts), horizon(from), standing(status), frozen(status), certificate(from, now),
+        rescue(status), conflicts(status), integrity(from)}) {
     findings.push_back(finding);
   }
   if (!from.daemon.is_restored) findings.push_back(identity(from));

@@ -4,9 +4,20 @@
 
 #include <string>
 
+#include "tools/starling/format/output.h"
+
 namespace starling::cli::text_test {
 
 using namespace std::string_literals;
+
+TEST_CASE("a hint for another host does not get this node's address") {
+  set_hint_target(" --addr h:1", "");
+  CHECK(targeted("starling node thaw") == "starling --addr h:1 node thaw");
+  CHECK(targeted("on edge-c: starling node thaw") == "on edge-c: starling node thaw");
+  CHECK(targeted("on edge-c: starling node thaw; then: starling node verify")
+            .ends_with("# for this node, add --addr h:1"));
+  set_hint_target("", "");
+}
 
 TEST_CASE("a stamp is shown as a time of day, with its date when it is a day old") {
   CHECK(stamp_text("1800000000120+3", Milliseconds{5}) == "08:00:00.120 UTC");

@@ -133,11 +133,39 @@ TEST_CASE("a stopped member is reported unless it may just be restarting") {
   stopped.state = MemberState::left;
   stopped.is_linked = false;
   CHECK(worst_of(from, "member").level == Level::ok);
+  CHECK(worst_of(from, "member").text ==
+        "2 of 3 members are alive; edge-c just shut down and may be restarting");
   stopped.heard_ago = 2min;
   CHECK(worst_of(from, "member").level == Level::warning);
   CHECK(worst_of(from, "member").text == "edge-c shut down and did not reconnect");
   stopped.name = "edge-b";
   CHECK(worst_of(from, "identity").text == "two members are called edge-b");
+}
+
+TEST_CASE("a check that has no evidence is omitted instead of passing") {
+  auto from = healthy();
+  const auto has = [&](std::string_view topic) {
+    return std::ranges::contains(findings_of(from, {}, now), topic, &HealthFinding::topic);
+  };
+  for (const auto* topic : {"network", "data", "clock", "disk"}) CHECK(has(topic));
+  from.node.members[2].is_linked = false;
+  CHECK_FALSE(has("network"));
+  for (auto* member : {&from.node.members[1], &from.node.members[2]}) {
+    member->state = MemberState::dead;
+    member->is_linked = false;
+  }
+  from.node.disk_total_bytes = 0;
+  for (const std::string topic : {"network", "data", "clock", "disk"}) {
+    CAPTURE(topic);
+    CHECK_FALSE(has(topic));
+  }
+}
+
+TEST_CASE("advice for two hosts says where to run each command") {
+  auto from = healthy();
+  from.node.members[2].differs = from.node.members[2].is_frozen = true;
+  CHECK(worst_of(from, "data").fix ==
+        "on edge-c: starling node thaw; on edge-a, to list the keys: starling diff edge-c");
 }
 
 TEST_CASE("a node reports that it is isolated even if the others shut down cleanly") {

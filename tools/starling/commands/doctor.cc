@@ -111,10 +111,7 @@ Lines ports(const Settings& settings) {
 }
 
 // Who owns the data directory, and whether there is room. `service`: the user of the unit file.
-Line data_directory(const Settings& settings) {
-  const auto found = settings.find("data_dir");
-  if (found == settings.end()) return {"ok", "data", "not checked without a configuration"};
-  const auto& folder = found->second;
+Line data_directory(const std::string& folder) {
   struct stat status{};
   if (stat(folder.c_str(), &status) != 0) {
     return {"failure", "data", folder + ": " + std::strerror(errno),
@@ -142,12 +139,8 @@ Line data_directory(const Settings& settings) {
 }
 
 // A board without a battery for its clock boots in 1970, or when its image was made.
-Line host_clock(const Settings& settings) {
-  std::error_code error;
-  const auto found = settings.find("data_dir");
-  const auto written = found == settings.end() ? fs::file_time_type::min()
-                                               : fs::last_write_time(found->second, error);
-  if (!error && written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
+Line host_clock(fs::file_time_type written) {
+  if (written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
     return {"warning", "clock", "the system time is earlier than the node's last write",
             "correct the clock: timedatectl status, chronyc tracking"};
   }
@@ -242,10 +235,12 @@ Outcome<Exit> run(const Doctor& command, Context context) {
     lines.front() = {"ok", "config", "the node is running without " + command.config};
   }
   std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
-  if (is_down && !settings.empty()) {
+  if (is_down && settings.contains("data_dir")) {
     std::ranges::move(ports(settings), std::back_inserter(lines));
-    lines.push_back(data_directory(settings));
-    lines.push_back(host_clock(settings));
+    lines.push_back(data_directory(settings["data_dir"]));
+    std::error_code error;
+    const auto written = fs::last_write_time(settings["data_dir"], error);
+    if (!error) lines.push_back(host_clock(written));
   }
   return show_findings(lines, context.output);
 }
@@ -260,7 +255,8 @@ Command declare_doctor() {
 
 Start here when something is wrong. The command examines the configuration, ports, clock, disk,
 members and replication. It changes nothing, and works even while the node is down. Exits with 1
-if it finds a failure; warnings do not affect the exit code.
+if it finds a failure; warnings do not affect the exit code. A check is omitted if there is not
+enough information for it.
 
 Three other commands each answer one narrower question:
   starling health        Is this node ready for clients?

@@ -59,6 +59,13 @@ bool changes_something(std::string_view command) {
   return std::ranges::any_of(changing, [&](auto name) { return command.starts_with(name); });
 }
 
+// Whether `text` ends with "on HOST: ", which says where to run the command that follows.
+bool ends_with_host(std::string_view text) {
+  if (const auto clause = text.rfind("; "); clause != std::string_view::npos)
+    text.remove_prefix(clause + 2);
+  return text.starts_with("on ") && text.ends_with(": ") && std::ranges::count(text, ' ') == 2;
+}
+
 std::string without_passwords(std::string message) {
   for (const auto& argument : arguments_typed) message = without_password(message, argument);
   return message;
@@ -179,7 +186,7 @@ std::string targeted(std::string hint) {
   for (auto at = hint.find(program); at != std::string::npos; at = hint.find(program, at + 1)) {
     const auto before = hint.substr(0, at);
     const auto command = hint.substr(at + program.size());
-    if (!changes_something(command)) continue;
+    if (!changes_something(command) || ends_with_host(before)) continue;
     const bool stands_alone =
         at == 0 || before == "sudo " || (before.ends_with(gap) && !before.contains('\''));
     const bool names_host = command.substr(0, command.find_first_of(";'")).contains(" on ");

@@ -67,7 +67,8 @@ void hide_passwords_in(std::vector<std::string> arguments);
 void set_hint_target(std::string node, std::string database);
 // Keeps a suggested command that changes something from acting on the default node or database. A
 // command that stands alone gets the options. One in a sentence may be meant for another host, so
-// the options follow in a shell comment. `next` and `complain` call this themselves.
+// the options follow in a shell comment. One after "on HOST: " is for that host, and gets neither.
+// `next` and `complain` call this themselves.
 std::string targeted(std::string hint);
 // Prints an error and its remedy on stderr.
 void complain(const Failure& failure);
