@@ -256,8 +256,7 @@ constexpr std::array table{
             true},
     Setting{
         "resp", "script_steps", Shape::number, "5000000", "a whole number (10000 to 1000000000)",
-        "Abort a Lua script after this many steps. A million steps block all other clients for "
-        "about 8 ms, or for up to 0.3 s if they are spent on write commands",
+        "Abort a Lua script after this many steps. A running script blocks all other clients",
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},

@@ -42,12 +42,13 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
   // A young node cannot make up for a gap, so it passes while most of its past is readable.
   const bool is_whole = first_ms <= node.in_stamps(first_start).ms + start_ms_max &&
                         unreadable_ms <= readable_ms + start_ms_max;
-  return {.value = readable_ms,
-          .about = node.history.has_erased_prefix ? "(except for erased prefixes)"
-                   : is_whole                     ? "(since the first start)"
-                   : unreadable_ms > 0            ? "(excluding gaps)"
-                                                  : "",
-          .is_enough = is_whole};
+  std::string about = is_whole            ? "since the first start"
+                      : unreadable_ms > 0 ? "excluding gaps"
+                                          : "";
+  if (node.history.has_erased_prefix)
+    about += (about.empty() ? "" : ", ") + std::string{"except for erased prefixes"};
+  return {
+      .value = readable_ms, .about = about.empty() ? "" : "(" + about + ")", .is_enough = is_whole};
 }
 
 }

@@ -96,7 +96,7 @@ def play(cluster, disk):
 
     disk.fill()
     refusal = wait_until(writers[1].write, 30, "a refusal on edge-b")
-    contains(refusal, "ERR disk is ", " % full, so writes are refused")
+    contains(refusal, "ERR disk is ", " % full, so writes are refused", "refused too if the reserved space runs out")
     before = dict(writers[1].acknowledged)
     equal(missing(b, before), [], "what edge-b serves on a full disk")
     equal(b.http("/readyz")[0], 200, "readiness on a full disk")

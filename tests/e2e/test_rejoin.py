@@ -117,7 +117,9 @@ def beyond_window(cluster):
         for batch in batches:
             office.redis("DEL", *batch)
         wait_until(lambda: office.status()["tombstones"] == 0, 150, "the purge", 0.5)
-        contains(rejoin(cluster), f"{JOBS + 3:,} old records", "starling conflicts rescue list --all")
+        joined = rejoin(cluster)
+        contains(joined, f"{JOBS + 3:,} old records", "starling conflicts rescue list --all", "discard the keys that were deleted")
+        assert "apply --all" not in joined, joined
         equal(shop.redis("EXISTS", "sale", "offer", jobs[0]), 0)
         equal(listed(shop), unsent)
         equal(listed(shop, "--all"), sorted(unsent + jobs + ["cart", "offer", "queue"]))

@@ -18,7 +18,8 @@ constexpr std::string_view no_pops_while_behind =
     "hold jobs that have already run; see starling doctor";
 constexpr std::string_view no_pops_without_space =
     "ERR this host may not pop while its disk is almost full, because the worker could not record "
-    "the job and would lose it. Free up disk space; DEL, UNLINK and trims are accepted";
+    "the job and would lose it. Free up disk space; DEL, UNLINK and trims work until the "
+    "reserved space runs out";
 
 void refuse_pop(DataCall& call, core::BytesView error) {
   if (!call.records.lacks_records()) ++call.service.clients.rejected["pops"];

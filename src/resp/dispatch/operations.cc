@@ -70,7 +70,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
              " % full, so writes are refused until space is freed. DEL, UNLINK and trims are "
-             "accepted; see starling doctor";
+             "refused too if the reserved space runs out; see starling doctor";
     case node::Refusal::rules:
       return "ERR writes are refused because this node violates the fleet's rules; see starling "
              "health --spec";

@@ -89,6 +89,8 @@ TEST_CASE("a short history is enough only while it reaches back to the first sta
   status.history.unreadable_seconds = 3000;
   CHECK(measure_history(status, now).value == whole_ms - 3'000'000);
   CHECK_FALSE(measure_history(status, {now.ms - hour_ms}).is_enough);
+  status.history.has_erased_prefix = true;
+  CHECK(measure_history(status, now).about == "(excluding gaps, except for erased prefixes)");
 }
 
 }

@@ -292,8 +292,8 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(
         plural(rescued, "key", "keys") +
         " from this node went to the rescue list, because the other members may have deleted them. "
-        "To write them to the cluster, run: " +
-        targeted("starling conflicts rescue apply --all"));
+        "Review the list: discard the keys that were deleted, for example after the backup that "
+        "this node was restored from, and apply only the others");
   }
   if (unmarked > 0) {
     context.output.line(
