@@ -228,7 +228,7 @@ groups:
             The node will start accepting writes again automatically, without a restart.
 
       - alert: DiskNearlyFull
-        expr: starling_disk_tight == 1
+        expr: starling_disk_low == 1
         for: 5m
         labels: {severity: warning}
         annotations:

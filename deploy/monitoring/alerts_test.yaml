@@ -25,7 +25,7 @@ tests:
       - {series: 'starling_conflicts_last_hour{job="starling", instance="a"}', values: '3x120'}
       - {series: 'starling_conflict_alarm{job="starling", instance="a"}', values: '100x120'}
       - {series: 'starling_disk_full{job="starling", instance="a"}', values: '0x120'}
-      - {series: 'starling_disk_tight{job="starling", instance="a"}', values: '0x120'}
+      - {series: 'starling_disk_low{job="starling", instance="a"}', values: '0x120'}
       - {series: 'starling_loop_stall_seconds{job="starling", instance="a"}', values: '0.01x120'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 2h}
@@ -56,7 +56,7 @@ tests:
       - {series: 'starling_conflicts_last_hour{job="starling", instance="a"}', values: '99x420'}
       - {series: 'starling_conflict_alarm{job="starling", instance="a"}', values: '100x420'}
       - {series: 'starling_disk_full{job="starling", instance="a"}', values: '0x58 1x0 0x360'}
-      - {series: 'starling_disk_tight{job="starling", instance="a"}', values: '0x55 1x4 0x360'}
+      - {series: 'starling_disk_low{job="starling", instance="a"}', values: '0x55 1x4 0x360'}
       # One long stall.
       - {series: 'starling_loop_stall_seconds{job="starling", instance="a"}', values: '1x50 30x0 1x360'}
     promql_expr_test:
@@ -94,7 +94,7 @@ tests:
       - {series: 'starling_conflicts_last_hour{job="starling", instance="a"}', values: '3x59 100x400'}
       - {series: 'starling_conflict_alarm{job="starling", instance="a"}', values: '100x400'}
       - {series: 'starling_disk_full{job="starling", instance="a"}', values: '0x59 1x400'}
-      - {series: 'starling_disk_tight{job="starling", instance="a"}', values: '0x59 1x400'}
+      - {series: 'starling_disk_low{job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_loop_stall_seconds{job="starling", instance="a"}', values: '0.01x59 1.1x400'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 59m}

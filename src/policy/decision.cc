@@ -97,7 +97,7 @@ core::Result<void> check_limits(const Decision& decision) {
   if (decision.under.size() > lists_under_max) {
     return over(
         "more than 8 voter lists are undecided; approve the latest proposal, or run starling "
-        "policy voters propose --anew");
+        "policy voters propose --start-over");
   }
   for (const auto& list : decision.lists()) {
     if (list.size() < voters_min || list.size() > voters_max) {

@@ -266,7 +266,7 @@ core::Result<void> Voting::may_sign(const VotingPort& port, const SignedDecision
   if (!std::ranges::includes(proposal.under, binding_lists())) {
     if (proposal.under.size() == lists_under_max)
       return vote_refusal(
-          "more than 8 voter lists are undecided; run starling policy voters propose --anew");
+          "more than 8 voter lists are undecided; run starling policy voters propose --start-over");
     return vote_refusal(proposal.title() +
                         " omits a voter list that this voter follows or has signed; propose the "
                         "change again on this voter");

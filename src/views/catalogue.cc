@@ -625,7 +625,7 @@ constexpr Metric rows[] = {
           }),
     gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
           status<&Status::is_disk_full>),
-    gauge("disk_tight", Unit::flag,
+    gauge("disk_low", Unit::flag,
           "1 while the node accepts only deletes and small backlogs from repair, because the disk "
           "is nearly full.",
           status<&Status::is_disk_tight>),

@@ -288,11 +288,9 @@ void conditions(const Status& status, Findings& findings) {
              !is_implied(flag, member);
     });
     if (names.empty()) continue;
-    findings.push_back(
-        {"member", Level::warning,
-         names + " reported a problem: " +
-             std::string{flag == membership::condition::disk_tight ? "low on disk space" : words},
-         "on that host: starling doctor"});
+    findings.push_back({"member", Level::warning,
+                        names + " reported a problem: " + std::string{words},
+                        "on that host: starling doctor"});
   }
 }
 
@@ -567,19 +565,17 @@ HealthFinding horizon(const Measurements& from) {
               ", and until all members have them"};
 }
 
-HealthFinding standing(const Status& status) {
+HealthFinding sync_state(const Status& status) {
   // The advice below would found a second cluster.
   if (status.awaits_cluster())
-    return {"standing", Level::warning, "this node has no data yet", "see the node check"};
+    return {"sync", Level::warning, "this node has no data yet", "see the node check"};
   if (status.first_sync) {
-    return {"standing", Level::warning,
-            "this node may be missing keys until its first sync finishes",
+    return {"sync", Level::warning, "this node may be missing keys until its first sync finishes",
             "keep it connected to a ready member (to serve clients without one, set [resp] "
             "serve_while_loading); only if all ready members are lost: starling node adopt"};
   }
-  if (status.is_current)
-    return {"standing", Level::ok, "this node has not missed any purged deletes"};
-  return {"standing", Level::warning,
+  if (status.is_current) return {"sync", Level::ok, "this node has not missed any purged deletes"};
+  return {"sync", Level::warning,
           "this node is behind and will not send old records until it has caught up",
           "wait for the other members; only if no up-to-date member remains: starling node adopt"};
 }
@@ -647,7 +643,7 @@ HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
   if (metrics.alive < metrics.needed) {
     return {"voters", Level::warning, alive + lost,
             "start the voters listed by starling policy voters; if they are lost: starling policy "
-            "voters propose --anew"};
+            "voters propose --start-over"};
   }
   if (metrics.lost_keys > 0)
     return {
@@ -792,7 +788,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
     if (finding) findings.push_back(*finding);
   }
   for (auto& finding :
-       {memory(facts), horizon(from), standing(status), frozen(status), certificate(from, now),
+       {memory(facts), horizon(from), sync_state(status), frozen(status), certificate(from, now),
         rescue(status), conflicts(status), integrity(from)}) {
     findings.push_back(finding);
   }

@@ -27,7 +27,7 @@ std::string_view name_of(Outcome outcome) {
     case Outcome::ahead:
       return "ahead";
     case Outcome::misfit:
-      return "misfit";
+      return "wrong_type";
     case Outcome::corrupt:
       return "corrupt";
     case Outcome::written:
@@ -106,7 +106,7 @@ std::string not_rescued_json(core::BytesView key) {
 
 std::string rescue_summary_json(const RescueSummary& summary) {
   Json json{{"type", "summary"},
-            {"act", summary.act},
+            {"action", summary.act},
             {"shown", summary.shown},
             {"written", summary.written},
             {"discarded", summary.discarded},

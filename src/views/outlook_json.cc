@@ -72,8 +72,8 @@ std::string forecast_json(const Measurements& from, core::WallTime now) {
   disk["total"] = from.node.disk_total_bytes;
   disk["slope_known"] = outlook.knows_disk_slope;
   if (const auto& left = outlook.disk_full_in) {
-    disk["full_in_hours_least"] = left->least;
-    if (left->most) disk["full_in_hours_most"] = *left->most;
+    disk["full_in_hours_min"] = left->least;
+    if (left->most) disk["full_in_hours_max"] = *left->most;
   }
   json["disk"] = std::move(disk);
   json["keys"] = forecast_object(outlook.keys);

@@ -152,7 +152,7 @@ Json page_summary(const node::PastPage& past, core::Hlc now) {
   json["refused"] = !past.page || past.page->is_refused;
   if (past.written != core::Hlc{}) put_cut(json, "written_until_ms", core::cut_of(past.written));
   if (!past.page) {
-    json["obstacle"]["kind"] = hindrance_names[std::to_underlying(past.hindrance)];
+    json["reason"]["kind"] = hindrance_names[std::to_underlying(past.hindrance)];
     return json;
   }
   const auto& page = *past.page;
@@ -160,7 +160,7 @@ Json page_summary(const node::PastPage& past, core::Hlc now) {
   put_cut(json["reach"], "seconds_ms", page.reach[0]);
   put_cut(json["reach"], "hours_ms", page.reach[1]);
   put_cut(json["reach"], "days_ms", page.reach[2]);
-  if (page.obstacle) put_obstacle(json["obstacle"], *page.obstacle);
+  if (page.obstacle) put_obstacle(json["reason"], *page.obstacle);
   if (!page.plans.empty()) put_undo_counts(json["counts"], page.plans);
   return json;
 }

@@ -140,8 +140,8 @@ std::string precedents_json(const policy::Documents& documents, const node::Stat
     row["database"] = one.database;
     advice.push_back(std::move(row));
   }
-  return dump({{"type", "precedents"},
-               {"precedents", std::move(precedents)},
+  return dump({{"type", "conflict_rules"},
+               {"rules", std::move(precedents)},
                {"advice", std::move(advice)}});
 }
 

@@ -96,8 +96,8 @@ std::string tuning_json(const Measurements& from) {
     rows.push_back({{"name", name},
                     {"unit", unit},
                     {"value", value},
-                    {"least", least},
-                    {"most", most},
+                    {"min", least},
+                    {"max", most},
                     {"cause", cause},
                     {"setting", setting}});
   }

@@ -84,7 +84,7 @@ std::map<std::string, std::string> decision_contents(const policy::Decision& dec
 
 Json weights_json(const VoterList& list) {
   return {{"total", policy::total_weight(list)},
-          {"persons", policy::persons_weight(list)},
+          {"approval", policy::persons_weight(list)},
           {"quorum", policy::quorum_weight(list)}};
 }
 
@@ -95,7 +95,7 @@ const VoterList& approving_list(const SignedDecision& proposal, const FollowedDe
 
 std::string_view proposal_state(const SignedDecision& proposal, const FollowedDecision& followed) {
   if (followed && followed->hash == proposal.hash) return "in force";
-  if (proposal.is_first()) return proposal.is_carried() ? "carried" : "proposed";
+  if (proposal.is_first()) return proposal.is_carried() ? "passed" : "proposed";
   return policy::has_persons(proposal.persons(), approving_list(proposal, followed)) ? "approved"
                                                                                      : "proposed";
 }
@@ -112,7 +112,7 @@ std::string awaited_text(const SignedDecision& proposal, const VoterList& in_for
     if (policy::has_quorum(signers, list)) continue;
     for (const auto& [key, weight] : list) {
       if (!signers.contains(key))
-        names.insert(voter_name(key, status) + (reachable.contains(key) ? "" : " (away)"));
+        names.insert(voter_name(key, status) + (reachable.contains(key) ? "" : " (offline)"));
     }
     if (policy::has_quorum(reachable, list)) continue;
     advice = list == in_force || list == proposal.voters
@@ -120,7 +120,7 @@ std::string awaited_text(const SignedDecision& proposal, const VoterList& in_for
                  : ". The voter list of an earlier proposal also counts, because that proposal may "
                    "have passed";
     advice +=
-        ". Start the voters that are away; if they are lost: starling policy voters propose --anew";
+        ". Start the offline voters; if they are lost: starling policy voters propose --start-over";
   }
   std::string missing;
   for (const auto& name : names)
@@ -197,7 +197,7 @@ std::string progress_text(const SignedDecision& proposal, const FollowedDecision
   const auto share = ": " + to_string(policy::weight_of(proposal.signers(), list)) + " of " +
                      to_string(policy::total_weight(list));
   if (state == "in force") return head + share;
-  if (state == "carried")
+  if (state == "passed")
     return head + share + ". next, on every member: starling policy voters trust " + hash;
   if (state == "approved")
     return head + share + " have signed; " + awaited_text(proposal, list, status);
@@ -243,14 +243,14 @@ std::string proposal_json(const SignedDecision& proposal, const FollowedDecision
     const auto topic = "document " + key;
     if (before[topic] == after[topic]) after[topic] += "\n(with different timestamps)";
   }
-  json["changes"] = json["objections"] = Json::array();
+  json["changes"] = json["refusals"] = Json::array();
   for (const auto& [topic, text] : after) {
     if (before[topic] != text)
       json["changes"].push_back({{"topic", topic}, {"before", before[topic]}, {"after", text}});
   }
   for (const auto& [key, why] : objections) {
     if (!proposal.votes.contains(key))
-      json["objections"].push_back({{"name", voter_name(key, status)}, {"why", why}});
+      json["refusals"].push_back({{"name", voter_name(key, status)}, {"why", why}});
   }
   return dump(json);
 }

@@ -92,13 +92,13 @@ class Judgement {
       return row.finding.head->stamp <= row.finding.floor && may_be_purged() ? "agrees" : "loses";
     }
     if (is_holding(row, Holding::found)) return row.finding.head == winner_ ? "wins" : "loses";
-    if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "lacks";
+    if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "missing";
     return is_holding(row, Holding::corrupt) ? "corrupt" : "unknown";
   }
 
   // The rule that decided between the winner and the next largest version.
   std::string_view rule() const {
-    if (!winner_) return has_deleted_ ? "deleted" : is_equal_ ? "nobody" : "unknown";
+    if (!winner_) return has_deleted_ ? "deleted" : is_equal_ ? "no_record" : "unknown";
     return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
   }
   bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }

@@ -281,7 +281,7 @@ def divergence(cluster):
                  "rule: the later write wins.", "edge-a and edge-c are frozen", "next: starling")
         contains(cli(c, "why", "gone", code=NO).decode(), "deleted", "wins")
         equal([row.split("\t")[:3] for row in cli(b, "why", "only-b", "--plain", code=NO).decode().splitlines()],
-              [["edge-b", "found", "wins"], ["edge-a", "absent", "lacks"], ["edge-c", "absent", "lacks"]])
+              [["edge-b", "found", "wins"], ["edge-a", "absent", "missing"], ["edge-c", "absent", "missing"]])
     with checks.case("why for a key that no member or every member holds: exit 0; also through any Redis client"):
         contains(cli(a, "why", "nobody:has").decode(), "rule: no member holds this key.")
         contains(cli(a, "why", "fresh").decode(), "All members agree; written ", " ago by edge-a.")
@@ -326,10 +326,10 @@ def recovery(node):
             before = node.status()
             found = lines(cli(node, "node", "verify", "--repair", "--json"))[0]
             status = node.status()
-        equal((found["sound"], found["leaves"], found["corrupt"]), (True, status["leaves"], 0))
+        equal((found["intact"], found["leaves"], found["corrupt"]), (True, status["leaves"], 0))
         assert found["records"] >= status["keys"], (found, status["keys"])
         part = lines(cli(node, "node", "verify", "--prefix", "no such key", "--json"))[0]
-        equal((part["sound"], part["leaves"]), (True, 1))
+        equal((part["intact"], part["leaves"]), (True, 1))
     with checks.case("adopt does nothing on a node that is current"):
         contains(cli(node, "node", "adopt").decode(), "nothing to do: edge-a is up to date")
         equal(lines(cli(node, "node", "adopt", "--yes", "--json"))[0]["adopted"], False)

@@ -28,7 +28,7 @@ CASES = [
 
 def precedents(node):
     shown = json.loads(node.cli("conflicts", "rules", "list", "--json", check=True).stdout)
-    return {one["prefix"]: one for one in shown["precedents"] if one["in_force"]}, shown["advice"]
+    return {one["prefix"]: one for one in shown["rules"] if one["in_force"]}, shown["advice"]
 
 
 def wait_for_rules(cluster, prefixes):

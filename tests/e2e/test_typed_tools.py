@@ -61,7 +61,7 @@ def reading(a):
             connection.command("SADD", "many:large", *range(5000))
         for prefix, counts in (((), 1205), (("--prefix", "many:"), 1201), (("--prefix", "plain"), 0)):
             found, = objects(a, "verify", *prefix)
-            equal((found["sound"], found["counts"]), (True, counts))
+            equal((found["intact"], found["counts"]), (True, counts))
 
 
 def differences(cluster, a, b):

@@ -158,7 +158,7 @@ def alone():
             follow(node, follow(node, done, "to reverse this undo", 2), "try")
             same(contents(node), bad)
             run(node, f"undo --all --since {before} --yes")
-            assert "take_back" not in objects(node, f"undo --all --since {before} --yes")[-1]
+            assert "revert_command" not in objects(node, f"undo --all --since {before} --yes")[-1]
             same(contents(node), good)
             same(contents(node, 3), good_3)
         with checks.case("history leads from a FLUSHALL to its undo"):

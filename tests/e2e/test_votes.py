@@ -115,7 +115,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             contains(says(b, advice(outdated) + " --yes", 2), "propose the change again")
             await_rules(e, ["NEW", "OLD"], ["n:"], [])
         with checks.case("a node neither advises nor trusts a decision that bypasses its living voters"):
-            coup = advice(approve(d, says(e, "voters propose --anew edge-e=3 edge-d=3 edge-a=1")))
+            coup = advice(approve(d, says(e, "voters propose --start-over edge-e=3 edge-d=3 edge-a=1")))
             cluster.wait_equal()
             equal(coup in says(b, "voters"), False)
             contains(says(b, coup, 2), "have not approved")
@@ -132,8 +132,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with checks.case("after a lost quorum, persons begin anew"):
             d.stop()
             e.stop()
-            wait_until(lambda: "voters propose --anew" in a.cli("doctor").stdout, 30, "doctor misses the quorum", 0.5)
-            anew = advice(approve(b, says(a, "voters propose --anew")))
+            wait_until(lambda: "voters propose --start-over" in a.cli("doctor").stdout, 30, "doctor misses the quorum", 0.5)
+            anew = advice(approve(b, says(a, "voters propose --start-over")))
             for node in (a, b, c):
                 trust(node, anew)
             decide("spec remove OLD --yes")

@@ -71,9 +71,9 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         proposed = says(a, "voters propose --guard none")
         waiting = approve(b, proposed, 1)
         contains(proposed, "It replaces decision")
-        contains(waiting, "edge-d (away), edge-e (away)", "earlier proposal")
-        equal(advice(waiting), "policy voters propose --anew")
-    anew = advice(approve(a, says(b, "voters propose --anew edge-a=2 edge-b=2 edge-c=2")))
+        contains(waiting, "edge-d (offline), edge-e (offline)", "earlier proposal")
+        equal(advice(waiting), "policy voters propose --start-over")
+    anew = advice(approve(a, says(b, "voters propose --start-over edge-a=2 edge-b=2 edge-c=2")))
     for node in (a, b, c):
         trust(node, anew)
     for node in (d, e):

@@ -49,7 +49,7 @@ def trust(node, line):
 
 def rules(node):
     return ([one["id"] for one in ask(node, "SPEC", "LIST")["specifications"]],
-            [one["prefix"] for one in ask(node, "PRECEDENTS")["precedents"] if one["in_force"]],
+            [one["prefix"] for one in ask(node, "PRECEDENTS")["rules"] if one["in_force"]],
             [one["database"] for one in node.status().get("max_ttl", [])])
 
 

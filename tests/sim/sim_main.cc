@@ -213,7 +213,7 @@ bool run_votes(std::uint64_t first, std::uint64_t runs) {
     return outcome.broken;
   };
   return run_seeds("--votes", first, runs, play, [&] {
-    return std::format("{} decisions under attack; {} runs needed --anew", decisions, anew);
+    return std::format("{} decisions under attack; {} runs needed --start-over", decisions, anew);
   });
 }
 

@@ -395,7 +395,7 @@ function of_rules(rules) {
 
 // The page looks at members and data itself. All else the node says in the sentences of `starling doctor`.
 function of_doctor(monitor) {
-  const own = new Set(["node", "member", "data", "refused", "standing", "replication", "rescue", "conflicts"]);
+  const own = new Set(["node", "member", "data", "refused", "sync", "replication", "rescue", "conflicts"]);
   return list(monitor.findings).filter(found => text(found.level) && found.level !== "ok" && !own.has(found.topic))
     .map(found => ({level: found.level === "failure" ? bad : warning, kind: `doctor ${found.topic}`,
                     title: escaped(text(found.text) ?? "?"), more: escaped(text(found.fix) ?? ""), commands: []}));
@@ -537,10 +537,10 @@ const cells_of = member => member.verdict === "equal" ? Array(cells).fill(0) : o
 // What a member of a large cluster says about itself. That it differs has a column of its own.
 function problems_of(member) {
   const said = Array.isArray(member.problems) ? member.problems.filter(text) : [];
-  const implied = said.includes("disk full") ? ["disk tight", "refuses writes"] : [];
+  const implied = said.includes("disk full") ? ["low on disk space", "refuses writes"] : [];
   return [...new Set([member.frozen === true && "frozen", ...said])]
     .filter(problem => problem && !problem.startsWith("differs") && !implied.includes(problem))
-    .map(problem => escaped(problem === "disk tight" ? "low on disk space" : problem));
+    .map(problem => escaped(problem));
 }
 
 function state_text(member) {

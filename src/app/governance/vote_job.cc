@@ -319,7 +319,7 @@ core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool
       return order_refused(
           next.title() +
           " contains a maximum TTL that has since been raised or lifted, so values would expire; "
-          "trust a newer decision, or run starling policy voters propose --anew");
+          "trust a newer decision, or run starling policy voters propose --start-over");
     }
     if (!is_forced && read(key) == replica::value_of(stability::TtlMark::retiring)) {
       return order_refused(

@@ -14,7 +14,7 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
   switch (roster.membership_history().find(member.id)->reason) {
     using enum stability::RemovalReason;
     case absent:
-      return who + " has forgotten " + whom + ", which was away for longer than forget_after";
+      return who + " has forgotten " + whom + ", which was offline for longer than forget_after";
     case left:
       return whom + " has left the cluster";
     case forgotten:

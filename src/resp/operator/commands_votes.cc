@@ -2,7 +2,7 @@
 //
 //   STARLING VOTERS [PLAN | hash]
 //   STARLING PROPOSE [VOTER member[=weight]]... [GUARD command|none]... [PERMIT command]
-//                    [ON member] [ANEW]
+//                    [ON member] [STARTOVER]
 //   STARLING APPROVE hash [FORCE]
 //   STARLING TRUST hash|NONE [FORCE]
 
@@ -73,7 +73,9 @@ std::unique_ptr<Operation> starling_propose(Caller caller, Request& request, Rep
   VoteOrder order{.act = VoteOrder::Act::propose, .is_forced = words.size() % 2 == 1};
   if (words.size() > proposal_words_max)
     return refuse(reply, "ERR a voter list must have 3 to 15 voters");
-  if (order.is_forced && !core::equals_ignoring_case(words.back(), "anew"))
+  // ANEW is the spelling of release 0.3.
+  if (order.is_forced && !core::equals_ignoring_case(words.back(), "startover") &&
+      !core::equals_ignoring_case(words.back(), "anew"))
     return refuse(reply, texts::syntax);
   for (std::size_t at = 2; at + 1 < words.size(); at += 2) {
     const auto error = add_to_proposal(order, words[at], words[at + 1]);
@@ -124,7 +126,7 @@ Rows votes_rows() {
        "shows what that proposal changes.",
        starling_voters},
       {"starling|propose", -2, flags, no_keys, "starling", "0.3.0",
-       "[VOTER member[=weight]]... [GUARD command]... [PERMIT command] [ON member] [ANEW]: "
+       "[VOTER member[=weight]]... [GUARD command]... [PERMIT command] [ON member] [STARTOVER]: "
        "proposes a decision and records your approval.",
        starling_propose},
       {"starling|approve", -3, flags, no_keys, "starling", "0.3.0",

@@ -186,7 +186,7 @@ def cause_of(notice, conditions):
             return "a clock is over a week behind"
         case "log", "catch-up" if any(one.kind == "apart" and notice.host in (one.host, "office") for one in conditions):
             return "hosts that are apart cannot catch up"
-        case "doctor", "standing" if holds("new", {notice.host}):
+        case "doctor", "sync" if holds("new", {notice.host}):
             return "a new host has not met all members"
         case _ if notice.text.startswith("RocksDB is a debug build"):
             return "RocksDB is a debug build"

@@ -173,6 +173,7 @@ TEST_CASE("rescue needs an action and its keys; why needs a key") {
   CHECK(meaning("why k") == "why KEY=k");
   CHECK_FALSE(parse({"why"}).has_value());
   CHECK(meaning("rescue list") == "conflicts rescue list");
+  CHECK(meaning("voters propose --anew") == "policy voters propose --anew");
   CHECK(meaning("rescue apply a b --yes") == "conflicts rescue apply KEY=a KEY=b --yes");
   CHECK(meaning("rescue discard --all --dry-run") == "conflicts rescue discard --all --dry-run");
   CHECK(mistake({"rescue", "apply"}).remedy.contains("--all"));

@@ -63,7 +63,7 @@ TEST_CASE("rows of a member without a record, of a deleted key, and of a silent 
   grave["tombstone"] = true;
   grave["rescued"] = grave["behind"] = grave["frozen"] = true;
   const auto key_report =
-      key_report_of({absent("edge-a", "lacks"), grave, silent("edge-c")}, false, "only");
+      key_report_of({absent("edge-a", "missing"), grave, silent("edge-c")}, false, "only");
   CHECK(row_of(key_report.holders[0]) == Row{"edge-a", "–", "–", "–", "–", "missing"});
   const auto shown = row_of(key_report.holders[1]);
   CHECK(shown[3] == "deleted");
@@ -80,7 +80,7 @@ TEST_CASE(
         "rule: the later write wins. edge-a will receive it in the next repair.\n");
   CHECK(next_step(key_report) == "starling check --all --within 30s");
   const auto both = key_report_of(
-      {row("edge-a", "wins"), absent("edge-b", "lacks"), row("edge-c", "loses")}, false, "hlc");
+      {row("edge-a", "wins"), absent("edge-b", "missing"), row("edge-c", "loses")}, false, "hlc");
   CHECK(all_of(verdict_lines(both))
             .ends_with("edge-b and edge-c will receive it in the next repair.\n"));
   CHECK(next_step(both).ends_with("starling diff edge-b"));
@@ -91,7 +91,7 @@ TEST_CASE("when all members agree, the verdict says who wrote the record and sug
       key_report_of({row("edge-a", "wins"), row("edge-b", "wins")}, true, "only");
   CHECK(all_of(verdict_lines(key_report)) == "All members agree; written 9.8 s ago by edge-b.\n");
   CHECK(next_step(key_report).empty());
-  const auto nobody = key_report_of(Json::array({absent("edge-a", "agrees")}), true, "nobody");
+  const auto nobody = key_report_of(Json::array({absent("edge-a", "agrees")}), true, "no_record");
   CHECK(all_of(verdict_lines(nobody)) == "rule: no member holds this key.\n");
 }
 
@@ -182,7 +182,7 @@ TEST_CASE("no repair is promised to a full disk, or from a frozen member") {
 
 TEST_CASE("the verdict on a counter explains the sum and names a frozen member") {
   auto counter =
-      key_report_of({absent("edge-a", "agrees"), absent("edge-b", "agrees")}, false, "nobody");
+      key_report_of({absent("edge-a", "agrees"), absent("edge-b", "agrees")}, false, "no_record");
   counter.has_elements = counter.holders[1].is_frozen = true;
   counter.are_elements_equal = false;
   counter.holders[0].sum = "7";

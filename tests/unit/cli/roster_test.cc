@@ -118,8 +118,8 @@ TEST_CASE("a roster is parsed from the node's reply, and malformed replies are r
 
 TEST_CASE("the reason for a difference names the worst disk problem on each side") {
   Roster roster{.cut = cut, .members = {self(), other("edge-b", std::nullopt)}};
-  roster.members[0].problems = {"disk tight"};
-  roster.members[1].problems = {"refuses writes", "disk tight", "disk full"};
+  roster.members[0].problems = {"low on disk space"};
+  roster.members[1].problems = {"refuses writes", "low on disk space", "disk full"};
   CHECK(judge(roster, cut, true).doubts.at(0).why ==
         "not compared yet; it has a full disk; this node is low on disk space");
 }

@@ -71,7 +71,7 @@ TEST_CASE("RESCUE APPLY ALL handles all records and shows the first hundred") {
   const auto heard = server.ask("STARLING RESCUE APPLY ALL");
   CHECK(heard.starts_with("*101\r\n"));
   CHECK(says(heard,
-             R"({"type":"summary","act":"apply","shown":152,"written":150,"discarded":0,)"
+             R"({"type":"summary","action":"apply","shown":152,"written":150,"discarded":0,)"
              R"("newer_here":1,"kept":1,"not_listed":0,"left":2,"left_unmarked":0,"failure":""})"));
   CHECK(server.node.rescued[0].act == Act::apply);
 }

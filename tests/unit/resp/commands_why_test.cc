@@ -23,7 +23,7 @@ TEST_CASE("WHY replies with the answers of the members, as one line of JSON") {
                   .finding = {}}};
   server.node.why = report;
   const auto heard = server.ask("STARLING WHY cfg");
-  CHECK(heard.find(R"({"type":"why","key":"cfg","equal":true,"rule":"nobody")") !=
+  CHECK(heard.find(R"({"type":"why","key":"cfg","equal":true,"rule":"no_record")") !=
         std::string::npos);
   CHECK(heard.find(R"({"name":"edge-a","id":"0000000000000001","self":true,"answer":"absent")") !=
         std::string::npos);

@@ -106,7 +106,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.daemon.certificate_ends = core::WallTime{now.wall.ms - 1}; }) ==
         "certificate");
   CHECK(changed_by([](M& m) { m.node.is_joiner = true; }) == "horizon");
-  CHECK(changed_by([](M& m) { m.node.is_current = false; }) == "standing");
+  CHECK(changed_by([](M& m) { m.node.is_current = false; }) == "sync");
   CHECK(changed_by([](M& m) { m.node.is_frozen = true; }) == "replication");
   CHECK(changed_by([](M& m) { m.node.rescued_records = 4; }) == "rescue");
   CHECK(changed_by([](M& m) { m.node.conflicts_last_hour = 100; }) == "conflicts");

@@ -39,7 +39,7 @@ Json json_of(std::vector<node::WhyRow> rows, core::Hlc horizon = {}) {
   return Json::parse(why_json(report, {{{1}, "edge-a"}}, core::Hlc::from_ms(noon_ms)));
 }
 
-// The verdicts of all rows, such as "wins loses/hlc lacks".
+// The verdicts of all rows, such as "wins loses/hlc missing".
 std::string verdicts(const Json& json) {
   std::string words;
   for (const auto& one : json["members"]) {
@@ -78,7 +78,7 @@ TEST_CASE("members are equal if all hold the same record, or none of them any") 
   CHECK(json_of({found(1, head(1, 1)), found(2, head(1, 1))})["rule"] == "only");
   const auto nothing = json_of({row(1, Holding::absent), row(2, Holding::absent)});
   CHECK(nothing["equal"] == true);
-  CHECK(nothing["rule"] == "nobody");
+  CHECK(nothing["rule"] == "no_record");
 }
 
 TEST_CASE("a member without the record differs, unless the record may have been purged") {
@@ -86,12 +86,12 @@ TEST_CASE("a member without the record differs, unless the record may have been 
     return verdicts(
         json_of({found(1, held), row(2, Holding::absent)}, core::Hlc::from_ms(horizon_ms)));
   };
-  CHECK(lacking(head(5, 1), 9) == "wins lacks");
-  CHECK(lacking(grave(5, 1), 4) == "wins lacks");
+  CHECK(lacking(head(5, 1), 9) == "wins missing");
+  CHECK(lacking(grave(5, 1), 4) == "wins missing");
   CHECK(lacking(grave(5, 1), 5) == "wins agrees");
   auto expiring = head(5, 1);
   expiring.expiry_ms = 8;
-  CHECK(lacking(expiring, 7) == "wins lacks");
+  CHECK(lacking(expiring, 7) == "wins missing");
   CHECK(lacking(expiring, 8) == "wins agrees");
 }
 

@@ -57,7 +57,7 @@ Outcome<Exit> list(Context context) {
     return Exit::yes;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(reply->object, "precedents")) {
+  for (const auto& one : part(reply->object, "rules")) {
     rows.push_back({text_field(one, "id"), place_text(one), rule_text(one), state_text(one),
                     date_text(number_field(one, "approved_ms")) + " on " +
                         escaped(text_field(one, "approved_on")),
@@ -222,7 +222,7 @@ Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
   if (!reply) return std::unexpected(reply.error());
   if (show_if_proposal(reply->text, context.output)) return Exit::no;
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "precedent"}, {"id", reply->text}}.dump());
+    context.output.line(Json{{"type", "conflict_rule"}, {"id", reply->text}}.dump());
     return Exit::yes;
   }
   context.output.line("conflict rule " + escaped(reply->text) + ": concurrent writes to " +

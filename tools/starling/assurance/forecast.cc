@@ -18,15 +18,15 @@ std::string forecast_score(const Json& forecast) {
 }
 
 std::string disk_trend(const Json& disk) {
-  if (!disk.contains("full_in_hours_least"))
+  if (!disk.contains("full_in_hours_min"))
     return is_true(disk, "slope_known") ? "not growing" : "needs 3 days of data";
-  const auto least = number_field(disk, "full_in_hours_least");
+  const auto least = number_field(disk, "full_in_hours_min");
   if (least > 365 * 24) return "not full within a year";
   const std::uint64_t step = least < 48 ? 1 : 24;
   const std::string unit = step == 1 ? " hours" : " days";
   const auto begin = "full in " + grouped(least / step);
-  if (!disk.contains("full_in_hours_most")) return begin + unit + " or later";
-  return begin + " to " + grouped(number_field(disk, "full_in_hours_most") / step + 1) + unit;
+  if (!disk.contains("full_in_hours_max")) return begin + unit + " or later";
+  return begin + " to " + grouped(number_field(disk, "full_in_hours_max") / step + 1) + unit;
 }
 
 std::string deletes_trend(const Json& deletes) {
@@ -83,7 +83,7 @@ Outcome<Exit> show_tuning(Context context) {
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : part(asked->object, "values")) {
     auto& cells = rows.emplace_back();
-    for (const auto* name : {"name", "value", "least", "most", "cause", "setting"})
+    for (const auto* name : {"name", "value", "min", "max", "cause", "setting"})
       cells.push_back(tuned_text(one, name));
   }
   context.output.table({"PARAMETER", "NOW", "MIN", "MAX", "REASON", "OVERRIDE WITH"}, rows);

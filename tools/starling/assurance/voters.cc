@@ -1,4 +1,4 @@
-// voters and approve: who decides about the rules of the fleet, and the signatures of persons.
+// voters and approve: who decides about the rules of the fleet, and the signatures of people.
 
 #include <algorithm>
 #include <sstream>
@@ -32,10 +32,10 @@ constexpr Milliseconds quorum_poll{100};
 std::string weights_text(const Json& weights) {
   const auto total = number_field(weights, "total");
   const auto quorum = number_field(weights, "quorum");
-  const auto persons = number_field(weights, "persons");
-  return "total weight " + grouped(total) + ": approval by people needs " + grouped(persons) +
+  const auto approval = number_field(weights, "approval");
+  return "total weight " + grouped(total) + ": approval by people needs " + grouped(approval) +
          ", a decision needs " + grouped(quorum) + "; up to " + grouped(total - quorum) +
-         " may be offline and up to " + grouped(persons - 1) + " may be dishonest";
+         " may be offline and up to " + grouped(approval - 1) + " may be dishonest";
 }
 
 Exit show_voter_plan(const Json& plan, Output& output) {
@@ -64,7 +64,7 @@ void show_decision(const Json& decision, Output& output) {
   for (const auto& voter : part(decision, "voters")) {
     rows.push_back(
         {escaped(text_field(voter, "name")), escaped(text_field(voter, "key").substr(0, 16)),
-         grouped(number_field(voter, "weight")), is_true(voter, "alive") ? "alive" : "away",
+         grouped(number_field(voter, "weight")), is_true(voter, "alive") ? "alive" : "offline",
          escaped(text_field(voter, "signed"))});
   }
   std::ranges::sort(rows);
@@ -112,7 +112,7 @@ void show_proposed_changes(const Json& proposal, Output& output) {
   }
 }
 
-// Once enough persons have approved, the other voters sign within seconds.
+// Once enough people have approved, the other voters sign within seconds.
 Outcome<Exit> await_quorum(const std::string& hash, Context context) {
   const auto deadline = std::chrono::steady_clock::now() + quorum_timeout;
   for (;; std::this_thread::sleep_for(quorum_poll)) {
@@ -121,7 +121,7 @@ Outcome<Exit> await_quorum(const std::string& hash, Context context) {
     const bool is_waiting = text_field(asked->object, "state") == "approved";
     if (is_waiting && std::chrono::steady_clock::now() < deadline) continue;
     auto text = escaped(text_field(asked->object, "text"));
-    for (const auto& one : part(asked->object, "objections"))
+    for (const auto& one : part(asked->object, "refusals"))
       text +=
           "\n" + escaped(text_field(one, "name") + " has not signed: " + text_field(one, "why"));
     context.output.line(context.output.is_json() ? asked->text : text);
@@ -136,7 +136,7 @@ Outcome<Exit> propose_voters(const Voters& command, Context context) {
   for (const auto& name : command.guarded) words.insert(words.end(), {"GUARD", name});
   if (!command.permit.empty()) words.insert(words.end(), {"PERMIT", command.permit});
   if (!command.permit_on.empty()) words.insert(words.end(), {"ON", command.permit_on});
-  if (command.is_anew) words.emplace_back("ANEW");
+  if (command.is_anew) words.emplace_back("STARTOVER");
   const auto reply = ask(context.access, words);
   if (!reply) return std::unexpected(reply.error());
   show_if_proposal(reply->text, context.output);
@@ -222,8 +222,9 @@ Command declare_voters_propose() {
                          "The member that gets the permit (default: this node)");
   on.needs = {"--permit"};
   command.add(
-      "--anew", options.is_anew,
+      "--start-over", options.is_anew,
       "Start over after losing the quorum; every member must trust the new decision manually");
+  command.add("--anew", options.is_anew, "The name of --start-over in 0.3").is_hidden = true;
   return command;
 }
 

@@ -88,7 +88,7 @@ Outcome<void> Past::read_clock() {
   const auto reply = client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""});
   if (!reply) return std::unexpected(reply.error());
   const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
-  if (text_field(part(page, "obstacle"), "kind") == "history_off") {
+  if (text_field(part(page, "reason"), "kind") == "history_off") {
     return failure("history is disabled on this node (its configuration has history = \"0\")",
                    "the same command on another member; to record history from now on, remove that "
                    "setting and restart starlingd");
@@ -221,8 +221,8 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
     }
     cursor = text_field(object, "cursor");
     if (cursor.empty()) return cannot_parse("the node's reply to STARLING " + words[1]);
-    if (!part(object, "obstacle").is_object()) continue;
-    obstacle_ = part(object, "obstacle");
+    if (!part(object, "reason").is_object()) continue;
+    obstacle_ = part(object, "reason");
     obstacle_["database"] = database;
     if (is_true(object, "refused")) return std::unexpected(obstacle_failure());
   } while (cursor != "0");

@@ -99,7 +99,7 @@ std::string diff_command(const Member& member) {
 
 std::string disk_problem(const Member& member) {
   if (std::ranges::contains(member.problems, "disk full")) return "has a full disk";
-  return std::ranges::contains(member.problems, "disk tight") ? "is low on disk space" : "";
+  return std::ranges::contains(member.problems, "low on disk space") ? "is low on disk space" : "";
 }
 
 const Member* Roster::self() const {

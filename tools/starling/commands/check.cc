@@ -238,7 +238,7 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
     Json object{{"type", "upgrade"},
                 {"allowed", obstacles.empty()},
                 {"releases", releases_of(*checked)},
-                {"obstacles", doubts_of(obstacles)}};
+                {"reasons", doubts_of(obstacles)}};
     output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }

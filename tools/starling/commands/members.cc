@@ -85,10 +85,10 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
   if (member.role == "hub") state += ", hub";
   const bool is_disk_full = std::ranges::contains(member.problems, "disk full");
   for (const auto& problem : member.problems) {
-    if (is_disk_full && (problem == "disk tight" || problem == "refuses writes")) continue;
+    if (is_disk_full && (problem == "low on disk space" || problem == "refuses writes")) continue;
     // These have their own places in the row.
     if (problem != "frozen" && !problem.ends_with("its neighbours"))
-      state += ", " + (problem == "disk tight" ? "low on disk space" : escaped(problem));
+      state += ", " + escaped(problem);
   }
   return {
       escaped(member.name) + (member.is_self ? " (this node)" : ""),

@@ -287,7 +287,7 @@ Command declare_rescue() {
   starling conflicts rescue list
   starling conflicts rescue apply cart:8123
 
-A node that was away for longer than keep_deletes may hold old records that the other members do
+A node that was offline for longer than keep_deletes may hold old records that the other members do
 not have. It cannot tell whether they were deleted, so it moves them to the rescue list, where
 applications do not see them. Records that probably never reached the other members are marked
 as unsent.

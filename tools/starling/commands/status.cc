@@ -159,7 +159,7 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
        refusal.empty() ? "accepted" : output.painted(Paint::bad, "refused") + ": " + refusal},
       {"deletes", window_text(status)},
       {"horizon", horizon_text(status, output)},
-      {"standing", currency_text(status, output)},
+      {"sync", currency_text(status, output)},
       {"history", history_reach_text(status)},
   };
   add_exceptions(rows, status, output);
@@ -200,7 +200,6 @@ void add_internals(std::vector<std::vector<std::string>>& rows, const Json& stat
                    const Output& output) {
   for (auto& row : rows_of(status, output)) {
     if (row[0] == "keys") row[0] = "store";
-    if (row[0] == "standing") row[0] = "sync";
     const auto is_same = [&](const auto& shown) { return shown[0] == row[0]; };
     if (std::ranges::none_of(rows, is_same)) rows.push_back(std::move(row));
   }

@@ -379,7 +379,7 @@ class UndoRun {
     if (output_.is_plain()) {
       for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
         output_.table({}, {{std::string{undo_rows[at].field}, std::to_string(totals_.by_row[at])}});
-      if (!take_back.empty()) output_.line("take_back\t" + take_back);
+      if (!take_back.empty()) output_.line("revert_command\t" + take_back);
     } else {
       report_counts(is_dry);
       if (!take_back.empty()) output_.line("to reverse this undo: " + take_back);
@@ -444,10 +444,10 @@ class UndoRun {
     object["elements"] = totals_.elements;
     object["popped_items"] = totals_.popped_items;
     object["correction"] = totals_.correction();
-    object["away"] = away_;
+    object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
-    if (!past_.obstacle().is_null()) object["obstacle"] = past_.obstacle();
-    if (!take_back.empty()) object["take_back"] = take_back;
+    if (!past_.obstacle().is_null()) object["reason"] = past_.obstacle();
+    if (!take_back.empty()) object["revert_command"] = take_back;
     output_.line(object.dump());
   }
 

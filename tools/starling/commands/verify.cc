@@ -90,7 +90,7 @@ Outcome<Exit> run(const Verify& command, Context context) {
   if (context.output.is_json()) {
     context.output.line(Json{
         {"type", "verify"},
-        {"sound", all->is_sound()},
+        {"intact", all->is_sound()},
         {"leaves", all->leaves},
         {"leaves_wrong", all->leaves_wrong},
         {"records", all->records},

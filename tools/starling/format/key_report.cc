@@ -76,7 +76,7 @@ std::string fate_of(const Holder& holder) {
   if (holder.verdict == "ruled") return fate_under_rule(holder);
   if (holder.verdict == "wins") return "wins";
   if (holder.verdict == "loses") return "loses (" + why_it_loses(holder.because) + ")";
-  if (holder.verdict == "lacks") return "missing";
+  if (holder.verdict == "missing") return "missing";
   if (holder.verdict == "agrees") return "absent, as expected";
   if (holder.verdict == "corrupt") return "corrupt: treated as missing";
   return "?  " + why_unknown(holder);
@@ -113,7 +113,7 @@ std::vector<const Holder*> those(const KeyReport& key_report, Predicate is_meant
 }
 
 bool must_take(const Holder& holder) {
-  return holder.verdict == "loses" || holder.verdict == "lacks" || holder.verdict == "corrupt";
+  return holder.verdict == "loses" || holder.verdict == "missing" || holder.verdict == "corrupt";
 }
 
 std::string s_of(const std::vector<const Holder*>& subjects, const char* one, const char* many) {

@@ -47,9 +47,9 @@ struct KeyReport {
   std::string key;
   bool is_equal = false;
   // The field that decided between the records: hlc, origin, amended, value_hash or flags. It is
-  // "only" if there is one version, "nobody" if no member has a record, and "unknown" if none was
-  // found but some may have one. "deleted": a later SET or DEL of the key has ended the element.
-  // "conflict_rule": a conflict rule decides, so no record is named as the winner.
+  // "only" if there is one version, "no_record" if no member has a record, and "unknown" if none
+  // was found but some may have one. "deleted": a later SET or DEL of the key has ended the
+  // element. "conflict_rule": a conflict rule decides, so no record is named as the winner.
   std::string rule;
   bool is_below_horizon = false;
   std::string horizon;

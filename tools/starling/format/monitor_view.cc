@@ -162,9 +162,9 @@ Element clock_and_store(const View& view) {
   rows.push_back(heading("Store"));
   rows.push_back(row("Keys / tombstones",
                      count(part(metrics, "keys")) + " / " + count(part(metrics, "tombstones"))));
-  rows.push_back(row(
-      "Purge blocked by",
-      held.is_object() ? words_in(held, "name") + "  " + age(part(held, "held_ms")) : "nobody"));
+  rows.push_back(
+      row("Purge blocked by",
+          held.is_object() ? words_in(held, "name") + "  " + age(part(held, "held_ms")) : "none"));
   rows.push_back(
       row("Memory / free disk",
           size(part(metrics, "resident_bytes")) + " / " +

@@ -25,7 +25,7 @@ std::string present_text(const Rescued& one) {
   if (one.outcome == "corrupt") return "the rescued record is corrupt";
   if (one.outcome == "written") return "applied";
   if (one.outcome == "discarded") return "discarded";
-  if (one.outcome == "misfit") return "wrong type, or not a number";
+  if (one.outcome == "wrong_type") return "wrong type, or not a number";
   if (!one.present) {
     if (one.outcome != "newer_here") return "nothing";
     const bool is_ttl = one.rescued && one.rescued->is_ttl_only;
