@@ -306,23 +306,6 @@ constexpr std::array table{
         "TTL always allows FLUSHDB",
         [](const Written& value, Settings& to) { return put_boolean(value, to.resp.allow_flush); },
         true},
-    Setting{"resp", "allow_pops", Shape::list, "", pop_prefixes_allowed,
-            "Prefixes of the keys that clients may pop jobs from. Set this on only one host, or "
-            "every job will run twice",
-            [](const Written& value, Settings& to) {
-              return put_pop_prefixes(value, to.resp.allow_pops.prefixes);
-            },
-            true},
-    Setting{"resp", "shared_pops", Shape::list, "", pop_prefixes_allowed,
-            "Prefixes of the keys that clients on several hosts may pop from. Use this only where "
-            "it is safe for an item to be popped twice",
-            [](const Written& value, Settings& to) {
-              return put_pop_prefixes(value, to.resp.shared_pops);
-            },
-            true},
-    Setting{"resp", "pop_databases", Shape::list, "",
-            "a list of quoted database numbers, such as [\"0\", \"15\"], or [] for all",
-            "Databases in which allow_pops and shared_pops apply", put_pop_databases, true},
     Setting{"resp", "sentinel_name", Shape::text, "", "a name such as \"mymaster\"",
             "Respond to Redis Sentinel clients, reporting this node as the primary with this name",
             [](const Written& value, Settings& to) {
@@ -333,6 +316,24 @@ constexpr std::array table{
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.resp.answer_cluster);
             }},
+
+    Setting{"queues", "allow_pops", Shape::list, "", pop_prefixes_allowed,
+            "Prefixes of the keys that clients may pop jobs from. Set this on only one host, or "
+            "every job will run twice",
+            [](const Written& value, Settings& to) {
+              return put_pop_prefixes(value, to.resp.allow_pops.prefixes);
+            },
+            true},
+    Setting{"queues", "shared_pops", Shape::list, "", pop_prefixes_allowed,
+            "Prefixes of the keys that clients on several hosts may pop from. Use this only where "
+            "it is safe for an item to be popped twice",
+            [](const Written& value, Settings& to) {
+              return put_pop_prefixes(value, to.resp.shared_pops);
+            },
+            true},
+    Setting{"queues", "pop_databases", Shape::list, "",
+            "a list of quoted database numbers, such as [\"0\", \"15\"], or [] for all",
+            "Databases in which allow_pops and shared_pops apply", put_pop_databases, true},
 
     Setting{"admin", "listen", Shape::text, "127.0.0.1:7380",
             "an address with a port, such as \"127.0.0.1:7380\"",

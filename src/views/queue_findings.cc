@@ -22,9 +22,10 @@ HealthFinding overlap_finding(const std::vector<std::string>& names) {
   for (std::size_t at = 1; at < std::min(names.size(), poppers_named_max); ++at)
     list += (at + 1 == names.size() ? " and " : ", ") + names[at];
   if (names.size() > poppers_named_max) list += " and others";
-  return {"queues", Level::warning, list + " may pop the same keys, so jobs can run twice",
-          "set [resp] allow_pops on only one host; use shared_pops where it is safe to pop an item "
-          "twice"};
+  return {
+      "queues", Level::warning, list + " may pop the same keys, so jobs can run twice",
+      "set [queues] allow_pops on only one host; use shared_pops where it is safe to pop an item "
+      "twice"};
 }
 
 HealthFinding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::string& member) {
@@ -33,7 +34,7 @@ HealthFinding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::st
           "refused in the last hour, because allow_pops does not cover the key: " + pop.command +
               " in database " + std::to_string(pop.database),
           member.empty()
-              ? "if only this host has workers, set [resp] allow_pops = [\"\"] here"
+              ? "if only this host has workers, set [queues] allow_pops = [\"\"] here"
               : "stop this worker: " + member + " pops these keys, and delayed jobs can run twice"};
 }
 

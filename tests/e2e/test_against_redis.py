@@ -212,7 +212,7 @@ def main():
     options = parser.parse_args()
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "c"), 1, settings={"memory": "32MiB", "resp.allow_pops": [""]}) as cluster, \
+            Cluster(pathlib.Path(folder, "c"), 1, settings={"memory": "32MiB", "queues.allow_pops": [""]}) as cluster, \
             redis_server(pathlib.Path(folder, "r")) as (redis_port, _):
         checks.nodes = cluster.nodes
         servers = Servers(cluster.nodes[0], redis_port)

@@ -75,7 +75,7 @@ def in_parts(node):
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-        Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "128MiB", "resp.allow_pops": [""]}) as cluster:
+        Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "128MiB", "queues.allow_pops": [""]}) as cluster:
     only, = checks.nodes = cluster.nodes
     with checks.case("scripts that change a setting of cjson leave no buffers behind"):
         only.redis("SCRIPT", "LOAD", f"return '{'x' * 900_000}'")  # Lua collects less often in a large heap.

@@ -282,7 +282,7 @@ def on_small_disk(story, *arguments):
 
 def main():
     on_small_disk(greedy_neighbour, 2)
-    on_small_disk(popped_job, 2, {"resp.allow_pops": [""]})
+    on_small_disk(popped_job, 2, {"queues.allow_pops": [""]})
     on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
     on_small_disk(enlarge_for_purge, 2)
     on_small_disk(empty_and_join, 2)

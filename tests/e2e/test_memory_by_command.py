@@ -186,7 +186,7 @@ def main():
     options = parser.parse_args()
     chosen = options.commands or ([] if options.all else SELECTION)
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "96MiB", "resp.allow_pops": ["list"]}) as cluster:
+            Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "96MiB", "queues.allow_pops": ["list"]}) as cluster:
         cluster.wait_ready()
         node = cluster.nodes[0]
         client = redis.Redis(port=node.redis_port)

@@ -171,7 +171,7 @@ def copies(a, port, server, folder):
 
 with tempfile.TemporaryDirectory(prefix="starling-") as name:
     scratch = pathlib.Path(name)
-    with Cluster(scratch / "pair", 2, {"resp.shared_pops": ["p:"], "anchor_seconds": 3}) as pair:
+    with Cluster(scratch / "pair", 2, {"queues.shared_pops": ["p:"], "anchor_seconds": 3}) as pair:
         first, second = checks.nodes = pair.nodes
         reading(first)
         differences(pair, first, second)

@@ -119,12 +119,12 @@ def rights(cluster):
         equal(client.pipeline([("EXISTS", "k"), ("LLEN", "jobs")]), [0, 1])
         equal(shop.metrics()['starling_resp_rejected_total{reason="pops"}'], len(POPS) + 2)
     with checks.case("doctor advises the setting, or to stop the worker if another host pops"):
-        contains(doctor(shop), "lpop in database 0", "set [resp] allow_pops")
-        reload(office, resp__allow_pops=[""], resp__pop_databases=["0"])
+        contains(doctor(shop), "lpop in database 0", "set [queues] allow_pops")
+        reload(office, queues__allow_pops=[""], queues__pop_databases=["0"])
         wait_until(lambda: f"stop this worker: {office.name} pops" in doctor(shop), 30, "the advice", 0.2)
     with checks.case("all members name two hosts that may pop the same keys, but not for other databases or shared_pops"):
-        for harmless in {"resp__allow_pops": ["j"], "resp__pop_databases": ["1"]}, {"resp__shared_pops": ["j"]}:
-            reload(shop, resp__allow_pops=["j"])
+        for harmless in {"queues__allow_pops": ["j"], "queues__pop_databases": ["1"]}, {"queues__shared_pops": ["j"]}:
+            reload(shop, queues__allow_pops=["j"])
             wait_until(lambda: all(node.metrics()["starling_pop_overlaps"] == 2 for node in cluster.nodes), 30, "the overlap", 0.1)
             contains(doctor(office), f"{office.name} and {shop.name} may pop the same keys")
             reload(shop, **harmless)
@@ -163,21 +163,21 @@ def outages(cluster):
         far.kill()  # After a handover it would refuse all writes.
         office.cli("cluster", "forget", far.name, "--expel", "--yes", check=True)
         near.stop()
-        far.start(resp__allow_pops=[""]).wait_running()
+        far.start(queues__allow_pops=[""]).wait_running()
         wait_until(lambda: "needs to rejoin its cluster" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
         far.stop()
     with checks.case("a restored backup does not pop, delivers to no group, and does not call itself equal"):
         office.cli("backup", "create", office.folder / "backup", check=True)
         office.stop()
         office.cli("backup", "restore", office.folder / "backup", "--data-dir", office.folder / "restored", check=True)
-        office.start(data_dir=str(office.folder / "restored"), resp__allow_pops=[""]).wait_ready()
+        office.start(data_dir=str(office.folder / "restored"), queues__allow_pops=[""]).wait_ready()
         contains(error_of(office.redis, "RPOP", "work"), "needs to rejoin its cluster")
         contains(error_of(office.redis, *"XREADGROUP GROUP g c STREAMS s >".split()), "needs to rejoin its cluster")
         contains(office.cli("check", "--all", "--within", "1s").stdout, "not in sync", "must rejoin it")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
-    with Cluster(pathlib.Path(scratch, "one"), 1, settings={"resp.allow_pops": [""]}) as one:
+    with Cluster(pathlib.Path(scratch, "one"), 1, settings={"queues.allow_pops": [""]}) as one:
         checks.nodes = one.nodes
         blocking(one.nodes[0])
         large_lists(one.nodes[0])

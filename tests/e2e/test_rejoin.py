@@ -11,7 +11,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
 
 JOBS = 20_000  # More than one page of `rescue list` can skip.
-POPS = {"resp.allow_pops": ["queue"]}
+POPS = {"queues.allow_pops": ["queue"]}
 checks = Checks()
 
 

@@ -447,7 +447,7 @@ def five():
             cluster.wait_equal()
             equal([send(node, ["GET sold", "HGET stock tea"]) for node in nodes], [[b"120", b"120"]] * 5)
         with checks.case("only the member that may pop restores a queue, so a finished job does not return"):
-            restart(b, **{"resp.allow_pops": ["jobs"]})
+            restart(b, **{"queues.allow_pops": ["jobs"]})
             send(a, ["RPUSH jobs 1 2", "WAIT 4 0"])
             since = moment(*nodes)
             send(a, ["DEL jobs", "WAIT 4 0"])

@@ -256,7 +256,7 @@ def restart():
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
     users_file = pathlib.Path(scratch, "users.acl")
     users_file.touch(0o600)
-    settings = {"resp.acl_file": str(users_file), "resp.allow_flush": True, "resp.allow_pops": [""], "resp.sentinel_name": "shop",
+    settings = {"resp.acl_file": str(users_file), "resp.allow_flush": True, "queues.allow_pops": [""], "resp.sentinel_name": "shop",
                 "resp.answer_cluster": True, "memory": "32MiB"}
     with redis_server(pathlib.Path(scratch, "redis"), "--aclfile", users_file) as (port, _), Connection(port) as reference:
         write_users()

@@ -106,7 +106,7 @@ def main():
     sys.stdout.reconfigure(line_buffering=True)
     for name in options.only:
         with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-                Cluster(pathlib.Path(folder, "c"), 2 if name == "absent" else 1, settings={"resp.allow_pops": [""]}) as cluster:
+                Cluster(pathlib.Path(folder, "c"), 2 if name == "absent" else 1, settings={"queues.allow_pops": [""]}) as cluster:
             parts[name](cluster, options.items)
 
 

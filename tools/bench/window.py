@@ -111,7 +111,7 @@ def main():
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "c"), 3 * len(options.only), {"resp.allow_pops": [""], "memory": f"{MEMORY_MIB}MiB"})
+        cluster = Cluster(pathlib.Path(folder, "c"), 3 * len(options.only), {"queues.allow_pops": [""], "memory": f"{MEMORY_MIB}MiB"})
         try:
             comparisons = [Comparison(workloads[name], *cluster.nodes[3 * at:3 * at + 3]) for at, name in enumerate(options.only)]
             for comparison in comparisons:

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::string_view no_pops_here =
     "ERR this host may not pop from lists, because jobs would run twice if two hosts did. Run the "
-    "workers on one host, and set [resp] allow_pops = [\"\"] there";
+    "workers on one host, and set [queues] allow_pops = [\"\"] there";
 constexpr std::string_view no_pops_while_behind =
     "ERR this host may not pop while it is behind or needs to rejoin its cluster, because it might "
     "hold jobs that have already run; see starling doctor";
@@ -38,7 +38,7 @@ void refuse_pop_from(DataCall& call, core::BytesView key) {
   refuse_pop(call, "ERR this host may not pop from '" + shown + "' in database " +
                        std::to_string(database) +
                        ", because jobs would run twice if two hosts did. If no other host pops "
-                       "from this key, extend [resp] allow_pops or pop_databases");
+                       "from this key, extend [queues] allow_pops or pop_databases");
 }
 
 }

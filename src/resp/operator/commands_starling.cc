@@ -34,7 +34,7 @@ const std::vector<Topic>& topics() {
       {"types",
        {"The supported types are string, hash, set, sorted set, list and stream. Elements merge",
         "individually: if two writes to an element are concurrent, the later one wins. Only a host",
-        "with [resp] allow_pops can pop from lists. HyperLogLogs are not supported."}}};
+        "with [queues] allow_pops can pop from lists. HyperLogLogs are not supported."}}};
   return all;
 }
 

@@ -61,7 +61,7 @@ class Month:
         self.office = fleet.add("office", is_behind_nat=False)
         self.shops = [fleet.add(f"shop{number}", is_behind_nat=True) for number in range(1, 6)]
         self.worker, self.laptop, self.seasonal = self.shops[:3]
-        self.worker.node.settings["resp.allow_pops"] = [""]
+        self.worker.node.settings["queues.allow_pops"] = [""]
 
     def play(self, is_quiet):
         for day in range(1, DAYS + 1):

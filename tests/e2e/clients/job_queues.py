@@ -158,7 +158,7 @@ def main():
     libraries = ACROSS_HOSTS | ON_ONE_HOST
     with Cluster(count=0, backend=Namespaces()) as site:
         checks.nodes = office, *shops = [site.add(name, number) for number, name in enumerate(("office", "shop-1", "shop-2"), 11)]
-        office.settings["resp.allow_pops"] = [""]
+        office.settings["queues.allow_pops"] = [""]
         for host in checks.nodes:
             host.start().wait_healthy()
         for shop in shops:

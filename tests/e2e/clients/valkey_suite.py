@@ -22,7 +22,7 @@ DIFFERENCES = tomllib.loads((HERE / "valkey_differences.toml").read_text())
 # The timeout only ends a hang. One test of `scan` makes 60,000 round trips, and two of `geo` write 580,000 members each.
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "600", "--tags", "-needs:debug -needs:repl -needs:save -slow")
-SETTINGS = {"resp.allow_flush": True, "resp.allow_pops": [""], "resp.value_max": "4MiB"}
+SETTINGS = {"resp.allow_flush": True, "queues.allow_pops": [""], "resp.value_max": "4MiB"}
 ENCODING = r"(?:(?:hash|z?set|list)-(?:max|compress)-[a-z-]+)"
 # Changes to the tests' setup: a pattern, and its replacement.
 ADAPTATIONS = (

@@ -62,7 +62,7 @@ def form_cluster(cluster):
     deleted_at = a.status()["hlc"]
     wait_until(lambda: (a.status()["horizon"] or "") > deleted_at, 180, "the purge", 1)
     a.stop()
-    a.start(resp__allow_pops=[""]).wait_ready()
+    a.start(queues__allow_pops=[""]).wait_ready()
     b.start().wait_ready().join(a)
     says(c, f"join --keep-data --yes {a.invitation()}")
     cluster.wait_linked().wait_equal()

@@ -145,7 +145,8 @@ TEST_CASE("an unknown key is reported with a suggestion, an unknown section with
   CHECK(error_of("ack = \"fast\"") ==
         "starling.toml:1: ack: no such setting; did you mean [resp] ack?");
   CHECK(error_of("[rsp]\n") ==
-        "starling.toml:1: [rsp]: no such section; valid sections are [admin] [log] [peers] [resp]");
+        "starling.toml:1: [rsp]: no such section; valid sections are [admin] [log] [peers] "
+        "[queues] [resp]");
   CHECK(error_of("[resp.cipher]\nx = 1") ==
         "starling.toml:2: [resp.cipher]: no such section; valid sections are [admin] [log] [peers] "
         "[resp]");

@@ -676,7 +676,7 @@ Outcome<Exit> run(const Import& command, Context context) {
         "node has not received yet; --rewrite writes everything");
   if (importer.totals().has_lists)
     output.note(
-        "if you use lists as job queues, set [resp] allow_pops on the one host that runs the "
+        "if you use lists as job queues, set [queues] allow_pops on the one host that runs the "
         "workers");
   if (importer.totals().has_streams)
     output.note(

@@ -174,7 +174,7 @@ groups:
           description: If two hosts have workers for one queue, its jobs run twice.
           runbook: |
             To see the hosts, run: starling doctor
-            Set [resp] allow_pops on only one of them. Use shared_pops for lists where it is safe to pop an item twice.
+            Set [queues] allow_pops on only one of them. Use shared_pops for lists where it is safe to pop an item twice.
 
       - alert: PopsRefused
         expr: increase(starling_resp_rejected_total{reason="pops"}[10m]) > 0
@@ -184,7 +184,7 @@ groups:
           summary: "{{ $labels.instance }} is refusing pop commands from a worker"
           description: The worker is not receiving jobs, and its client library may be hiding the error.
           runbook: |
-            To see whether to stop the worker or to set [resp] allow_pops, run on that host: starling doctor
+            To see whether to stop the worker or to set [queues] allow_pops, run on that host: starling doctor
 
       - alert: RecordsLostBelowHorizon
         expr: increase(starling_lost_below_horizon_total[1h]) > 0
