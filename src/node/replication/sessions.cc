@@ -25,7 +25,7 @@ using reconcile::Outcome;
 namespace {
 
 // Nodes that join together mostly become current within this time.
-constexpr std::chrono::seconds both_behind_timeout{60};
+constexpr std::chrono::seconds ask_if_current_delay{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
 constexpr std::chrono::seconds ask_if_current_pause{30};
 
@@ -188,7 +188,7 @@ void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontie
 // behind. Only a repair tells whether a peer with an equal root is current.
 void Sessions::seek_current_peer() {
   const auto now = clock_.instant();
-  if (!ask_if_current_at_) ask_if_current_at_ = now + both_behind_timeout;
+  if (!ask_if_current_at_) ask_if_current_at_ = now + ask_if_current_delay;
   if (now < *ask_if_current_at_) return;
   ask_if_current_at_ = now + ask_if_current_interval;
   std::vector<core::NodeId> equal;
