@@ -599,7 +599,7 @@ struct LinkPool::Impl final : LinkOwner {
     const auto* const old = asleep.at(peer).link.get();
     for (auto& [address, entry] : dialled) {
       if (entry.link == old) entry.link = nullptr;
-      if (!leads_to(entry, peer) || entry.link != nullptr) continue;
+      if (!needs_redial(entry, peer)) continue;
       entry.dialler->set_hurried(true);
       entry.dialler->set_frugal(old->is_frugal() ? std::optional{old->path().least_round_trip}
                                                  : std::nullopt);
@@ -618,7 +618,7 @@ struct LinkPool::Impl final : LinkOwner {
     for (auto& [address, entry] : dialled) {
       if (!leads_to(entry, peer)) continue;
       entry.dialler->set_hurried(false);
-      if (entry.link == nullptr) entry.dialler->try_later();
+      if (needs_redial(entry, peer)) entry.dialler->try_later();
     }
     bury(std::move(old.mapped().link));
     return true;
@@ -666,7 +666,7 @@ struct LinkPool::Impl final : LinkOwner {
       terms.security.channels.close(peer);
     }
     for (auto& [address, entry] : dialled) {
-      if (entry.link == nullptr && leads_to(entry, peer)) entry.dialler->try_later();
+      if (needs_redial(entry, peer)) entry.dialler->try_later();
     }
     bury(std::move(link));
   }
@@ -720,6 +720,11 @@ struct LinkPool::Impl final : LinkOwner {
   }
   static bool leads_to(const Dialled& entry, core::NodeId peer) {
     return entry.peer == peer || entry.wanted.contains(peer);
+  }
+  // Hosts behind different routers often announce the same private address. So the address of a
+  // lost peer may be kept only for other peers, which still have their links.
+  bool needs_redial(const Dialled& entry, core::NodeId lost) const {
+    return entry.link == nullptr && leads_to(entry, lost) && misses_peer(entry);
   }
 
   Dialled* dialled_by(const PeerLink& link) {
@@ -906,7 +911,7 @@ void LinkPool::on_datagram(core::NodeId peer) {
   for (auto& [address, entry] : in.dialled) {
     if (!in.leads_to(entry, peer)) continue;
     if (in.is_greeting(entry) && entry.link->is_stuck_on_sign()) in.bury(in.take(*entry.link));
-    if (entry.link == nullptr) entry.dialler->try_soon();
+    if (in.needs_redial(entry, peer)) entry.dialler->try_soon();
   }
 }
 

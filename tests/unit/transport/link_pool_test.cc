@@ -380,6 +380,51 @@ TEST_CASE("while a peer is linked, it is looked for at no address, but others ar
   CHECK(run_until(loop, [&] { return a.pool.counters().dials_failed >= failed + 4; }));
 }
 
+TEST_CASE("a lost peer is not dialled just because a linked one has the same private address") {
+  net::EventLoop loop;
+  const std::string private_address = "127.0.0.1:1";
+  Node hub{loop, 1};
+  const auto link_spoke = [&](std::uint64_t id) {
+    auto options = options_for(id);
+    options.self.address = private_address;
+    auto spoke = std::make_unique<Node>(loop, options);
+    spoke->pool.dial(hub.text());
+    REQUIRE(run_until(loop, [&] { return hub.story.contains("up " + std::to_string(id)); }));
+    return spoke;
+  };
+  auto staying = link_spoke(2);
+  hub.pool.dial(private_address, {2});
+  auto lost = link_spoke(3);
+  const auto lose = [&] {
+    lost.reset();
+    REQUIRE(run_until(loop, [&] { return hub.story.contains("down 3"); }));
+  };
+  const auto lose_and_give_up = [&] {
+    hub.pool.dial(private_address, {3});
+    lose();
+    REQUIRE(run_until(loop, [&] { return hub.pool.counters().dials_failed > 0; }));
+    hub.pool.undial(private_address, {3});
+  };
+  SUBCASE("its link falls asleep") { lose(); }
+  SUBCASE("its link is dropped") {
+    lost.reset();
+    hub.pool.drop({3}, "for a test");
+  }
+  SUBCASE("its sleeping link ends") {
+    lose_and_give_up();
+    hub.pool.drop({3}, "for a test");
+  }
+  SUBCASE("it sends a datagram") {
+    lose_and_give_up();
+    hub.pool.on_datagram({3});
+  }
+  const auto failed = hub.pool.counters().dials_failed;
+  pass(loop, 30ms);
+  CHECK(hub.pool.counters().dials_failed == failed);
+  staying.reset();
+  CHECK(run_until(loop, [&] { return hub.pool.counters().dials_failed >= failed + 2; }));
+}
+
 TEST_CASE("a peer is met where it was dialled, or at the address from which it came") {
   net::EventLoop loop;
   Node a{loop, 1};
