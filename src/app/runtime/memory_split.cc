@@ -16,7 +16,7 @@ MemorySplit split_memory(std::size_t bytes) {
   split.records = bytes / 4;
   split.store = bytes / 5;
   split.clients = bytes / 4;
-  split.settling = bytes / 3;
+  split.settling = bytes / 4;
   split.rest = bytes - split.records - split.store - split.clients;
   return split;
 }

@@ -4,7 +4,7 @@
 //   records   1/4   cache of recently used records
 //   store     1/5   RocksDB; store::budget_of divides it further
 //   clients   1/4   incomplete requests, and replies that clients have not read yet
-//   settling  1/3   at most: changes of the most recent cuts. Not part of the sum, because it is
+//   settling  1/4   at most: changes of the most recent cuts. Not part of the sum, because it is
 //                   nearly empty except under a load that also pauses clients
 //   rest      3/10  tree, sessions, links, rumours: each has its limit in a limits.h
 //
