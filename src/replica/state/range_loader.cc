@@ -14,6 +14,14 @@ constexpr std::size_t loads_at_once_max = 4;
 constexpr std::size_t ranges_at_once_max = 32;  // Of one load.
 constexpr std::size_t doublings_max = 5;        // Of a listing: 4,096 records, 2 MiB.
 
+void hold_run(HeldRuns& held, std::shared_ptr<RangeCache::Run> run, bool needs_rows) {
+  if (needs_rows) {
+    held.bytes += run->bytes;
+    held.parts.push_back(run->rows);
+  }
+  held.parts.push_back(std::move(run));
+}
+
 }
 
 void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
@@ -54,11 +62,16 @@ void RangeLoader::wait_for_room(std::shared_ptr<HeldRuns> held, Continuation don
 }
 
 std::optional<core::Instant> RangeLoader::next_deadline() const {
-  if (waiting_for_room_.empty() || !large_.expired()) return std::nullopt;
+  if (already_listed_.empty() && (waiting_for_room_.empty() || !large_.expired()))
+    return std::nullopt;
   return clock_.next_turn();
 }
 
 void RangeLoader::on_time() {
+  for (; !already_listed_.empty(); already_listed_.pop_front()) {
+    --running_;
+    already_listed_.front().done();
+  }
   if (!next_deadline()) return;
   auto next = std::move(waiting_for_room_.front());
   waiting_for_room_.pop_front();
@@ -76,8 +89,23 @@ void RangeLoader::end_turn() {
   }
 }
 
+RangeCache::Run* RangeLoader::first_run_of(const RangeWanted& wanted) {
+  const auto& [range, direction, needs_rows] = wanted;
+  const auto& place = direction == core::Direction::forwards ? range.begin : range.end;
+  return storage_.records.ranges().find(place, direction);
+}
+
 void RangeLoader::start(Load started) {
   ++running_;
+  // A longer walk needs its own listings, which grow.
+  if (started.ranges.size() == 1 && started.held->listings == 0) {
+    const auto& wanted = started.ranges.front();
+    if (auto* const run = first_run_of(wanted); run != nullptr && run->rows) {
+      ++started.held->listings;
+      hold_run(*started.held, run->shared_from_this(), wanted.needs_rows);
+      return already_listed_.push_back(std::move(started));
+    }
+  }
   const auto load = std::make_shared<Load>(std::move(started));  // Shared by its listings.
   const auto rest = std::span{load->ranges}.subspan(load->next);
   const auto group = rest.first(std::min(rest.size(), ranges_at_once_max));
@@ -92,14 +120,8 @@ void RangeLoader::start(Load started) {
                                      bytes_max, direction, true};
     const auto watch = storage_.records.watch_range(range);
     storage_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
-      auto& held = *load->held;
-      for (auto& run : storage_.records.fill_range(watch, listing)) {
-        if (needs_rows) {
-          held.bytes += run->bytes;
-          held.parts.push_back(run->rows);
-        }
-        held.parts.push_back(std::move(run));
-      }
+      for (auto& run : storage_.records.fill_range(watch, listing))
+        hold_run(*load->held, std::move(run), needs_rows);
       if (--load->listings_out > 0) return;
       --running_;
       on_group_listed(std::move(*load));
@@ -108,12 +130,8 @@ void RangeLoader::start(Load started) {
 }
 
 void RangeLoader::on_group_listed(Load load) {
-  const auto is_listed = [this](const RangeWanted& wanted) {
-    const auto& [range, direction, needs_rows] = wanted;
-    const auto& place = direction == core::Direction::forwards ? range.begin : range.end;
-    return storage_.records.ranges().find(place, direction) != nullptr;
-  };
-  while (load.next < load.ranges.size() && is_listed(load.ranges[load.next])) ++load.next;
+  while (load.next < load.ranges.size() && first_run_of(load.ranges[load.next]) != nullptr)
+    ++load.next;
   const auto bytes_max =
       large_.lock() == load.held ? held_bytes_max() / 2 : limits::held_rows_bytes_free;
   if (load.next == load.ranges.size() || load.held->bytes > bytes_max) return load.done();

@@ -5,6 +5,9 @@
 // Any operation may pin a small amount of memory. Only one at a time, the "large operation", may
 // pin more; the others release their runs and wait in order. The large operation gets progressively
 // longer listings, which limits how often it is retried.
+//
+// An operation whose range was listed for another one while it waited uses that result. Otherwise
+// all workers of a queue would scan the tombstones of the jobs that have been popped.
 
 #include <cstddef>
 #include <deque>
@@ -69,12 +72,15 @@ class RangeLoader {
   // Lists the start of each range and then runs `done` (immediately if there are no ranges). `held`
   // is shared by the operation and its listings. Stops early if `held` uses too much memory.
   void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
+  // The cached run at which the listing would begin, or null.
+  RangeCache::Run* first_run_of(const RangeWanted& wanted);
   void start(Load load);
   void on_group_listed(Load load);
 
   Storage& storage_;
   Clock& clock_;
   std::deque<Load> waiting_;
+  std::deque<Load> already_listed_;  // These count as running until the next turn.
   std::deque<Load> waiting_for_room_;
   std::weak_ptr<HeldRuns> large_;  // The runs of the large operation.
   std::size_t running_ = 0;

@@ -879,6 +879,48 @@ TEST_CASE("the removal of a deleted key goes on after a restart") {
   CHECK(second.store.records.size() == 3);  // Base record, field, entry.
 }
 
+TEST_CASE("calls that wait for the same elements do not each list them") {
+  FakeHost first{1};
+  first.start();
+  fill(first, Type::set, 3);
+  Persisted persisted;
+  static_cast<replica::Persisted&>(persisted) = first.store.tree();
+  FakeHost host{1, {}, persisted};
+  host.store = first.store;
+  host.now = first.now;
+  host.start();
+  for (const auto& [key, record] : host.store.records) {
+    if (core::is_element(key)) host.store.evicted.insert(key);
+  }
+  host.answers_listings = false;
+  for (std::uint64_t client = 1; client <= 20; ++client) {
+    LocalCall call;
+    call.reply_to = host.make_reply_to(client, client);
+    call.keys = {k};
+    call.body = [](RecordAccess& records) {
+      core::Bytes names;
+      records.collection(k).each(Type::set, {}, 0, [&](const replica::Element& element) {
+        names += element.name;
+        return true;
+      });
+      return names;
+    };
+    host.deliver(std::move(call));
+  }
+  std::size_t listings = 0;
+  for (int turn = 0; turn < 100; ++turn) {
+    for (auto& asked : std::exchange(host.unlisted_ranges, {})) {
+      host.answer(asked, host.store.list(host.store.records, asked.range, asked.options));
+      ++listings;
+    }
+    host.pass(1ms);
+  }
+  for (std::uint64_t client = 1; client <= 20; ++client)
+    CHECK(answer(host.reply_to(client)) == "012");
+  CHECK(listings > 0);
+  CHECK(listings <= 4);
+}
+
 TEST_CASE("a metadata entry that is unreadable is made anew") {
   FakeHost host{1};
   host.start();
