@@ -198,8 +198,9 @@ void add_fields(Value& newer, const Value& older) {
   }
 }
 
-// None: the values are too large, or do not fit.
+// None: the rule does not merge, or the values are too large or do not fit.
 std::optional<core::Bytes> merged_value(Kind kind, const Live& live) {
+  if (kind != Kind::together && kind != Kind::merge_json) return std::nullopt;
   std::size_t bytes = 0;
   for (const auto* write : live) bytes += write->value.size();
   const auto is_flat = [](const core::Record* write) { return is_flat_enough(write->value); };
@@ -235,13 +236,17 @@ bool is_flat_enough(core::BytesView text) {
   return true;
 }
 
+std::optional<core::Bytes> merged_alone(const core::ConflictRule& rule, const core::Record& write) {
+  return merged_value(rule.kind, {&write});
+}
+
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes) {
   if (writes.empty()) return std::nullopt;
   const Live live{writes.begin(), writes.end()};
   const auto* chosen = live.front();
   if (live.size() > 1 && (rule.kind == Kind::max || rule.kind == Kind::min)) {
     chosen = extreme(live, rule.kind == Kind::max);
-  } else if (live.size() > 1 && (rule.kind == Kind::together || rule.kind == Kind::merge_json)) {
+  } else if (live.size() > 1) {
     if (auto value = merged_value(rule.kind, live)) {
       core::Record record{chosen->head, *std::move(value)};
       record.head.value_hash = merkle::value_hash(record.value);

@@ -107,6 +107,41 @@ def main(folder):
                 contains(done.stderr, "--value")
             equal(a.redis("GET", "cart:1"), b"tea\nsalt\nrice")
 
+        with checks.case("a write that the rule does not merge with another can be restored"):
+            lost = {"cart:large": ("a" * 150_000, "b" * 150_000), "user:bad": ("{", '{"b": 1}'), "user:good": ('{"a": 1}', "{"),
+                    "cart:alone": ("a", "b"), "cart:settled": ("a", "b")}
+            apart(cluster, [("SET", key, ours) for key, (ours, _) in lost.items()] + [("SET", "cart:fits", "a" * 100_000)],
+                  [("SET", key, theirs) for key, (_, theirs) in lost.items()] + [("DEL", "cart:alone"), ("SET", "cart:fits", "b" * 100_000)])
+            a.redis("SET", "cart:settled", "c")
+            exits = {key: a.cli("conflicts", "restore", key).returncode for key in [*lost, "cart:fits"]}
+            a.cli("conflicts", "restore", "cart:fits", "--value", "ab", check=True)
+            values = a.redis("MGET", *exits)
+            a.redis("DEL", *exits)
+            equal(exits, dict.fromkeys(lost, 0) | {"cart:fits": 2})
+            assert values == [ours.encode() for ours, _ in lost.values()] + [b"ab"]
+
+        with checks.case("a value given by hand keeps the current TTL, and a restored write has its own"):
+            end = a.time_ms() + 600_000
+            keys = "ttl:lasting", "ttl:longer", "ttl:deleted", "ttl:restored"
+            apart(cluster, [*(("SET", key, "apple", "PXAT", end) for key in keys),
+                            ("HSET", "ttl:hash", "f", "apple"), ("PEXPIREAT", "ttl:hash", end), ("HSET", "ttl:field", "f", "apple"),
+                            ("ZADD", "ttl:scores", 1, "m"), ("SET", "ttl:over", "apple", "PX", 4000)],
+                  [*(("SET", key, "pear") for key in (*keys, "ttl:over")), ("PEXPIREAT", "ttl:longer", end + 1000), ("DEL", "ttl:deleted"),
+                   ("HSET", "ttl:hash", "f", "pear"), ("HSET", "ttl:field", "f", "pear"), ("ZADD", "ttl:scores", 2, "m"),
+                   ("HPEXPIREAT", "ttl:field", end, "FIELDS", 1, "f")])
+            over = a.time_ms() + 4000
+            hash_end = a.redis("PEXPIRETIME", "ttl:hash")
+            for words in *((key,) for key in keys[:3]), ("ttl:hash", "f"), ("ttl:field", "f"), ("ttl:scores", "m"):
+                a.cli("conflicts", "restore", *words, "--value", "7", check=True)
+            a.cli("conflicts", "restore", "ttl:restored", check=True)
+            wait_until(lambda: a.time_ms() > over, 20, "the lost value to expire")
+            contains(a.cli("conflicts", "restore", "ttl:over").stderr, "the lost value has expired")
+            a.cli("conflicts", "restore", "ttl:over", "--value", "7", check=True)
+            equal([*(a.redis("PEXPIRETIME", key) for key in (*keys, "ttl:over", "ttl:hash")), a.redis("HPEXPIRETIME", "ttl:field", "FIELDS", 1, "f")],
+                  [-1, end + 1000, -1, end, -1, hash_end, [end]])
+            equal(a.redis("MGET", *keys, "ttl:over"), [b"7", b"7", b"7", b"apple", b"7"])
+            equal([a.redis("HGET", "ttl:hash", "f"), a.redis("HGET", "ttl:field", "f"), a.redis("ZSCORE", "ttl:scores", "m")], [b"7"] * 3)
+
         with checks.case("a rule that is in force already is not added again"):
             known = precedents(b)[0]["max:"]["id"]
             contains(b.cli("conflicts", "rules", "add", "max", "--prefix", "max:", check=True).stdout, known)

@@ -2,9 +2,8 @@
 //
 //   LIST [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor]   the newest first
 //   SHOW key [ELEMENT name] [AFTER cursor]                with their values
-//   RESTORE key [ELEMENT name] [VALUE v]                  writes the newest one again, or that
-//   value TEST precedent [AFTER cursor]                         those that it would have decided
-//   differently
+//   RESTORE key [ELEMENT name] [VALUE v]                  writes the newest one again, or v
+//   TEST precedent [AFTER cursor]                         those that it would decide differently
 //
 // A key stands for its elements, too. A precedent is written as views::precedent_text gives it.
 // The reply is an array: JSON texts, the summary, and the cursor after which the journal continues,
@@ -16,7 +15,6 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "core/siblings.h"
 #include "replica/write/rewrite.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
@@ -62,15 +60,53 @@ std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesVie
                       types::element_value(generation, name, payload)};
 }
 
+constexpr std::string_view has_other_type = "the key now has a different type; delete it first";
+
+// Writes a value that the user has given in place of the lost one. The key and the element keep
+// their current TTLs. Returns why the value was not written; empty: it was.
+core::Bytes write_given(node::RecordAccess& records, const ports::Kept& given) {
+  const auto base = core::key_for_users(given.key);
+  const auto state = records.describe(base);
+  if (!core::is_element(given.key)) {
+    records.put(base, given.record.value, state.expiry_ms);
+    return {};
+  }
+  const auto key = core::split_element(given.key);
+  const auto type = types::type_of(key.kind);
+  if (state.type != type && state.type != types::Type::none) return core::Bytes{has_other_type};
+  const auto name = types::name_of(key, given.record.value);
+  replica::Element element{name, types::split_value(key, given.record.value).payload};
+  if (type == types::Type::zset) element.score = types::decode_score(element.value);
+  auto& collection = records.collection(base);
+  if (const auto present = collection.find(type, name)) element.expiry_ms = present->expiry_ms;
+  collection.put(type, element);
+  return {};
+}
+
+// Whether clients now read a value in which the rule has merged the lost string with others.
+bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
+               const core::ConflictRule& rule) {
+  const auto alone = views::merged_alone(rule, lost.record);
+  if (!alone || !records.collection(lost.key).is_of_sibling(lost.record.head.stamp)) return false;
+  const auto* const current = records.get(lost.key);
+  return current != nullptr && current->head.value_hash != lost.winner.head.value_hash &&
+         current->value != lost.record.value && current->value != *alone;
+}
+
 // Returns why the record was not written; empty: it was.
-core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost) {
+core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost,
+                         const std::optional<core::ConflictRule>& rule) {
+  if (rule && is_merged(records, lost, *rule)) {
+    return "a conflict rule merges this write with others, and restoring it alone would discard "
+           "them; to replace the value anyway, give the new one with --value";
+  }
   const auto base = core::key_for_users(lost.key);
   std::optional<core::Record> string;
   if (const auto* found = core::is_share(lost.key) ? records.get(base) : nullptr) string = *found;
   switch (replica::rewrite(records.collection(base), lost.key, lost.record,
                            string ? &*string : nullptr)) {
     case replica::Rewritten::other_type:
-      return "the key now has a different type; delete it first";
+      return core::Bytes{has_other_type};
     case replica::Rewritten::no_number:
       return "the increments cannot be added to the current value; write a number first";
     case replica::Rewritten::done:
@@ -109,7 +145,7 @@ class ConflictsOperation final : public AskingOperation {
     if (const auto* written = std::get_if<node::Answer>(&answer)) {
       summary_.failure = written->bytes;
       summary_.is_restored = summary_.failure.empty();
-      if (!verdict_) return finish(reply);
+      if (!verdict_ || !summary_.is_restored) return finish(reply);
       summary_.rules = verdict_->rules;
       service_.administration.carry_out(
           {{}, [](const node::LocalReply&) {}},
@@ -172,11 +208,6 @@ class ConflictsOperation final : public AskingOperation {
   bool may_restore() {
     if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
     const auto& loser = lost_->record;
-    if (is_merged_by_rule()) {
-      summary_.failure =
-          "a conflict rule merges this write with others, and restoring it alone would discard "
-          "them; to replace the value anyway, give the new one with --value";
-    }
     if (loser.is_bare)
       summary_.failure = "the lost value was unreadable when the conflict was recorded";
     if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
@@ -186,13 +217,6 @@ class ConflictsOperation final : public AskingOperation {
       summary_.failure = "the lost value is damaged";
     }
     return summary_.failure.empty();
-  }
-
-  bool is_merged_by_rule() const {
-    const auto* const rule = rules_.rule_for(lost_->key);
-    if (rule == nullptr || !core::stays_as_sibling(lost_->winner, lost_->record, {})) return false;
-    return rule->kind == core::ConflictRule::Kind::together ||
-           rule->kind == core::ConflictRule::Kind::merge_json;
   }
 
   bool is_loser_well_formed() const {
@@ -215,16 +239,21 @@ class ConflictsOperation final : public AskingOperation {
 
   void restore() {
     const bool is_element = core::is_element(lost_->key);
-    if (!is_element) choose_string();
+    std::optional<core::ConflictRule> rule;
+    if (!is_element) {
+      choose_string();
+      if (const auto* const found = rules_.rule_for(lost_->key)) rule = *found;
+    }
     node::LocalCall call;
     call.reply_to = reply_to_;
     call.is_write = true;
     call.may_run_again = true;
     call.ack = ack_;
     call.keys = {core::Bytes{core::key_for_users(lost_->key)}};
-    call.want = is_element ? ports::Want::values : ports::Want::heads;
-    call.body = [lost = *std::move(lost_)](node::RecordAccess& records) {
-      return restore_lost(records, lost);
+    call.want = is_element || rule ? ports::Want::values : ports::Want::heads;
+    call.body = [lost = *std::move(lost_), rule = std::move(rule),
+                 is_given = options_.value.has_value()](node::RecordAccess& records) {
+      return is_given ? write_given(records, lost) : restore_lost(records, lost, rule);
     };
     service_.world.submit(std::move(call));
   }
@@ -234,9 +263,7 @@ class ConflictsOperation final : public AskingOperation {
     auto chosen = options_.value;
     if (!chosen && !loser.head.tombstone) chosen = loser.value;
     verdict_ = views::verdict_on(*lost_, chosen);
-    if (loser.head.tombstone) loser.head.expiry_ms = 0;  // That of the key's elements.
-    loser.head.tombstone = !chosen;
-    loser.value = chosen.value_or(core::Bytes{});
+    if (options_.value) loser.value = *options_.value;
   }
 
   Step finish(Reply& reply) {
