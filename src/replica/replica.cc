@@ -12,16 +12,18 @@ namespace starling::replica {
 namespace {
 
 // The removals of live siblings, by base key. Leaves out those that are part of a write to the base
-// record, if that write has its own event.
+// record, if that write has its own event. If the batch has changed a sibling before removing it,
+// only the withdrawn write shows that the sibling was live.
 std::map<core::BytesView, const ports::Change*> sibling_removals(const ports::ChangeList& changes,
                                                                  std::uint64_t now_ms) {
   std::map<core::BytesView, const ports::Change*> removals;
   for (const auto& change : changes.all()) {
     const bool was_live = change.before && change.before->is_live(now_ms);
+    const bool is_removal = change.kind == ports::Change::Kind::removal ||
+                            change.kind == ports::Change::Kind::withdrawn;
     if (change.is_write() && (was_live || !change.after.is_expired(now_ms))) {
       removals.erase(change.key);
-    } else if (change.kind == ports::Change::Kind::removal && was_live &&
-               core::space_of(change.key) == core::siblings) {
+    } else if (is_removal && was_live && core::space_of(change.key) == core::siblings) {
       removals[core::record_of_sibling(change.key)] = &change;
     }
   }

@@ -20,7 +20,10 @@ void KeyChanges::touch(core::BytesView record, core::Hlc written_here) {
 void KeyChanges::on_changed(const ports::Change& change) {
   touch(change.key, change.is_ours ? change.after.made().hlc : core::Hlc{});
   if (!wanted_.to_changes) return;
-  if (!change.is_ours) plan_check(change);
+  if (core::space_of(change.key) == core::siblings &&
+      (change.after.tombstone || !change.is_write()))
+    return on_sibling_ended(change);
+  plan_check(change);
   const core::Bytes key{change.key};
   const auto& before = change.before;
   const auto& after = change.after;
@@ -32,13 +35,6 @@ void KeyChanges::on_changed(const ports::Change& change) {
     if (core::space_of(key) >= core::databases) return;
     if (!types::is_withdrawal(after) && !(before && before->is_live(since_ms))) on_expired(key);
     return;
-  }
-  if (core::space_of(key) == core::siblings && (after.tombstone || !change.is_write())) {
-    const core::Bytes base{core::record_of_sibling(key)};
-    const bool was_read = before && before->is_live(replica_.written_since_ms()) && is_ruled(base);
-    if (!was_read || core::space_of(base) >= core::databases) return;
-    return storage_.when_readable(records_of(base), ports::Want::heads, key.size(),
-                                  [this, base] { on_sibling_removed(base); });
   }
   if (core::space_of(key) == core::siblings) {
     // Its record reads differently now.
@@ -78,27 +74,17 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
     shrunk_.erase(key);
     if (!has_siblings(key)) return changed_.changes.push_back({key, How::deleted});
     // The siblings may all be dead, so the lookup chooses the event.
-    auto& check = checks_[key];
-    check.may_seem_present = check.may_seem_absent = true;
-    check.found.reset();
+    checks_[key].add(Seems::either);
   }
 }
 
-// Requires that records_of(base) are pinned. A collection hides siblings, so it has not changed.
-void KeyChanges::on_sibling_removed(const core::Bytes& base) {
-  auto& transaction = replica_.transaction;
-  transaction.begin(replica::Transaction::Role::upkeep);
-  auto& collection = transaction.collection(base);
-  const auto type = collection.state().type;
-  const bool is_gone = type == types::Type::none && !collection.longest_combined();
-  if (transaction.lacks_records()) {
-    auto& check = checks_[base];
-    check.may_seem_present = check.may_seem_absent = true;
-    check.found.reset();
-  } else if (type <= types::Type::string) {
-    changed_.changes.push_back({base, is_gone ? How::deleted : How::written});
-  }
-  transaction.drop();
+// A delete has replaced the sibling, or the sibling has been removed.
+void KeyChanges::on_sibling_ended(const ports::Change& change) {
+  const auto base = core::record_of_sibling(change.key);
+  const bool was_read =
+      change.before && change.before->is_live(replica_.written_since_ms()) && is_ruled(base);
+  if (was_read && core::space_of(base) < core::databases)
+    checks_[core::Bytes{base}].add(Seems::either);
 }
 
 void KeyChanges::on_ttl_record(const core::ElementKey& key, const core::RecordHead& after) {
@@ -189,20 +175,13 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
       add_of_element(key, How::field_expired);
     }
   } else if (generation == entry.last_ended && !is_of_string) {
+    // The key may have been created anew since.
     checks_.try_emplace(core::Bytes{key.base});
-    changed_.changes.push_back(
-        {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
-    // The key has been created anew since, and its last event must not say that it is gone.
-    if (entry.has_expired && (!entry.is_empty() || entry.has_live_string)) {
-      const auto type = std::max(entry.winning_type(), types::Type::string);
-      const auto how = type != types::Type::string ? How::element_written
-                       : entry.is_empty()          ? How::written
-                                                   : How::incremented;
-      changed_.changes.push_back({core::Bytes{key.base}, how, 0, type});
-    }
+    const bool has_expired = entry.has_expired && !collection.longest_combined();
+    changed_.changes.push_back({core::Bytes{key.base}, has_expired ? How::expired : How::written});
   } else if (!is_of_string && (entry.hidden_since_ms != 0 || entry.sweep.is_counting())) {
     // The metadata does not name a generation that ended during a recount.
-    checks_[core::Bytes{key.base}].may_seem_present = true;
+    checks_[core::Bytes{key.base}].add(Seems::present);
   }
   transaction.drop();
 }
@@ -241,13 +220,11 @@ KeysChanged KeyChanges::take() {
       checks_.try_emplace(base);
     }
   }
-  while (!replaced_.empty()) {
-    auto base = std::move(replaced_.extract(replaced_.begin()).value());
-    const auto type = type_now(base);
-    changed_.has_more |= !type;
-    if (!type) continue;
+  for (const auto& base : std::exchange(replaced_, {})) {
     changed_.changes.push_back({base, How::deleted});
-    add_survivor(base, *type);
+    const auto event = event_from_memory(base);
+    if (!event) checks_.try_emplace(base);
+    if (event && event->how != How::deleted) changed_.changes.push_back(*event);
   }
   std::map<core::Bytes, How> last_events;
   for (const auto& change : changed_.changes) {
@@ -256,15 +233,24 @@ KeysChanged KeyChanges::take() {
   for (const auto& [base, how] : last_events) {
     if (how == How::expired) shrunk_.erase(base);
   }
-  while (!shrunk_.empty()) {
-    auto base = std::move(shrunk_.extract(shrunk_.begin()).value());
-    const auto type = type_now(base);
-    if (!type) checks_[base].may_seem_present = true;
-    if (type != types::Type::none) continue;
-    changed_.changes.push_back({std::move(base), How::deleted});
+  for (const auto& base : std::exchange(shrunk_, {})) {
+    const auto event = event_from_memory(base);
+    if (!event) checks_[base].add(Seems::present);
+    if (event && event->how == How::deleted) changed_.changes.push_back(*event);
   }
   if (!checks_.empty()) run_checks();
   return std::exchange(changed_, {});
+}
+
+void KeyChanges::Check::add(Seems more) {
+  if (more != Seems::as_it_is)
+    seems = seems == Seems::as_it_is || seems == more ? more : Seems::either;
+  if (stage == Stage::found) stage = Stage::due;
+}
+
+bool KeyChanges::Check::needs(const KeysChanged::Change& event) const {
+  return seems == Seems::either ||
+         seems == (event.how == How::deleted ? Seems::present : Seems::absent);
 }
 
 void KeyChanges::plan_check(const ports::Change& change) {
@@ -274,6 +260,13 @@ void KeyChanges::plan_check(const ports::Change& change) {
   const auto& before = change.before;
   const auto& after = change.after;
   const auto since_ms = replica_.written_since_ms();
+  if (change.is_ours) {
+    // If the same call has created the key's elements, `may_end_elements` does not know of them.
+    const bool may_end_new_key = !is_element && !change.may_end_elements &&
+                                 !after.is_live(since_ms) && !(before && before->is_live(since_ms));
+    if (may_end_new_key) checks_[core::Bytes{base}].add(Seems::as_it_is);
+    return;
+  }
   const bool is_ttl = core::is_ttl_record(change.key);
   const bool may_revive = is_element && before && before->is_expired(since_ms) &&
                           !after.is_expired(since_ms) && (is_ttl || !after.tombstone);
@@ -282,43 +275,53 @@ void KeyChanges::plan_check(const ports::Change& change) {
       (types::is_withdrawal(after) || (is_element && !is_ttl && after.is_expired(since_ms)));
   const bool may_mislead = is_element ? !is_ttl || after.kind == core::ChangeKind::write
                                       : change.may_end_elements && !after.is_live(since_ms);
-  if (!may_revive && !may_end && !may_mislead) return;
-  auto& check = checks_[core::Bytes{base}];
-  check.may_seem_absent |= may_revive;
-  check.may_seem_present |= may_end;
-  check.found.reset();
+  if (may_revive) checks_[core::Bytes{base}].add(Seems::absent);
+  if (may_end) checks_[core::Bytes{base}].add(Seems::present);
+  if (may_mislead) checks_[core::Bytes{base}].add(Seems::as_it_is);
 }
 
-// Sets Check::found, immediately if the records are in memory and stored. No transaction may be
+// The event that describes the key as it is: `deleted` if it is absent, and otherwise a write.
+// Requires an open transaction, and is valid only if that lacks no records afterwards.
+KeysChanged::Change KeyChanges::event_for(const core::Bytes& base) {
+  auto& collection = replica_.transaction.collection(base);
+  const auto type = collection.state().type;
+  if (type > types::Type::string) return {base, How::element_written, 0, type};
+  if (type == types::Type::none && !collection.longest_combined()) return {base, How::deleted};
+  return {base, collection.entry().is_empty() ? How::written : How::incremented};
+}
+
+// Returns none if the records in memory do not decide it. No transaction may be open.
+std::optional<KeysChanged::Change> KeyChanges::event_from_memory(const core::Bytes& base) {
+  auto& transaction = replica_.transaction;
+  transaction.begin(replica::Transaction::Role::newcomer);
+  auto event = event_for(base);
+  const bool is_known = !transaction.lacks_records();
+  transaction.drop();
+  return is_known ? std::optional{std::move(event)} : std::nullopt;
+}
+
+// Reaches Stage::found immediately if the records are in memory and stored. No transaction may be
 // open.
 void KeyChanges::look_up(const core::Bytes& base, replica::WorkingSet working_set) {
   auto& check = checks_.at(base);
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::admitted);
-  auto& collection = transaction.collection(base);
-  auto state = collection.state();
-  if (state.type == types::Type::none && collection.longest_combined())
-    state.type = types::Type::string;
-  const auto how = state.type == types::Type::none     ? How::deleted
-                   : state.type != types::Type::string ? How::element_written
-                   : collection.entry().is_empty()     ? How::written
-                                                       : How::incremented;
+  check.found = event_for(base);
+  const auto& entry = transaction.collection(base).entry();
   const bool is_known = !transaction.lacks_records();
   // The key has expired only just now, and ExpiryWatch has yet to report it.
-  if (const auto& entry = collection.entry(); is_known && how == How::deleted &&
-                                              entry.has_expired &&
-                                              entry.hidden_since_ms > replica_.written_since_ms()) {
-    check.may_seem_present = false;
-  }
+  const bool awaits_report = is_known && check.found.how == How::deleted && entry.has_expired &&
+                             entry.hidden_since_ms > replica_.written_since_ms();
   // A change that is not stored yet will have its own event, which this one must not anticipate.
-  const bool is_early = transaction.has_read_unwritten() &&
-                        (how == How::deleted ? check.may_seem_present : check.may_seem_absent);
+  const bool is_early = transaction.has_read_unwritten() && check.needs(check.found);
   replica::Lacks lacks;
   transaction.drop(&lacks);
-  if (is_known && !is_early) check.found = KeysChanged::Change{base, how, 0, state.type};
-  if (lacks.refusal) check.may_seem_present = check.may_seem_absent = false;
-  check.is_waiting = !is_known && !lacks.refusal;
-  if (!check.is_waiting) return;
+  if (awaits_report || lacks.refusal) check.seems = Seems::as_it_is;
+  if (is_known || lacks.refusal) {
+    check.stage = is_early ? Check::Stage::due : Check::Stage::found;
+    return;
+  }
+  check.stage = Check::Stage::waiting;
   auto needs = working_set.extend(std::move(lacks));
   replica_.sweeper.when_available(std::move(needs),
                                   [this, base, working_set] { look_up(base, working_set); });
@@ -333,39 +336,19 @@ void KeyChanges::run_checks() {
     const bool is_gone = how == How::deleted || how == How::expired;
     const bool is_write = how == How::created || how == How::written ||
                           how == How::element_written || how == How::incremented;
-    check.may_seem_present = !is_gone;
-    if (is_gone || is_write) check.may_seem_absent = is_gone;
-    check.found.reset();
+    if (is_gone || is_write) check.seems = Seems::as_it_is;
+    check.add(is_gone ? Seems::absent : Seems::present);
   }
   for (auto at = checks_.begin(); at != checks_.end();) {
     auto& [base, check] = *at;
-    if (!check.found && !check.is_waiting && (check.may_seem_present || check.may_seem_absent))
+    if (check.stage == Check::Stage::due && check.seems != Seems::as_it_is)
       look_up(base, replica::WorkingSet{});
-    if (check.found) {
-      const bool is_misleading =
-          check.found->how == How::deleted ? check.may_seem_present : check.may_seem_absent;
-      if (is_misleading) changed_.changes.push_back(*check.found);
-    }
-    const bool is_open = !check.found && (check.may_seem_present || check.may_seem_absent);
-    at = check.is_waiting || is_open ? std::next(at) : checks_.erase(at);
+    if (check.stage == Check::Stage::found && check.needs(check.found))
+      changed_.changes.push_back(std::move(check.found));
+    const bool is_open = check.stage == Check::Stage::waiting ||
+                         (check.stage == Check::Stage::due && check.seems != Seems::as_it_is);
+    at = is_open ? std::next(at) : checks_.erase(at);
   }
-}
-
-// The last event of a key that exists must not say that it is gone.
-void KeyChanges::add_survivor(const core::Bytes& base, types::Type type) {
-  if (type == types::Type::none) return;
-  const auto how = type == types::Type::string ? How::incremented : How::element_written;
-  changed_.changes.push_back({base, how, 0, type});
-}
-
-// Returns none if the records in memory do not decide it.
-std::optional<types::Type> KeyChanges::type_now(core::BytesView base) {
-  auto& transaction = replica_.transaction;
-  transaction.begin(replica::Transaction::Role::newcomer);
-  const auto type = transaction.collection(base).state().type;
-  const bool is_known = !transaction.lacks_records();
-  transaction.drop();
-  return is_known ? std::optional{type} : std::nullopt;
 }
 
 // The keys of the base record, its siblings and the key metadata.
@@ -396,7 +379,7 @@ void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& reco
   }
   const auto current = core::survivors(found);
   auto& check = checks_[record];
-  check.found.reset();
+  check.add(Seems::as_it_is);
   std::pair<std::uint64_t, core::Bytes> last;
   for (const auto& write : writes) {
     const auto& stored = storage_.records.pinned(write);
@@ -409,7 +392,7 @@ void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& reco
   }
   if (last.second == key) return changed_.changes.push_back({record, How::expired});
   // `key` may have replaced a live value after the last expiry was reported.
-  check.may_seem_present |= last.first <= replica_.written_since_ms();
+  if (last.first <= replica_.written_since_ms()) check.add(Seems::present);
 }
 
 }

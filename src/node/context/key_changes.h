@@ -33,16 +33,30 @@ class KeyChanges {
  private:
   using How = KeysChanged::How;
 
+  // What subscribers may conclude about a key from its events so far.
+  enum class Seems : std::uint8_t {
+    as_it_is,
+    present,
+    absent,
+    either,  // The key needs another event in any case.
+  };
   // A single record does not tell whether its key exists: a peer's write may belong to an expired
   // generation, survive a delete, or revive expired data. Such keys are looked up after their
   // events, and get another event if subscribers would otherwise draw the wrong conclusion.
   struct Check {
-    bool may_seem_present = false;
-    bool may_seem_absent = false;
-    bool is_waiting = false;
-    std::optional<KeysChanged::Change> found;  // An event that describes the key as it is.
+    enum class Stage : std::uint8_t { due, waiting, found };
+
+    // Adds a conclusion that subscribers may draw, and discards the result of an earlier lookup.
+    void add(Seems more);
+    bool needs(const KeysChanged::Change& event) const;
+
+    Seems seems = Seems::as_it_is;
+    Stage stage = Stage::due;
+    KeysChanged::Change found{};  // At Stage::found: the result of event_for().
   };
 
+  KeysChanged::Change event_for(const core::Bytes& base);
+  std::optional<KeysChanged::Change> event_from_memory(const core::Bytes& base);
   void plan_check(const ports::Change& change);
   void look_up(const core::Bytes& base, replica::WorkingSet working_set);
   void run_checks();
@@ -50,7 +64,7 @@ class KeyChanges {
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
   void on_base_tombstone(const ports::Change& change);
-  void on_sibling_removed(const core::Bytes& base);
+  void on_sibling_ended(const ports::Change& change);
   void on_replacement(const core::Bytes& key);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);
@@ -60,8 +74,6 @@ class KeyChanges {
   std::vector<core::Bytes> records_of(const core::Bytes& base) const;
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;
-  void add_survivor(const core::Bytes& base, types::Type type);
-  std::optional<types::Type> type_now(core::BytesView base);
   void note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                        const std::vector<core::Bytes>& writes);
 

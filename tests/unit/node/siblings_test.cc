@@ -5,12 +5,16 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "core/prng.h"
 #include "fake_pair.h"
 
 namespace starling::node::siblings_test {
@@ -76,6 +80,145 @@ std::optional<KeysChanged::How> last_event(const FakeHost& host, const std::stri
     }
   }
   return last;
+}
+
+// Runs `change` as one transaction on the key. It may run later, or more than once.
+void write(FakeHost& host, const core::Bytes& key, auto change) {
+  host.call({key}, true, [change](RecordAccess& records) {
+    change(records);
+    return core::Bytes{};
+  });
+}
+
+// The store takes no batch until this is called again, so later changes collect in one batch.
+void set_stalled(FakeHost& host, bool is_stalled) {
+  host.takes_batches = !is_stalled;
+  if (is_stalled) host.set("in flight", "value");
+  while (!is_stalled && !host.stalled.empty()) {
+    host.write_now(host.stalled.front());
+    host.stalled.pop_front();
+    host.settle();
+  }
+}
+
+using Histories = std::map<core::Bytes, std::string>;  // What has happened to each key.
+
+// A subscriber that learns only from events which keys exist.
+struct Mirror {
+  FakeHost& host;
+  std::string name;
+  std::map<core::Bytes, bool> has{};
+
+  void read_events(Histories& histories) {
+    using How = KeysChanged::How;
+    for (const auto& changed : std::exchange(host.changed, {})) {
+      for (const auto& [key, how, expiry_ms, type] : changed.changes) {
+        if (!histories.contains(key)) continue;
+        histories[key] += "\n  event " + std::to_string(std::to_underlying(how)) + " on " + name;
+        if (how == How::deleted || how == How::expired) has[key] = false;
+        if (how == How::created || how == How::written || how == How::element_written ||
+            how == How::incremented)
+          has[key] = true;
+      }
+    }
+  }
+  bool is_right_about(const core::Bytes& key) {
+    const auto exists = host.call({key}, false, [key](RecordAccess& records) {
+      return core::Bytes{records.describe(key).type == types::Type::none ? "no" : "yes"};
+    });
+    return answer(exists) == (has[key] ? "yes" : "no");
+  }
+};
+
+// Runs a command, unless the key has the wrong type for it. Returns the command as text.
+std::string run_random_command(RecordAccess& records, const core::Bytes& key, core::Prng& dice) {
+  using types::Type;
+  const auto type = records.describe(key).type;
+  const auto ttl_ms = std::array{-500, 0, 0, 400, 1'400, 4'400}[dice.below(6)];
+  const auto expiry_ms = ttl_ms == 0 ? 0 : records.now_ms() + static_cast<std::uint64_t>(ttl_ms);
+  switch (dice.below(8)) {
+    case 0:
+      records.put(key, "1", expiry_ms);
+      return "SET 1 PX " + std::to_string(ttl_ms);
+    case 1:
+      records.put(key, "x", expiry_ms);
+      return "SET x PX " + std::to_string(ttl_ms);
+    case 2:
+      records.erase(key);
+      return "DEL";
+    case 3:
+    case 4:
+      records.amend(key, expiry_ms);
+      return "PEXPIRE " + std::to_string(ttl_ms);
+    case 5:
+      if (const auto* string = records.get(key); string ? string->value != "x" : type == Type::none)
+        records.collection(key).add(*types::Decimal::parse("1"));
+      return "INCR";
+    case 6:
+      if (type == Type::none || type == Type::set) records.collection(key).put(Type::set, {"m"});
+      return "SADD";
+    default:
+      if (type == Type::set) records.collection(key).erase(Type::set, "m");
+      return "SREM";
+  }
+}
+
+void write_randomly(Mirror& writer, const core::Bytes& key, std::uint64_t seed,
+                    std::string& history) {
+  write(writer.host, key, [key, seed, name = writer.name, &history](RecordAccess& records) {
+    core::Prng dice{seed};
+    auto text = "\n" + name + ":";
+    for (auto left = dice.chance(1, 2) ? 1 : 2 + dice.below(2); left > 0; --left)
+      text += " " + run_random_command(records, key, dice) + ";";
+    if (!records.lacks_records()) history += text;
+  });
+}
+
+// Returns the history of the first key about which a subscriber is wrong; empty if there is none.
+std::string find_misled_subscriber(std::uint64_t seed) {
+  core::Prng dice{seed};
+  Histories histories;
+  for (const auto* name : {"1", "2", "r:1", "r:2", "r:3", "r:4", "r:5", "r:6"})
+    histories[core::encode_key(name)] = name;
+  RuledPair pair{Kind::max};
+  std::array mirrors{Mirror{pair.a, "A"}, Mirror{pair.b, "B"}};
+  for (auto& mirror : mirrors) mirror.host.deliver(Listen{.to_changes = true});
+  const auto note = [&](const std::string& what) {
+    for (auto& mirror : mirrors) mirror.read_events(histories);
+    if (what.empty()) return;
+    for (auto& [key, history] : histories) history += "\n" + what;
+  };
+  for (int round = 0; round < 20; ++round) {
+    if (dice.chance(1, 2)) {
+      note(pair.is_cut ? "heal" : "partition");
+      pair.is_cut ? pair.link() : pair.partition();
+    }
+    const bool is_stalled = dice.chance(1, 3);
+    if (is_stalled) note("B stores this round in one batch");
+    set_stalled(pair.b, is_stalled);
+    for (auto& [key, history] : histories) {
+      for (auto calls = dice.below(3); calls > 0; --calls) {
+        auto& writer = mirrors[is_stalled ? 0 : dice.below(2)];
+        write_randomly(writer, key, dice.next(), history);
+        if (dice.chance(1, 2)) pair.pass(20ms, 20ms);
+        note({});
+      }
+    }
+    set_stalled(pair.b, false);
+    note("a second passes");
+    pair.pass(1s);
+    for (auto& mirror : mirrors) {
+      for (const auto& [key, history] : histories) {
+        // An event may wait for a sweep, or for the next listing of expired keys.
+        for (int turns = 0; note({}), !mirror.is_right_about(key); ++turns) {
+          if (turns == 10) return history + "\n" + mirror.name + " is misled";
+          pair.a.pass(20ms);
+          pair.b.pass(20ms);
+        }
+      }
+    }
+  }
+  return {};
 }
 
 std::vector<std::string> scan(FakeHost& host) {
@@ -227,6 +370,64 @@ TEST_CASE("concurrent deletes under a rule end with the event of a delete") {
   pair.rejoin();
   CHECK(pair.read("r:n") == "(none)");
   CHECK(last_event(pair.a, "r:n") == KeysChanged::How::deleted);
+}
+
+TEST_CASE("a sibling that expires and is removed within one batch has an event") {
+  RuledPair pair{Kind::max};
+  const auto key = core::encode_key("r:n");
+  pair.b.deliver(Listen{.to_changes = true});
+  pair.partition();
+  pair.a.set("r:n", "lasting");
+  pair.pass(1s);
+  write(pair.b, key, [&](auto& records) { records.put(key, "brief", records.now_ms() + 1'000); });
+  pair.rejoin();
+  REQUIRE(last_event(pair.b, "r:n") == KeysChanged::How::written);
+  set_stalled(pair.b, true);
+  write(pair.a, key, [&](auto& records) { records.amend(key, records.now_ms() - 1'000); });
+  pair.pass(20ms, 20ms);
+  write(pair.a, key, [&](auto& records) { records.put(key, "late", records.now_ms() - 1'000); });
+  pair.pass(20ms, 20ms);
+  set_stalled(pair.b, false);
+  pair.pass(1s);
+  CHECK(pair.read("r:n") == "(none)");
+  CHECK(last_event(pair.b, "r:n") == KeysChanged::How::deleted);
+}
+
+TEST_CASE("a key whose only value is a sibling is not reported as gone") {
+  RuledPair pair{Kind::max};
+  const auto key = core::encode_key("r:n");
+  for (auto* host : {&pair.a, &pair.b}) host->deliver(Listen{.to_changes = true});
+  pair.partition();
+  pair.a.set("r:n", "11");
+  pair.pass(1s);
+  write(pair.b, key, [&](RecordAccess& records) {
+    records.erase(key);
+    records.collection(key).add(*types::Decimal::parse("1"));
+    records.amend(key, records.now_ms() + 500);
+  });
+  pair.pass(1s);
+  pair.rejoin();
+  CHECK(pair.read("r:n") == "11");
+  CHECK(last_event(pair.a, "r:n") == KeysChanged::How::written);
+  CHECK(last_event(pair.b, "r:n") == KeysChanged::How::written);
+}
+
+TEST_CASE("a set that one transaction creates and deletes is reported as deleted") {
+  RuledPair pair{Kind::max};
+  const auto key = core::encode_key("plain");
+  pair.a.deliver(Listen{.to_changes = true});
+  write(pair.a, key, [&](RecordAccess& records) {
+    records.collection(key).put(types::Type::set, {"member"});
+    records.erase(key);
+  });
+  CHECK(last_event(pair.a, "plain") == KeysChanged::How::deleted);
+}
+
+TEST_CASE("events tell a subscriber which keys exist, after random writes and partitions") {
+  for (std::uint64_t seed = 21; seed <= 30; ++seed) {
+    const auto history = find_misled_subscriber(seed);
+    CHECK_MESSAGE(history.empty(), "seed ", seed, ", key ", history);
+  }
 }
 
 TEST_CASE("a delete removes what it had seen") {
