@@ -426,6 +426,7 @@ void Node::on(Combine&& event) {
   // Only keys that hold several writes read differently, but nobody knows which.
   if (event.rules->by_prefix != storage_.conflict_rules().by_prefix) {
     shared_.key_changes.on_rules_changed();
+    local_calls_.on_rules_changed();
   }
   storage_.set_conflict_rules(std::move(event.rules));
   readiness_.on_rules(event.document_changes);

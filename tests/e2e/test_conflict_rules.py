@@ -1,5 +1,6 @@
 """Conflict rules by key prefix: after a partition all nodes read the same value, made of the writes that nobody had seen. One write
 by anybody settles them. Rules are added, tried, ended, and kept from an operator's own decisions."""
+import contextlib
 import json
 import pathlib
 import sys
@@ -63,6 +64,20 @@ def read_by_all(cluster, key):
     values = {node.redis("GET", key) for node in cluster.nodes}
     equal(len(values), 1, f"different values of {key}: {values}")
     return values.pop()
+
+
+@contextlib.contextmanager
+def watching(node, key):
+    """Checks that CLIENT TRACKING and WATCH both notice that the key has changed within the block."""
+    with node.connect() as client, node.connect() as listener:
+        client.command("CLIENT", "TRACKING", "ON", "REDIRECT", listener.command("CLIENT", "ID"))
+        listener.command("SUBSCRIBE", "__redis__:invalidate")
+        client.command("WATCH", key)
+        client.command("GET", key)
+        yield
+        equal(listener.receive(), [b"message", b"__redis__:invalidate", None], "the invalidation of all keys")
+        client.command("MULTI")
+        equal(client.command("EXEC"), None, "the reply to EXEC")
 
 
 def main(folder):
@@ -284,11 +299,13 @@ def main(folder):
             equal(c.redis("GET", "price:vat"), b"19")
 
         with checks.case("adding a revoked rule again restores its values, even for a former member"):
-            while rule := precedents(c)[0].get("price:"):
-                contains(c.cli("conflicts", "rules", "revoke", rule["id"], check=True).stderr, "adding the rule again")
-            wait_until(lambda: c.redis("GET", "price:vat") == b"default", 20, "the later value")
-            c.cli(*add, former, check=True)
-            wait_until(lambda: c.redis("GET", "price:vat") == b"19", 20, "the preferred value")
+            with watching(c, "price:vat"):
+                while rule := precedents(c)[0].get("price:"):
+                    contains(c.cli("conflicts", "rules", "revoke", rule["id"], check=True).stderr, "adding the rule again")
+                wait_until(lambda: c.redis("GET", "price:vat") == b"default", 20, "the later value")
+            with watching(c, "price:vat"):
+                c.cli(*add, former, check=True)
+                wait_until(lambda: c.redis("GET", "price:vat") == b"19", 20, "the preferred value")
     checks.end()
 
 

@@ -159,9 +159,13 @@ replica::KeyWatch CallAccess::watch(core::BytesView key) {
 
 core::Stamp CallAccess::last_change(core::BytesView key) {
   auto writes = concurrent_writes(key, Want::heads);
-  if (writes.empty()) writes.push_back(base_of(key, Want::heads));
-  // The sum changes whenever a write comes, goes or expires.
+  // The sum changes whenever a write comes, goes or expires, or may be combined differently.
   core::Stamp state;
+  if (writes.empty()) {
+    writes.push_back(base_of(key, Want::heads));
+  } else {
+    state.origin.value = rule_changes_;
+  }
   for (const auto* write : writes) {
     const auto stamp = last_change_of(write, now_ms());
     state.hlc.value += stamp.hlc.value;

@@ -55,6 +55,8 @@ class CallAccess final : public RecordAccess {
   // The listing that the last run needed but did not have.
   std::optional<KeyQuery> take_unlisted() { return std::exchange(unlisted_, std::nullopt); }
 
+  void on_rules_changed() { ++rule_changes_; }
+
   bool add_key(core::BytesView key) override;
   bool lacks_records() const override { return transaction_.lacks_records(); }
   bool runs_once() const override;
@@ -118,6 +120,7 @@ class CallAccess final : public RecordAccess {
   const LocalCall* call_ = nullptr;
   RunTerms terms_;
   core::Duration time_{};
+  std::uint64_t rule_changes_ = 0;
   bool keeps_answer_ = false;
   bool is_dropped_ = false;
   bool is_postponed_ = false;

@@ -44,6 +44,8 @@ class LocalCalls {
   // One check of the store runs at a time. Others are refused.
   void on_verify(LocalVerify call);
   void on_cancel(ClientId client);
+  // Aborts the transactions that watch a key with concurrent writes.
+  void on_rules_changed() { access_.on_rules_changed(); }
   // Runs paused calls if the disk has caught up, and lets answers leave when their writes are safe.
   void end_turn();
   // Lets the next calls read large values. They wait for another turn, because the values that a

@@ -526,4 +526,27 @@ TEST_CASE("a transaction notices a concurrent write that arrives") {
   CHECK(last_change() != before);
 }
 
+TEST_CASE("a transaction notices a change of the rules, if its key has concurrent writes") {
+  RuledPair pair{Kind::max};
+  pair.write_apart("r:n", "9", "2");
+  pair.a.set("r:settled", "1");
+  const auto last_change = [&](const char* name) {
+    core::Stamp stamp;
+    const auto key = core::encode_key(name);
+    write(pair.a, key, [&](RecordAccess& records) { stamp = records.last_change(key); });
+    return stamp;
+  };
+  const auto settled = last_change("r:settled");
+  const auto under_max = last_change("r:n");
+  set_rule(pair.a, Kind::max);
+  CHECK(last_change("r:n") == under_max);
+  set_rule(pair.a, Kind::latest);
+  const auto without_rule = last_change("r:n");
+  CHECK(without_rule != under_max);
+  set_rule(pair.a, Kind::max);
+  CHECK(last_change("r:n") != without_rule);
+  CHECK(last_change("r:n") != under_max);  // The client may have read the key in between.
+  CHECK(last_change("r:settled") == settled);
+}
+
 }
