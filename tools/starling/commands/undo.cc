@@ -281,7 +281,7 @@ class UndoRun {
     if (partner.empty() || command_.is_even_changed || selection_.by.size() > 1)
       return elsewhere(selection_) + "   # on a member that stayed connected, if any did" + stale;
     auto own = selection_;
-    own.by = {past_.roster().self()->id};
+    if (own.by.empty()) own.by = {past_.roster().self()->id};
     auto text = elsewhere(own) + "   # on " + escaped(partner) + ", once it is connected";
     if (selection_.by.empty()) {
       text += ", if the mistake was made here\n or: " + here + " --by " + shell_word(partner) +
