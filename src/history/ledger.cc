@@ -95,8 +95,8 @@ core::Bytes Ledger::encode() const {
       periods.size(), gaps.size(), outages.size(), points.size(), heard.size());
   for (const auto& [cuts, step] : periods) put(cuts.first.second, cuts.end.second, step);
   for (const auto& [writer, cuts] : gaps) put(writer.value, cuts.first.second, cuts.end.second);
-  for (const auto& [cuts, running] : outages)
-    put(cuts.first.second, cuts.end.second, running.second);
+  for (const auto& [cuts, partner] : outages)
+    put(cuts.first.second, cuts.end.second, partner.value);
   for (const auto point : points) put(point.second);
   for (const auto& [reading, writer] : heard) put(reading.value, writer.value);
   return bytes;

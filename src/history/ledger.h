@@ -39,10 +39,10 @@ struct Gap {
   Cuts cuts;
 };
 
-// This node was offline, so its own writes may have replaced versions that it never received.
+// This node was stopped or cut off, so it may have missed versions without seeing a gap.
 struct Outage {
   Cuts cuts;
-  core::Cut running_from;  // Before this cut, it was stopped or suspended.
+  core::NodeId partner;  // The only other member at that time. Zero: there were several.
 };
 
 // The first cut of each family that can be read.

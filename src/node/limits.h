@@ -193,7 +193,7 @@ inline constexpr auto undo_pause_max = 3s;
 inline constexpr auto undo_pause_period = 10s;
 // Counted from each page of an undo, so that an operator has time to rerun an interrupted one.
 inline constexpr auto undo_holds_history_for = 5min;
-// A shorter outage, such as a restart, refuses no undo unless it has left a gap.
+// A shorter outage, such as a restart, refuses no undo unless writes are missing.
 inline constexpr std::uint64_t outage_cuts_min = 30;
 // One for each night that the history can reach. Beyond that, the oldest two are merged.
 inline constexpr std::size_t outages_max = 32;

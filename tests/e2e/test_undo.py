@@ -1,6 +1,6 @@
 """Looking back and undoing on real nodes. The test types the commands that `starling` prints.
 
-    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, pair, three, five
+    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, pair, shops, three, five
     test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
 """
 import argparse
@@ -354,6 +354,72 @@ def pair():
         equal([send(node, ["GET price", "GET sold"]) for node in nodes], [[b"2", b"1"]] * 2)
 
 
+def shops():
+    with cluster_of(3) as cluster:
+        nodes = office, shop1, shop2 = cluster.nodes
+        for node, role in zip(nodes, ("hub", "spoke", "spoke")):
+            restart(node, **{"peers.role": role})
+        send(office, ["MSET tea 1 rice 1 salt 1"])
+        cluster.wait_equal()
+        before = moment(*nodes)
+        cluster.wait_equal()
+
+        def delete_unseen_price(key, *restarted):
+            """Only the office ever has the price 2. Returns the period of the delete."""
+            cluster.partition([shop1.name], [office.name, shop2.name])
+            send(office, [f"SET {key} 2"])
+            since = moment(office, shop1)
+            send(shop1, [f"DEL {key}"])
+            period = f"--since {since} --until {moment(office, shop1)}"
+            for node in office, *restarted:
+                node.kill()  # Its log of rumours ends with the process.
+                node.start().wait_running()
+            send(office, ["SET open 1"])  # Its rumour shows that earlier ones are missing.
+            wait_until(lambda: not any(one["linked"] for one in shop1.others()), 60, "the shop has lost its links")
+            cluster.heal()
+            cluster.wait_equal([office.name, shop1.name])
+            return period
+
+        with checks.case("a shop that was stopped refuses to restore old prices, and its advice leads to the new ones"):
+            shop2.stop()
+            period = delete_unseen_price("tea", shop1)
+            shop2.start().wait_ready()
+            cluster.wait_equal()
+            whole_gap = f"undo tea --since {before} --by {shop1.status()['id']} --yes"
+            contains(run(shop2, whole_gap, 2), "was offline")
+            refused = run(shop2, f"undo tea {period} --yes", 2)
+            contains(refused, "was offline")
+            # The office could reach neither shop, so it needs --stale, and it has a gap.
+            refused = run(office, printed(refused, "try")[0].removeprefix("starling"), 2)
+            refused = follow(office, refused, "or", 2)
+            follow(office, shell(office, printed(refused, "or")[0]))
+            equal(office.redis("GET", "tea"), b"2")
+        with checks.case("a short outage counts if another member restarted before it sent its writes"):
+            cluster.wait_equal()
+            period = delete_unseen_price("rice")
+            contains(run(shop1, f"undo rice {period} --by {shop1.name} --yes", 2), "was offline")
+        with checks.case("mistakes from before and after the outages are undone on any member"):
+            cluster.wait_equal()
+            moment(*nodes)
+            since = moment(*nodes)
+            send(shop1, ["DEL salt"])
+            line = f"undo salt --since {since} --until {moment(*nodes)} --by {shop1.name} --dry-run"
+            cluster.wait_equal()
+            moment(*nodes)
+            restart(shop2)
+            cluster.wait_equal()
+            for node in nodes:
+                contains(run(node, line), "would be restored")
+        with checks.case("the refusal stays when the cluster shrinks to two members"):
+            shop1.stop()
+            run(office, f"cluster forget {shop1.name} --yes")
+            wait_until(lambda: shop2.status()["roster_members"] == 2, 60, "a pair")
+            refused = run(shop2, whole_gap, 2)
+            contains(refused, "was offline")
+            contains(printed(refused, "try")[0], f"# on {office.name}")
+            assert f"--by {shop2.name}" not in refused, refused
+
+
 def three():
     count = options.keys or (10_000 if IS_SANITIZED else 100_000)
     keys = list(chunks(count, lambda n: [f"cart:{n}"]))
@@ -471,7 +537,8 @@ def five():
             restart(a)  # Now only a repair can bring the key.
             e.start().wait_ready()
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
-            refused = run(e, line + " --yes", 2)
+            contains(run(e, line + " --yes", 2), "was offline")
+            refused = run(e, line + " --stale --yes", 2)
             contains(refused, "did not receive every write", "nearest available")
             contains(shell(e, printed(refused, "or")[-1], 1), "not kept: price")
             equal(e.redis("GET", "price"), b"2")
@@ -551,11 +618,11 @@ parser.add_argument("--large", action="store_true")
 parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
-parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, three, five))}
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, shops, three, five))}
 if not options.parts and not options.large:
     # These mostly wait for the next second, so they run at once, each in its own network namespace.
     isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
-    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "pair", "five")]:
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "pair", "shops", "five")]:
         with checks.case(f"part {name}"):
             equal(child.wait(), 0)
     options.parts = ["three"]

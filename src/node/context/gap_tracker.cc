@@ -86,6 +86,8 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   if (message.route == gossip::Route::own)
     may_be_start = message.first_sequence == 1 ? follows : core::Hlc{};
   writer.doubt.add({writer.heard, may_be_start});
+  if (writer.heard != core::Hlc{} && writer.heard < may_be_start)
+    unsent_up_to_ = std::max(unsent_up_to_, may_be_start);
   add_hole(writer, {std::max(writer.heard, may_be_start), follows});
   // A later message may have overtaken this one on another path.
   const auto certain = writer.doubt.is_empty() ? writer.heard : writer.doubt.after;

@@ -57,6 +57,9 @@ class GapTracker {
   // The gap of a node that is behind, or cut off from several members and linked to none. It is not
   // stored, because the missing rumours may still come.
   std::optional<history::Gap> open_gap() const;
+  // A member has restarted, and may not have sent its writes up to here. They leave no gap if other
+  // members have replaced them all.
+  core::Hlc unsent_up_to() const { return unsent_up_to_; }
 
  private:
   struct Writer {
@@ -82,6 +85,7 @@ class GapTracker {
   std::map<core::NodeId, Writer> writers_;
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
+  core::Hlc unsent_up_to_;
   bool is_large_ = false;
 };
 

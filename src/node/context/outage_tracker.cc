@@ -7,8 +7,9 @@
 
 namespace starling::node {
 
-OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& clock)
-    : storage_{storage}, clock_{clock} {
+OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& clock,
+                             const GapTracker& gaps)
+    : storage_{storage}, clock_{clock}, gaps_{gaps} {
   const auto& ledger = recorder_.ledger();
   for (const auto& heard : ledger.heard)
     contact_at_ = std::max(contact_at_, core::cut_of(heard.hlc));
@@ -18,53 +19,60 @@ OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& cl
 
 void OutageTracker::on_contact(std::optional<core::Cut> contact) {
   const auto now = core::cut_of(clock_.hlc());
-  const bool is_alone = stability_.member_count() < 2;
+  const auto members = stability_.member_count();
+  const bool is_alone = members < 2;
   // After a suspend, the links seem to be up.
-  if (std::exchange(running_at_, now).second + limits::outage_cuts_min < now.second) {
-    running_from_ = now;
+  if (std::exchange(running_at_, now).second + limits::outage_cuts_min < now.second)
     contact.reset();
-  }
   contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
+  members_max_ = contact_ == Contact::online ? members : std::max(members_max_, members);
   if (contact_ == Contact::online && !contact) contact_ = Contact::offline;
-  if (contact_ == Contact::offline && !is_alone) note_outage(now);
+  if (contact_ == Contact::offline && !is_alone && may_have_missed_writes(now)) add_outage();
+  auto& outages = recorder_.edit_ledger().outages;
+  if (contact_ == Contact::offline_in_ledger && members_max_ > 2 && outages.back().partner) {
+    outages.back().partner = {};
+    recorder_.save_ledger();
+  }
   if (!is_alone && contact <= contact_at_) return;
 
   contact_at_ = std::max(contact_at_, contact.value_or(now));
   if (std::exchange(contact_, Contact::online) != Contact::offline_in_ledger) return;
-  recorder_.edit_ledger().outages.back().cuts.end = now;
+  outages.back().cuts.end = now;
   recorder_.save_ledger();
 }
 
-// The seconds after a start matter only if this node writes before it has caught up.
-void OutageTracker::note_outage(core::Cut now) {
-  auto& ledger = recorder_.edit_ledger();
+// After a short outage, such as a restart, neighbours normally send every write from their logs.
+bool OutageTracker::may_have_missed_writes(core::Cut now) const {
   const core::Cut first{contact_at_.second + 1};
   const auto is_within = [&](const history::Gap& gap) { return gap.cuts.end > first; };
-  const auto is_long = [&](core::Cut from) {
-    return from.second + limits::outage_cuts_min <= now.second;
-  };
-  const auto running_from = std::max(first, running_from_);
-  const bool has_written = core::cut_of(written_at_) >= running_from;
-  const bool may_lack_writes = is_long(first) || std::ranges::any_of(ledger.gaps, is_within);
-  if (!is_long(running_from) && !(has_written && may_lack_writes)) return;
+  return first.second + limits::outage_cuts_min <= now.second ||
+         core::cut_of(gaps_.unsent_up_to()) >= first ||
+         std::ranges::any_of(recorder_.ledger().gaps, is_within);
+}
+
+void OutageTracker::add_outage() {
   contact_ = Contact::offline_in_ledger;
-  auto& outages = ledger.outages;
-  outages.push_back({{first, history::Ledger::never}, running_from});
+  auto others = stability_.membership_history().members();
+  std::erase(others, storage_.options.id);
+  auto& outages = recorder_.edit_ledger().outages;
+  outages.push_back({{{contact_at_.second + 1}, history::Ledger::never},
+                     others.size() == 1 ? others[0] : core::NodeId{}});
   if (outages.size() > limits::outages_max) {
     outages[0].cuts.end = outages[1].cuts.end;
+    if (outages[0].partner != outages[1].partner) outages[0].partner = {};
     outages.erase(outages.begin() + 1);
   }
   recorder_.save_ledger();
 }
 
-// Other members may have been cut off together with this node, except in a pair. Without `by`, the
-// missed writes after `since` are selected, too.
 bool OutageTracker::was_offline_for(const history::Selection& selection) const {
-  return (stability_.member_count() > 2 || selection.has(storage_.options.id)) &&
-         std::ranges::any_of(recorder_.ledger().outages, [&](const history::Outage& outage) {
-           return selection.until >= outage.running_from && selection.since < outage.cuts.end &&
-                  (!selection.by.empty() || selection.since >= outage.cuts.first);
-         });
+  return std::ranges::any_of(recorder_.ledger().outages, [&](const history::Outage& outage) {
+    if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
+    const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
+    // A member that replaces its own writes leaves a gap.
+    const bool would_show_as_gap = outage.partner && selection.by == std::vector{outage.partner};
+    return !selects_all_missed && !would_show_as_gap;
+  });
 }
 
 }

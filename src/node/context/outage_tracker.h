@@ -1,47 +1,52 @@
 #pragma once
-// Records in the history ledger when this node was offline. During an outage, local writes may
-// overwrite versions that the node never received, which does not show up as a gap.
+// Records this node's outages in the history ledger, and decides which undos they make unsafe.
+//
+// An outage lasts from one comparison with a neighbour to the next, whether the node was stopped,
+// frozen or cut off. If one member writes a key in that time and another replaces the write without
+// having seen it, this node receives only the replacement, and no gap shows that. An undo of the
+// replacement would restore an outdated value.
+//
+// Invariant: an undo may overlap an outage only if every write that this node may have missed in it
+// is either selected or would show as a gap.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
 #include "history/query.h"
 #include "history/recorder.h"
+#include "node/context/gap_tracker.h"
 #include "replica/state/storage.h"
 
 namespace starling::node {
 
 class OutageTracker {
  public:
-  // Both outlive this.
-  OutageTracker(replica::Storage& storage, const replica::Clock& clock);
+  // All outlive this.
+  OutageTracker(replica::Storage& storage, const replica::Clock& clock, const GapTracker& gaps);
 
-  void on_own_write(const ports::Change& write) {
-    if (core::space_of(write.key) != core::documents) written_at_ = write.after.made().hlc;
-  }
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact);
-  // Whether selected writes may have replaced versions that this node missed in an outage, and
-  // that an undo would have to restore.
+  // Whether an undo of this selection would break the invariant.
   bool was_offline_for(const history::Selection& selection) const;
 
  private:
-  void note_outage(core::Cut now);
+  bool may_have_missed_writes(core::Cut now) const;
+  void add_outage();
 
   replica::Storage& storage_;
   const replica::Clock& clock_;
+  const GapTracker& gaps_;
   history::Recorder& recorder_ = storage_.records.recorder();
   const stability::Stability& stability_ = storage_.stability;
 
-  // An outage goes into the ledger only if it matters: see note_outage(). It has no end while it
-  // lasts.
+  // An outage goes into the ledger once may_have_missed_writes(). It has no end while it lasts.
   enum class Contact : std::uint8_t { online, offline, offline_in_ledger };
   Contact contact_ = Contact::offline;
-  core::Hlc written_at_;  // The last own write of data.
   core::Cut contact_at_;
-  core::Cut running_from_;  // The last start or resume.
-  core::Cut running_at_;    // The last call of on_contact().
+  core::Cut running_at_;         // The last call of on_contact().
+  std::size_t members_max_ = 0;  // The largest roster since this node was last online.
 };
 
 }

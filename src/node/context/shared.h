@@ -37,7 +37,6 @@ struct Shared {
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes) {
                        rumours.add_write(write, call_bytes);
-                       outages.on_own_write(write);
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
@@ -99,7 +98,7 @@ struct Shared {
   Outgoing out{replica.storage.outbox};
   Links links{out};
   GapTracker gaps{replica.storage, replica.writer.heard(), clock, links};
-  OutageTracker outages{replica.storage, clock};
+  OutageTracker outages{replica.storage, clock, gaps};
   std::vector<history::Erasure> erasures;
 
  private:

@@ -12,6 +12,10 @@ namespace starling::node::testing {
 
 class FakeTrio {
  public:
+  FakeTrio() = default;
+  explicit FakeTrio(NodeOptions (*options_of)(std::uint64_t id))
+      : a{options_of(1)}, b{options_of(2)}, c{options_of(3)} {}
+
   FakeHost a{1};
   FakeHost b{2};
   FakeHost c{3};

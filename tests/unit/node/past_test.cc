@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "fake_pair.h"
+#include "fake_trio.h"
 #include "gossip/limits.h"
 #include "merkle/hash.h"
 #include "node/limits.h"
@@ -47,6 +48,13 @@ std::string value_at(FakeHost& host, core::Cut cut) {
   if (page->obstacle)
     return page->obstacle->kind == history::Obstacle::Kind::gap ? "(gap)" : "(refused)";
   return page->keys.at(0).values.at(0).second.text;
+}
+
+// Whether the host refuses this undo because of an outage.
+bool is_refused(FakeHost& host, history::Selection selection) {
+  host.deliver(LocalPast{host.make_reply_to(++host.tickets),
+                         {Kind::undo, core::range_of_prefix("k", 0), std::move(selection)}});
+  return page_of(host, host.tickets).hindrance == PastPage::Hindrance::was_offline;
 }
 
 void list_one(FakeHost& host) {
@@ -361,11 +369,6 @@ TEST_CASE_FIXTURE(Members, "the rumours of a returning member close the gap of i
 }
 
 TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long outage") {
-  const auto is_refused = [](FakeHost& host, history::Selection selection) {
-    host.deliver(LocalPast{host.make_reply_to(++host.tickets),
-                           {Kind::undo, core::range_of_prefix("k", 0), std::move(selection)}});
-    return page_of(host, host.tickets).page == nullptr;
-  };
   const std::vector by_a{core::NodeId{1}};
   const auto online = write("1");
   pass(10s);
@@ -384,6 +387,47 @@ TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long
   CHECK_FALSE(is_refused(b, {since, until, by_a}));
   const auto back = last_cut(a);
   CHECK_FALSE(is_refused(a, {back, write("wrong again"), by_a}));
+}
+
+TEST_CASE("a node that was away refuses to undo what the others changed meanwhile") {
+  testing::FakeTrio trio{with_history};
+  auto &a = trio.a, &b = trio.b, &c = trio.c;
+  const std::vector by_a{core::NodeId{1}};
+  const auto cut_after = [&](core::Duration duration) {
+    trio.pass(duration);
+    return last_cut(a);
+  };
+  trio.start();
+  const auto early = cut_after(10s);
+  const auto before = cut_after(1s);
+  const auto left = cut_after(10s);
+  SUBCASE("cut off") {
+    trio.send_away(c);
+    trio.pass(1min);
+    trio.bring_back(c);
+  }
+  SUBCASE("frozen") {
+    c.deliver(LocalAdmin{c.make_reply_to(0), LocalAdmin::Act::freeze});
+    trio.pass(1min);
+    c.deliver(LocalAdmin{c.make_reply_to(0), LocalAdmin::Act::thaw});
+  }
+  SUBCASE("not running") {
+    for (auto* host : {&a, &b, &c}) host->pass(1min);
+  }
+  const auto back = cut_after(20s);
+  const auto later = cut_after(1s);
+  const core::Cut since{left.second + 20}, until{left.second + 21};
+  CHECK(is_refused(c, {since, until}));
+  CHECK(is_refused(c, {since, until, by_a}));
+  CHECK(is_refused(c, {before, until, by_a}));
+  CHECK_FALSE(is_refused(c, {before, later}));
+  CHECK_FALSE(is_refused(c, {early, before, by_a}));
+  CHECK_FALSE(is_refused(c, {back, later, by_a}));
+
+  trio.send_away(b);
+  c.deliver(LocalForget{c.make_reply_to(++c.tickets), "n2", true});
+  trio.pass(5s);
+  CHECK(is_refused(c, {before, until, by_a}));
 }
 
 }
