@@ -236,8 +236,8 @@ bool is_flat_enough(core::BytesView text) {
   return true;
 }
 
-std::optional<core::Bytes> merged_alone(const core::ConflictRule& rule, const core::Record& write) {
-  return merged_value(rule.kind, {&write});
+std::optional<core::Bytes> merge_of(const core::ConflictRule& rule, core::Writes writes) {
+  return merged_value(rule.kind, {writes.begin(), writes.end()});
 }
 
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes) {

@@ -14,9 +14,9 @@ namespace starling::views {
 // whitespace and with sorted keys. Numbers keep their original digits.
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes);
 
-// The result of a union or merge to which only this write contributes. None if the rule does not
-// merge values, or cannot merge this one.
-std::optional<core::Bytes> merged_alone(const core::ConflictRule& rule, const core::Record& write);
+// The union or merge of these writes, given newest first. None if the rule does not merge values,
+// or cannot merge these.
+std::optional<core::Bytes> merge_of(const core::ConflictRule& rule, core::Writes writes);
 
 // Limits on the total size and the nesting depth of the values in a union or merge. Combining them
 // blocks the event loop.

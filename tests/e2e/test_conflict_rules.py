@@ -135,6 +135,18 @@ def main(folder):
             equal(exits, dict.fromkeys(lost, 0) | {"cart:fits": 2})
             assert values == [ours.encode() for ours, _ in lost.values()] + [b"ab"]
 
+        with checks.case("restore discards neither a union that equals the winner, nor a collection that has replaced the string"):
+            keys = "cart:superset", "now:hash"
+            apart(cluster, [("SET", key, "tea") for key in keys], [("SET", key, "tea\nsalt") for key in keys])
+            a.redis("DEL", "now:hash")
+            a.redis("HSET", "now:hash", "f", "v")
+            refusals = [a.cli("conflicts", "restore", *words).stderr for words in (keys[:1], keys[1:], (keys[1], "--value", "v"))]
+            left = a.redis("GET", "cart:superset"), a.redis("TYPE", "now:hash")
+            a.redis("DEL", *keys)
+            for refusal, reason in zip(refusals, ("a conflict rule merges", "different type", "different type")):
+                contains(refusal, reason)
+            equal(left, (b"tea\nsalt", "hash"))
+
         with checks.case("a value given by hand keeps the current TTL, and a restored write has its own"):
             end = a.time_ms() + 600_000
             keys = "ttl:lasting", "ttl:longer", "ttl:deleted", "ttl:restored"

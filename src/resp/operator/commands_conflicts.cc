@@ -10,6 +10,7 @@
 // which is empty at its end.
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <utility>
 #include <vector>
@@ -86,11 +87,14 @@ core::Bytes write_given(node::RecordAccess& records, const ports::Kept& given) {
 // Whether clients now read a value in which the rule has merged the lost string with others.
 bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
                const core::ConflictRule& rule) {
-  const auto alone = views::merged_alone(rule, lost.record);
+  const auto alone = views::merge_of(rule, std::array{&lost.record});
   if (!alone || !records.collection(lost.key).is_of_sibling(lost.record.head.stamp)) return false;
   const auto* const current = records.get(lost.key);
-  return current != nullptr && current->head.value_hash != lost.winner.head.value_hash &&
-         current->value != lost.record.value && current->value != *alone;
+  if (current == nullptr || current->value == lost.record.value || current->value == *alone)
+    return false;
+  // Clients read the winner if it includes the lost value, but also if the two are too large.
+  return current->head.value_hash != lost.winner.head.value_hash ||
+         views::merge_of(rule, std::array{current, &lost.record}).has_value();
 }
 
 // Returns why the record was not written; empty: it was.
@@ -253,6 +257,8 @@ class ConflictsOperation final : public AskingOperation {
     call.want = is_element || rule ? ports::Want::values : ports::Want::heads;
     call.body = [lost = *std::move(lost_), rule = std::move(rule),
                  is_given = options_.value.has_value()](node::RecordAccess& records) {
+      if (!core::is_element(lost.key) && records.describe(lost.key).type > types::Type::string)
+        return core::Bytes{has_other_type};
       return is_given ? write_given(records, lost) : restore_lost(records, lost, rule);
     };
     service_.world.submit(std::move(call));
