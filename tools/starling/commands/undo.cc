@@ -327,7 +327,9 @@ class UndoRun {
           "with its name, unless that member was offline";
       const bool is_near =
           at == selection_.since_ms && earlier != 0 && at - earlier <= undo_near_ms;
-      refused.remedy = (is_near ? command_for(other) + " --dry-run   # or " : "") + elsewhere +
+      const auto nearby =
+          command_for(other) + " --dry-run   # also undoes VALID changes in the added seconds; or ";
+      refused.remedy = (is_near ? nearby : "") + elsewhere +
                        "\n or: " + advice_for_whole_gap(other) + refused.remedy;
       return refused;
     }
