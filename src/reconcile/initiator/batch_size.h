@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <utility>
 
 #include "core/limits.h"
 #include "core/time.h"
@@ -19,25 +21,30 @@ class BatchSize {
 
   // Call both for every batch.
   void on_begun(core::Instant now) {
-    if (in_flight_++ == 0) since_ = now;
+    if (in_flight_++ > 0) return;
+    since_ = now;
+    includes_round_trip_ = true;
   }
-  void on_done(std::size_t bytes, core::Instant now) {
+  void on_done(std::size_t bytes, core::Duration round_trip, core::Instant now) {
     if (in_flight_ > 0) --in_flight_;
     const auto took = std::max<core::Duration>(now - since_, std::chrono::microseconds{1});
     since_ = now;
     // Several batches may arrive together, so a single measurement is unreliable.
     const auto least = std::max(bytes_ / 2, limits::batch_bytes_least);
     const auto most = std::min(bytes_ * 2, core::limits::batch_bytes_max);
-    constexpr core::Duration second = std::chrono::seconds{1};
-    const auto in_a_second =
-        bytes * static_cast<std::size_t>(second.count()) / static_cast<std::size_t>(took.count());
-    bytes_ = std::clamp(in_a_second, least, most);
+    // A smaller batch would not shorten the round trip.
+    core::Duration target = std::chrono::seconds{1};
+    if (std::exchange(includes_round_trip_, false)) target += round_trip;
+    const auto fitting =
+        bytes * static_cast<std::size_t>(target.count()) / static_cast<std::size_t>(took.count());
+    bytes_ = std::clamp(fitting, least, most);
   }
 
  private:
   std::size_t bytes_ = 4 * limits::batch_bytes_least;
-  std::size_t in_flight_ = 0;
-  core::Instant since_{};  // The last batch arrived, or the first one was sent.
+  std::uint32_t in_flight_ = 0;
+  bool includes_round_trip_ = false;  // The time from `since_` to the next arrival does.
+  core::Instant since_{};             // The last batch arrived, or the first one was sent.
 };
 
 }

@@ -16,20 +16,34 @@ TEST_CASE("a batch has what the link carries in a second") {
   for (int i = 0; i < 20; ++i) {
     size.on_begun(now);
     now += std::chrono::nanoseconds{size.bytes() * 1'000'000'000 / 8000};  // 64 kbit/s.
-    size.on_done(size.bytes(), now);
+    size.on_done(size.bytes(), 0s, now);
   }
   CHECK(size.bytes() >= 7000);
   CHECK(size.bytes() <= 8100);
   for (int i = 0; i < 20; ++i) {
     size.on_begun(now);
-    size.on_done(size.bytes(), now += 1ms);
+    size.on_done(size.bytes(), 0s, now += 1ms);
   }
   CHECK(size.bytes() == core::limits::batch_bytes_max);
   for (int i = 0; i < 20; ++i) {
     size.on_begun(now);
-    size.on_done(size.bytes(), now += 1min);
+    size.on_done(size.bytes(), 0s, now += 1min);
   }
   CHECK(size.bytes() == reconcile::limits::batch_bytes_least);
+}
+
+TEST_CASE("the round trip does not count as transfer time") {
+  for (const core::Duration round_trip : {50ms, 600ms, 1'200ms, 2'500ms}) {
+    BatchSize size;
+    core::Instant now{1h};
+    for (int i = 0; i < 30; ++i) {
+      size.on_begun(now);
+      now += round_trip + std::chrono::microseconds{size.bytes() * 10};  // 100 kB/s.
+      size.on_done(size.bytes(), round_trip, now);
+    }
+    CHECK(size.bytes() >= 95'000);
+    CHECK(size.bytes() <= 100'000);
+  }
 }
 
 }

@@ -238,5 +238,33 @@ TEST_CASE("a malformed message is an error, but ends no session by itself") {
   CHECK(pair.a.ended.at(0).outcome == Outcome::repaired);
 }
 
+TEST_CASE("a repair on a shared link keeps more in flight the longer the round trip is") {
+  testing::Records backlog;
+  for (std::uint64_t i = 0; i < 4'000; ++i)
+    backlog[testing::numbered_key(i)] = testing::value_record(1 + i, 1, core::Bytes(2'000, 'v'));
+  struct Link {
+    std::chrono::milliseconds round_trip;
+    int pulls_in_flight;
+    std::chrono::seconds done_within;
+  };
+  for (const auto& link :
+       {Link{50ms, 1, 5s}, {600ms, 1, 35s}, {1'200ms, 2, 45s}, {2'500ms, 3, 75s}}) {
+    CAPTURE(link.round_trip.count());
+    testing::Pair pair{{}, backlog, {.one_way = link.round_trip / 2}};
+    int in_flight = 0;
+    int most = 0;
+    pair.on_the_way = [&](testing::Side&, Message& message) {
+      if (std::holds_alternative<Pull>(message)) most = std::max(most, ++in_flight);
+      if (std::holds_alternative<PullReply>(message)) --in_flight;
+      return true;
+    };
+    pair.a.reconcile.on_link_full(pair.b.id);
+    pair.heartbeat(pair.a);
+    CHECK(pair.run(link.done_within));
+    CHECK(pair.a.store.size() == backlog.size());
+    CHECK(most == link.pulls_in_flight);
+  }
+}
+
 }
 }
