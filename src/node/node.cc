@@ -198,7 +198,7 @@ void Node::mark_quiet_members() {
     // Only as a first estimate: probes measure more, so the partner would always look the slowest.
     const auto* const member = members_.members().find(peer);
     if (is_quiet && member != nullptr && !member->rtt)
-      members_.on_round_trip(peer, metered_links_.path_to(peer).least_round_trip);
+      members_.on_round_trip(peer, shared_.links.least_round_trip(peer));
   }
 }
 

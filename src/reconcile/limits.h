@@ -62,8 +62,6 @@ inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // On a link that rumours fill, a session has one batch in flight, and one more for each such part
 // of the round-trip time. A batch takes this long to transmit, so more would delay the rumours.
 inline constexpr auto round_trip_per_credit = 1s;
-// A probe that takes longer has probably waited in a queue, which larger batches would lengthen.
-inline constexpr auto round_trip_max = 3s;
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
 // core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;

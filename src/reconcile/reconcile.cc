@@ -135,7 +135,8 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   auto& hints = hints_[options.peer];
   const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
   options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
-  options.shares_link = std::exchange(hints.shares_link, false);
+  options.shares_link = hints.shared_round_trip.has_value();
+  options.round_trip = std::exchange(hints.shared_round_trip, {}).value_or(core::Duration{});
   options.passed_winners = std::exchange(hints.passed_winners, {});
   options.outline_records = options_.outline_records;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};

@@ -52,7 +52,10 @@ class Reconcile {
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root,
                      core::Instant now);
   // Rumours are saturating the link to `peer`. The next repair leaves bandwidth for them.
-  void on_link_full(core::NodeId peer) { hints_[peer].shares_link = true; }
+  // `round_trip` is that of the idle link.
+  void on_link_full(core::NodeId peer, core::Duration round_trip) {
+    hints_[peer].shared_round_trip = round_trip;
+  }
   // Records of `peer` have lost to the records with these keys, which have left the tree. No
   // comparison finds them, so this node opens the next repair itself and pushes them.
   void on_passed_winners(core::NodeId peer, const std::set<core::Bytes>& keys);
@@ -116,7 +119,7 @@ class Reconcile {
     // The last repair ended without equal roots. Until then the next one walks immediately,
     // because it would walk after the cells anyway.
     std::optional<core::Instant> walks_until;
-    bool shares_link = false;
+    std::optional<core::Duration> shared_round_trip;  // Set by on_link_full().
     std::set<core::Bytes> passed_winners;
   };
 

@@ -63,6 +63,14 @@ class Links {
   bool is_metered(core::NodeId peer) const { return is_up(peer) && up_.at(peer).is_metered; }
   // Requires a link.
   void set_metered(core::NodeId peer, bool is_metered) { up_.at(peer).is_metered = is_metered; }
+  // See LinkPath. Zero without a link.
+  core::Duration least_round_trip(core::NodeId peer) const {
+    return is_up(peer) ? up_.at(peer).least_round_trip : core::Duration{};
+  }
+  // Requires a link.
+  void set_least_round_trip(core::NodeId peer, core::Duration round_trip) {
+    up_.at(peer).least_round_trip = round_trip;
+  }
   // Null without a link.
   const LinkProtection* protection_of(core::NodeId peer) const;
   // Requires a link.
@@ -81,6 +89,7 @@ class Links {
     core::NodeId inviter;
     PeerVersion version;
     bool is_metered = false;
+    core::Duration least_round_trip{};
   };
   // The addresses of a node that is kept, has a link, or was met at an unannounced address.
   struct Place {

@@ -51,6 +51,7 @@ Metering MeteredLinks::opinion_on(core::NodeId peer, const Link& link) const {
 
 bool MeteredLinks::decide(core::NodeId peer, Link& link) {
   if (!shared_.links.is_up(peer)) return false;
+  shared_.links.set_least_round_trip(peer, link.path.least_round_trip);
   const auto ours = opinion_on(peer, link);
   if (std::exchange(link.ours, ours) != ours) send(peer, ours);
   const auto agreed = std::max(ours, link.theirs);

@@ -24,9 +24,6 @@ class MeteredLinks {
   // Follows changes of roles. Call it about once a second.
   void poll();
 
-  // Requires a link.
-  const LinkPath& path_to(core::NodeId peer) const { return links_.at(peer).path; }
-
  private:
   struct Link {
     LinkPath path;

@@ -162,7 +162,8 @@ void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Sum
   auto facts = facts_of(peer);
   if (state_of(peer).backoff.must_open()) facts.backoff = {};
   if (!apply(peer, decide_repair(facts))) return;
-  if (rumours_.is_link_full(peer)) reconcile_.on_link_full(peer);
+  if (rumours_.is_link_full(peer))
+    reconcile_.on_link_full(peer, shared_.links.least_round_trip(peer));
   reconcile_.on_root_heard(peer, cut, root, clock_.instant());
 }
 

@@ -100,7 +100,6 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
   }
   basis_ = {.cut = cut, .salt = prng_.next()};
   state_ = next;
-  probed_at_ = now;
   Probe probe{.session = options_.id,
               .basis = basis_,
               .root = context_.index.root(basis_.cut),
@@ -210,7 +209,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
     return {};
   }
   if (begins) {
-    if (auto good = begin(reply, now); !good) return good;
+    if (auto good = begin(reply); !good) return good;
   }
   on_answer(now);
   if (!begins && state_ == State::verifying) {
@@ -231,12 +230,11 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
   return {};
 }
 
-core::Result<void> Session::begin(const ProbeReply& reply, core::Instant now) {
+core::Result<void> Session::begin(const ProbeReply& reply) {
   auto good = reply.sketch ? begin_sketch(reply)
                            : descent_.on_opening_division(reply.opening_division, basis_, rounds());
   if (!good) return good;
   method_ = reply.sketch ? Method::sketch : Method::walk;
-  round_trip_ = std::min<core::Duration>(now - probed_at_, limits::round_trip_max);
   options_.cut = std::max(options_.cut, basis_.cut);
   if (replacements_.state() == HeldReplacements::State::collecting) {
     has_walked_all_ |= !reply.sketch;
@@ -319,7 +317,6 @@ void Session::go_on(core::Instant now) {
   // Both nodes have dropped the cut meanwhile.
   if (is_paused_) wait_ends_at_ = std::max(wait_ends_at_, now + cut_timeout);
   if (is_paused_) progress_due_at_ += now - std::max(heard_at_, started_at_);
-  if (is_paused_) probed_at_ = now;  // The outage is not part of the round trip.
   is_paused_ = false;
   heard_at_ = moved_at_ = now;
 }

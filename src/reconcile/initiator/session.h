@@ -47,6 +47,7 @@ struct SessionOptions {
   bool offers_sketch = false;
   // Rumours fill the link. The session then keeps few requests in flight: see credit().
   bool shares_link = false;
+  core::Duration round_trip{};             // Of the shared link, without time spent in queues.
   std::uint16_t outline_records = 0;       // See Descend.
   std::set<core::Bytes> passed_winners{};  // See Reconcile::on_passed_winners.
 };
@@ -126,7 +127,7 @@ class Session {
   void on_wait_over(core::Instant now, Effects& effects);
   core::Result<void> on(ProbeReply reply, core::Instant now, Effects& effects);
   core::Result<void> on_differ(const ProbeReply& reply, core::Instant now, Effects& effects);
-  core::Result<void> begin(const ProbeReply& reply, core::Instant now);
+  core::Result<void> begin(const ProbeReply& reply);
   // Why the two nodes cannot repair now, as in Ended::failure; none: they can.
   std::optional<std::string> failure_with(const ProbeReply& reply) const;
   void on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects);
@@ -181,7 +182,7 @@ class Session {
   }
   bool has_room_for_what_waits() const;
   void give_if_few(Pushes::Offer offer);
-  // How many requests of each kind may be in flight. It changes only while there are none.
+  // How many requests of each kind may be in flight.
   std::size_t credit() const;
   bool has_all_moved() const;
   bool is_complete(Outcome outcome) const;
@@ -243,8 +244,6 @@ class Session {
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;
-  core::Instant probed_at_;
-  core::Duration round_trip_{};  // Of the probe whose answer began the present comparison.
   core::Instant started_at_;
   core::Instant moved_at_;         // When a record, or a part of one, last moved.
   core::Instant progress_due_at_;  // See limits::session_progress_timeout.

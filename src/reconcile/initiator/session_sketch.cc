@@ -133,7 +133,7 @@ core::Result<void> Session::on(SeekReply reply, core::Instant now, Effects& effe
                    .round = key_lookup_->rounds(),
                    .theirs = one.record.head});
   }
-  pull_size_.on_done(bytes, round_trip_, now);
+  pull_size_.on_done(bytes, options_.round_trip, now);
   merge(std::move(reply.records), now, effects);
   pump(now, effects);
   return {};

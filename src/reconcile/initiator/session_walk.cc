@@ -37,7 +37,7 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
   if (reply.outlines > 0 && outline_records() == 0)
     return fail(Errc::unexpected, "an unrequested outline");
   const auto& index = context_.index;
-  list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, round_trip_, now);
+  list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, options_.round_trip, now);
   // On a slow link every answer may outlast its cut. At a later cut of ours some more keys differ,
   // which does no harm to a repair.
   const bool may_use_later = index.is_kept(index.newest_cut());
@@ -120,7 +120,7 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   auto to_list = pulls_.on_reply(reply);
   if (!to_list) return std::unexpected{to_list.error()};
   on_answer(now);
-  pull_size_.on_done(size_of(reply), round_trip_, now);
+  pull_size_.on_done(size_of(reply), options_.round_trip, now);
   pulls_.set_batch_bytes(pull_size_.bytes());
   is_withheld_ |= reply.withholds && to_list->empty();
   for (auto& range : *to_list) descent_.list_again(std::move(range), pulls_.rounds());
@@ -209,7 +209,7 @@ core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effe
   on_answer(now);
   push_rounds_ = std::max(push_rounds_, pushed.mapped().round);
   moved_at_ = now;
-  push_size_.on_done(pushed.mapped().bytes, round_trip_, now);
+  push_size_.on_done(pushed.mapped().bytes, options_.round_trip, now);
   pushes_.set_batch_bytes(push_size_.bytes());
   pump(now, effects);
   return {};
@@ -318,7 +318,8 @@ bool Session::has_room_for_what_waits() const {
 // On a shared link, one batch may wait in the queue. The others only cover the round trip.
 std::size_t Session::credit() const {
   if (!options_.shares_link) return limits::session_credit;
-  const auto in_transit = static_cast<std::size_t>(round_trip_ / limits::round_trip_per_credit);
+  const auto in_transit =
+      static_cast<std::size_t>(options_.round_trip / limits::round_trip_per_credit);
   return std::min(1 + in_transit, limits::session_credit);
 }
 

@@ -258,7 +258,7 @@ TEST_CASE("a repair on a shared link keeps more in flight the longer the round t
       if (std::holds_alternative<PullReply>(message)) --in_flight;
       return true;
     };
-    pair.a.reconcile.on_link_full(pair.b.id);
+    pair.a.reconcile.on_link_full(pair.b.id, link.round_trip);
     pair.heartbeat(pair.a);
     CHECK(pair.run(link.done_within));
     CHECK(pair.a.store.size() == backlog.size());
