@@ -195,7 +195,7 @@ inline constexpr auto undo_pause_period = 10s;
 inline constexpr auto undo_holds_history_for = 5min;
 // A shorter outage, such as a restart, refuses no undo unless writes are missing.
 inline constexpr std::uint64_t outage_cuts_min = 30;
-// One for each night that the history can reach. Beyond that, the oldest two are merged.
+// One for each night that the history can reach. Beyond that, the closest two are merged.
 inline constexpr std::size_t outages_max = 32;
 
 // ---- second holders ----------------------------------------------------------------------------

@@ -1,11 +1,29 @@
 #include "node/context/outage_tracker.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "node/limits.h"
 
 namespace starling::node {
+
+void merge_closest_outages(history::Ledger& ledger, core::Cut now) {
+  auto& outages = ledger.outages;
+  const auto cost_of_merging = [&](std::size_t later) {
+    const auto first = outages[later - 1].cuts.end;
+    const auto end = std::max(first, outages[later].cuts.first);
+    const auto is_between = [&](core::Cut point) { return first <= point && point < end; };
+    const auto age = std::max(now, end).second - end.second + 1;
+    return std::pair{std::ranges::any_of(ledger.points, is_between),
+                     (end.second - first.second) * 1'000'000 / age};
+  };
+  const auto later = std::ranges::min(std::views::iota(1uz, outages.size()), {}, cost_of_merging);
+  auto& merged = outages[later - 1];
+  merged.cuts.end = outages[later].cuts.end;
+  if (merged.partner != outages[later].partner) merged.partner = {};
+  outages.erase(outages.begin() + static_cast<std::ptrdiff_t>(later));
+}
 
 OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& clock,
                              const GapTracker& gaps)
@@ -27,7 +45,7 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact) {
   contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
   members_max_ = contact_ == Contact::online ? members : std::max(members_max_, members);
   if (contact_ == Contact::online && !contact) contact_ = Contact::offline;
-  if (contact_ == Contact::offline && !is_alone && may_have_missed_writes(now)) add_outage();
+  if (contact_ == Contact::offline && !is_alone && may_have_missed_writes(now)) add_outage(now);
   auto& outages = recorder_.edit_ledger().outages;
   if (contact_ == Contact::offline_in_ledger && members_max_ > 2 && outages.back().partner) {
     outages.back().partner = {};
@@ -50,18 +68,14 @@ bool OutageTracker::may_have_missed_writes(core::Cut now) const {
          std::ranges::any_of(recorder_.ledger().gaps, is_within);
 }
 
-void OutageTracker::add_outage() {
+void OutageTracker::add_outage(core::Cut now) {
   contact_ = Contact::offline_in_ledger;
   auto others = stability_.membership_history().members();
   std::erase(others, storage_.options.id);
   auto& outages = recorder_.edit_ledger().outages;
   outages.push_back({{{contact_at_.second + 1}, history::Ledger::never},
                      others.size() == 1 ? others[0] : core::NodeId{}});
-  if (outages.size() > limits::outages_max) {
-    outages[0].cuts.end = outages[1].cuts.end;
-    if (outages[0].partner != outages[1].partner) outages[0].partner = {};
-    outages.erase(outages.begin() + 1);
-  }
+  if (outages.size() > limits::outages_max) merge_closest_outages(recorder_.edit_ledger(), now);
   recorder_.save_ledger();
 }
 

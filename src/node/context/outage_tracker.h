@@ -20,6 +20,10 @@
 
 namespace starling::node {
 
+// Merges the two adjacent outages that are closest together for their age, so that the time between
+// them counts as offline. Avoids covering a restore point. Requires at least two outages.
+void merge_closest_outages(history::Ledger& ledger, core::Cut now);
+
 class OutageTracker {
  public:
   // All outlive this.
@@ -33,7 +37,7 @@ class OutageTracker {
 
  private:
   bool may_have_missed_writes(core::Cut now) const;
-  void add_outage();
+  void add_outage(core::Cut now);
 
   replica::Storage& storage_;
   const replica::Clock& clock_;

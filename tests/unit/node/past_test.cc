@@ -6,6 +6,7 @@
 #include "fake_trio.h"
 #include "gossip/limits.h"
 #include "merkle/hash.h"
+#include "node/context/outage_tracker.h"
 #include "node/limits.h"
 
 namespace starling::node::past_test {
@@ -387,6 +388,28 @@ TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long
   CHECK_FALSE(is_refused(b, {since, until, by_a}));
   const auto back = last_cut(a);
   CHECK_FALSE(is_refused(a, {back, write("wrong again"), by_a}));
+}
+
+TEST_CASE("a flapping link does not make the connected days before it count as an outage") {
+  constexpr std::uint64_t day = 86'400;
+  history::Ledger ledger;
+  const auto add = [&](std::uint64_t first) {
+    ledger.outages.push_back({{{first}, {first + 60}}, {}});
+    if (ledger.outages.size() > limits::outages_max) merge_closest_outages(ledger, {first + 30});
+  };
+  const auto is_offline = [&](std::uint64_t second) {
+    return std::ranges::any_of(ledger.outages, [&](const history::Outage& outage) {
+      return outage.cuts.first.second <= second && second < outage.cuts.end.second;
+    });
+  };
+  ledger.points = {{370 * day + 100}};
+  for (std::uint64_t night = 1; night <= 365; ++night) add(night * day);
+  for (std::uint64_t flap = 0; flap < 100; ++flap) add(370 * day + flap * 600);
+  CHECK(ledger.outages.size() == limits::outages_max);
+  for (std::uint64_t night = 1; night <= 365; ++night) CHECK(is_offline(night * day));
+  for (std::uint64_t flap = 0; flap < 100; ++flap) CHECK(is_offline(370 * day + flap * 600));
+  CHECK_FALSE(is_offline(368 * day));
+  CHECK_FALSE(is_offline(ledger.points[0].second));
 }
 
 TEST_CASE("a node that was away refuses to undo what the others changed meanwhile") {
