@@ -110,9 +110,11 @@ def journal_and_restore(cluster):
     equal(both(cluster, "gone"), {None}, "the restored delete")
     a.redis("DEL", "cart")
     a.redis("HSET", "cart", "field", "value")
+    assert "delete it first" in a.cli("conflicts", "restore", "cart").stderr
+    a.redis("DEL", "cart")
     a.cli("conflicts", "restore", "cart", check=True)
     cluster.wait_equal()
-    equal(both(cluster, "cart"), {b"apples"}, "the string that has replaced a hash")
+    equal(both(cluster, "cart"), {b"apples"}, "the string, once the hash is deleted")
     for words, code in [(("show", "seen"), 1), (("restore", "nobody"), 1), (("show",), 2), (("list", "cart"), 2)]:
         equal(a.cli("conflicts", *words).returncode, code, f"exit code of conflicts {' '.join(words)}")
 
