@@ -211,7 +211,8 @@ TEST_CASE_FIXTURE(Cluster, "a shop that crashes just after a restore point keeps
   fleet.start(last);
   REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
   CHECK(ledger_of(last).gap_at(point) == nullptr);
-  CHECK(ledger_of(last).outages.empty());  // It has caught up before its first write.
+  REQUIRE(ledger_of(last).outages.size() == 1);
+  CHECK(point < ledger_of(last).outages[0].cuts.first);
 }
 
 TEST_CASE_FIXTURE(Cluster, "a shop that loses power leaves no gap over its night on other shops") {

@@ -149,7 +149,7 @@ TEST_CASE("an unknown key is reported with a suggestion, an unknown section with
         "[queues] [resp]");
   CHECK(error_of("[resp.cipher]\nx = 1") ==
         "starling.toml:2: [resp.cipher]: no such section; valid sections are [admin] [log] [peers] "
-        "[resp]");
+        "[queues] [resp]");
   CHECK(error_of(named, {}, {{"STARLING_RESP_ACKS", "x"}}) ==
         "STARLING_RESP_ACKS: no such setting; did you mean STARLING_RESP_ACK?");
 }
