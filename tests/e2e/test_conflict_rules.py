@@ -152,17 +152,19 @@ def main(folder):
             keys = "ttl:lasting", "ttl:longer", "ttl:deleted", "ttl:restored"
             apart(cluster, [*(("SET", key, "apple", "PXAT", end) for key in keys),
                             ("HSET", "ttl:hash", "f", "apple"), ("PEXPIREAT", "ttl:hash", end), ("HSET", "ttl:field", "f", "apple"),
-                            ("ZADD", "ttl:scores", 1, "m"), ("SET", "ttl:over", "apple", "PX", 4000)],
+                            ("ZADD", "ttl:scores", 1, "m"), ("SET", "ttl:over", "apple", "PX", 4000),
+                            ("HSET", "ttl:session", "role", "admin"), ("PEXPIRE", "ttl:session", 4000)],
                   [*(("SET", key, "pear") for key in (*keys, "ttl:over")), ("PEXPIREAT", "ttl:longer", end + 1000), ("DEL", "ttl:deleted"),
                    ("HSET", "ttl:hash", "f", "pear"), ("HSET", "ttl:field", "f", "pear"), ("ZADD", "ttl:scores", 2, "m"),
-                   ("HPEXPIREAT", "ttl:field", end, "FIELDS", 1, "f")])
+                   ("HPEXPIREAT", "ttl:field", end, "FIELDS", 1, "f"), ("HSET", "ttl:session", "role", "guest")])
             over = a.time_ms() + 4000
             hash_end = a.redis("PEXPIRETIME", "ttl:hash")
             for words in *((key,) for key in keys[:3]), ("ttl:hash", "f"), ("ttl:field", "f"), ("ttl:scores", "m"):
                 a.cli("conflicts", "restore", *words, "--value", "7", check=True)
             a.cli("conflicts", "restore", "ttl:restored", check=True)
             wait_until(lambda: a.time_ms() > over, 20, "the lost value to expire")
-            contains(a.cli("conflicts", "restore", "ttl:over").stderr, "the lost value has expired")
+            for key in "ttl:over", "ttl:session":
+                contains(a.cli("conflicts", "restore", key).stderr, "the lost value has expired")
             a.cli("conflicts", "restore", "ttl:over", "--value", "7", check=True)
             equal([*(a.redis("PEXPIRETIME", key) for key in (*keys, "ttl:over", "ttl:hash")), a.redis("HPEXPIRETIME", "ttl:field", "FIELDS", 1, "f")],
                   [-1, end + 1000, -1, end, -1, hash_end, [end]])

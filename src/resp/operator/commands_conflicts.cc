@@ -61,6 +61,7 @@ std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesVie
                       types::element_value(generation, name, payload)};
 }
 
+constexpr std::string_view has_expired_since = "the lost value has expired";
 constexpr std::string_view has_other_type = "the key now has a different type; delete it first";
 
 // Writes a value that the user has given in place of the lost one. The key and the element keep
@@ -97,9 +98,19 @@ bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
          views::merge_of(rule, std::array{current, &lost.record}).has_value();
 }
 
+// Whether the lost record is an element, and the TTL that its key had has run out.
+bool has_expired_with_key(node::RecordAccess& records, const ports::Kept& lost) {
+  if (!core::is_element(lost.key) || core::is_ttl_record(lost.key) || lost.record.head.tombstone)
+    return false;
+  const auto key = core::split_element(lost.key);
+  return records.collection(key.base).has_ended(
+      types::split_value(key, lost.record.value).generation);
+}
+
 // Returns why the record was not written; empty: it was.
 core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost,
                          const std::optional<core::ConflictRule>& rule) {
+  if (has_expired_with_key(records, lost)) return core::Bytes{has_expired_since};
   if (rule && is_merged(records, lost, *rule)) {
     return "a conflict rule merges this write with others, and restoring it alone would discard "
            "them; to replace the value anyway, give the new one with --value";
@@ -214,9 +225,8 @@ class ConflictsOperation final : public AskingOperation {
     const auto& loser = lost_->record;
     if (loser.is_bare)
       summary_.failure = "the lost value was unreadable when the conflict was recorded";
-    if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
-      summary_.failure = "the lost value has expired";
-    }
+    if (!loser.head.tombstone && loser.head.is_expired(now().ms()))
+      summary_.failure = has_expired_since;
     if (summary_.failure.empty() && !is_loser_well_formed()) {
       summary_.failure = "the lost value is damaged";
     }
