@@ -885,7 +885,9 @@ TEST_CASE("calls that wait for the same elements do not each list them") {
   fill(first, Type::set, 3);
   Persisted persisted;
   static_cast<replica::Persisted&>(persisted) = first.store.tree();
-  FakeHost host{1, {}, persisted};
+  auto options = FakeHost::options_of(1);
+  options.recent_records_bytes = 1024 * 1024;
+  FakeHost host{options, persisted};
   host.store = first.store;
   host.now = first.now;
   host.start();
