@@ -103,9 +103,8 @@ constexpr Terms all_terms[] = {
      Basis::hosts, "repairs without a fault while keys change"},
     {Exemption::repair_after_delete, "repair_after_delete", all_profiles, "Extra repairs", 5,
      Basis::hosts,
-     "repairs without a fault for tombstones of elements, siblings, or elements of a key just "
-     "deleted, and "
-     "corrections for these on metered links"},
+     "repairs without a fault for tombstones of elements, reset counter shares, siblings, or "
+     "elements of a key just deleted, and corrections for these on metered links"},
     {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 1,
      Basis::past_keys,
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},

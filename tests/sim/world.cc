@@ -696,12 +696,12 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
   network_.send_datagram(host, to->second, **std::move(bytes));
 }
 
-// An element that arrives after the delete of its key is missing from the cuts in between. A repair
-// at such a cut sends the element's newest version, and any sibling that the peer has just
-// replaced.
+// An element that arrives after the delete of its key is missing from the cuts in between. So is
+// the reset of a counter's share that arrives after another SET. A repair at such a cut sends the
+// element's newest version, and any sibling that the peer has just replaced.
 bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now) {
   if (!core::is_element(given.key)) return core::space_of(given.key) == core::siblings;
-  if (given.record.head.tombstone) return true;
+  if (given.record.head.is_dead_when_made()) return true;
   const auto contents = contents_of(host);
   const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
   if (base == contents.end() || !base->second.head.tombstone) return false;
@@ -722,7 +722,10 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
     add(with_excuse(check_gives(*status, given), excuse_if(is_rotten, Exemption::corrupt_record)));
     if (plan_.is_calm && !has_repaired_values_) {
       has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
-        return may_differ_by_delete(host, one, effect.frame.hlc);
+        if (may_differ_by_delete(host, one, effect.frame.hlc)) return true;
+        tell(std::format("host {} repairs {} of {} without a fault", host, text_of_key(one.key),
+                         rank_text(Rank{one.record.head})));
+        return false;
       });
     }
   }
