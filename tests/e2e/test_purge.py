@@ -57,6 +57,18 @@ def main():
         a, b, c = checks.nodes = cluster.nodes
         write(a, [f"kept:{i}" for i in range(KEPT)], "kept")
 
+        # A conflict over a field of a key that expires. The next case waits until it has been purged.
+        cluster.wait_equal()
+        cluster.partition([a.name], [b.name, c.name])
+        a.redis("HSET", "session", "role", "admin")
+        a.redis("PEXPIRE", "session", 20_000)
+        written = a.time_ms()
+        wait_until(lambda: b.time_ms() > written + 1, 10, "the clock of edge-b to pass that of edge-a")
+        b.redis("HSET", "session", "role", "guest")
+        cluster.heal()
+        wait_until(lambda: a.redis("HGET", "session", "role") == b"guest", 30, "the later write")
+        b.redis("DEL", "session")
+
         with checks.case("with all members up, every tombstone is purged from tree and store"):
             write(a, keys, "first")
             cluster.wait_equal(timeout=timeout)
@@ -68,6 +80,11 @@ def main():
             leaves = [node.status()["leaves"] for node in cluster.nodes]
             assert max(leaves) < 10, f"leaves of trees of {KEPT} records: {leaves}"
             cluster.wait_equal(timeout=20)
+
+        with checks.case("a lost field is not restored without the TTL that has been purged"):
+            contains(a.cli("conflicts", "show", "session", check=True).stdout, "admin")
+            contains(a.cli("conflicts", "restore", "session", "role").stderr, "TTL is no longer known")
+            equal(a.redis("EXISTS", "session"), 0)
 
         with checks.case("while a member is away nothing is purged, and status names the member"):
             write(a, keys, "second")

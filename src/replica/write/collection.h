@@ -135,6 +135,10 @@ class Collection {
 
   // ---- records that an operator restores --------------------------------------------------------
   bool has_ended(const core::Generation& generation);
+  // What has become of the TTLs under which a journaled element or share was written. `unknown`: it
+  // may have had one whose record has been purged.
+  enum class FormerTtl : std::uint8_t { none_or_running, expired, unknown };
+  FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost);
   // Further writes of this transaction end with this generation, if its TTL still runs.
   void resume(const core::Generation& former);
   // The end of the field's generation that this share names; 0: none.

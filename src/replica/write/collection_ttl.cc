@@ -226,6 +226,26 @@ bool Collection::has_ended(const core::Generation& generation) {
   return types::LiveGeneration{generation, end_of(generation.id)}.has_ended(now_ms_, horizon());
 }
 
+Collection::FormerTtl Collection::former_ttl_of(const core::ElementKey& key,
+                                                const core::Record& lost) {
+  const auto has_run_out = [&](const core::Stamp& id, std::uint64_t end_ms) {
+    return types::is_over(end_ms, now_ms_) && !(id.origin && end_ms == types::end_if_withdrawn(id));
+  };
+  const auto generation = types::split_value(key, lost.value).generation;
+  const auto end_ms = end_of(generation.id).ms;
+  if (has_run_out(generation.id, end_ms) || types::is_over(generation.deadline_ms, now_ms_))
+    return FormerTtl::expired;
+  bool is_known = end_ms != 0 || entry_.has(generation) || is_of_string(generation.id);
+  if (key.is_share && key.kind == core::Kind::field) {
+    const auto field_ms = field_expiry_of(key);
+    if (has_run_out(key.first_generation(), field_ms)) return FormerTtl::expired;
+    is_known &= field_ms != 0;
+  }
+  // A TTL record is purged after the horizon has passed its end, and so every write before that.
+  return is_known || lost.head.stamp.hlc > horizon() ? FormerTtl::none_or_running
+                                                     : FormerTtl::unknown;
+}
+
 void Collection::resume(const core::Generation& former) {
   const core::Generation generation{restorable(former.id, clock_), former.deadline_ms};
   const auto end_ms = types::earlier_end(end_of(generation.id).ms, generation.deadline_ms);

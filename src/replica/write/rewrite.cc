@@ -53,7 +53,8 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
   }
   const auto expiry_ms = collection.field_expiry_of(key);
   collection.add_to_field(name, share.gain().decimal);
-  if (is_new && expiry_ms != 0) collection.amend_field(name, expiry_ms);
+  if (is_new && expiry_ms != 0 && expiry_ms != types::end_if_withdrawn(key.first_generation()))
+    collection.amend_field(name, expiry_ms);
   return Rewritten::done;
 }
 

@@ -98,19 +98,26 @@ bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
          views::merge_of(rule, std::array{current, &lost.record}).has_value();
 }
 
-// Whether the lost record is an element, and the TTL that its key had has run out.
-bool has_expired_with_key(node::RecordAccess& records, const ports::Kept& lost) {
+// Returns why a lost element must not be restored because of its key's TTL; empty: it may be.
+std::string_view check_key_ttl(node::RecordAccess& records, const ports::Kept& lost) {
   if (!core::is_element(lost.key) || core::is_ttl_record(lost.key) || lost.record.head.tombstone)
-    return false;
+    return {};
+  using enum replica::Collection::FormerTtl;
   const auto key = core::split_element(lost.key);
-  return records.collection(key.base).has_ended(
-      types::split_value(key, lost.record.value).generation);
+  const auto ttl = records.collection(key.base).former_ttl_of(key, lost.record);
+  if (ttl == expired) return has_expired_since;
+  // A write made after the expiry comes from a host on which the key did not have that TTL.
+  const bool is_late = lost.winner.head.is_expired(lost.record.head.made().hlc.ms());
+  if (ttl == none_or_running || is_late) return {};
+  return "the lost write is older than the tombstone window, so its key's TTL is no longer known; "
+         "if you still want the value, write it with a Redis client";
 }
 
 // Returns why the record was not written; empty: it was.
 core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost,
                          const std::optional<core::ConflictRule>& rule) {
-  if (has_expired_with_key(records, lost)) return core::Bytes{has_expired_since};
+  if (const auto refusal = check_key_ttl(records, lost); !refusal.empty())
+    return core::Bytes{refusal};
   if (rule && is_merged(records, lost, *rule)) {
     return "a conflict rule merges this write with others, and restoring it alone would discard "
            "them; to replace the value anyway, give the new one with --value";
