@@ -22,7 +22,7 @@ void Corrector::set_documents(const Documents& documents, const MemberReport& be
 
 std::optional<std::vector<CorrectionEntry>> Corrector::on_time(Facts& facts, core::Instant now) {
   const auto& counters = facts.node.counters;
-  damage_.look(counters.corrupt_records + counters.leaves_mended, now);
+  damage_.look(counters.corrupt_records + counters.leaves_corrected, now);
   facts.damage_last_hour = damage_.last_hour();
   if (judged_at_ && now - *judged_at_ < cycle) return std::nullopt;
   judged_at_ = now;

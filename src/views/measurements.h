@@ -103,7 +103,7 @@ struct Daemon {
   std::uint64_t foreign_malformed = 0;
   std::uint64_t foreign_own_id = 0;
   std::uint64_t foreign_silent = 0;
-  std::uint64_t foreign_crowd = 0;
+  std::uint64_t foreign_overload = 0;
   std::uint64_t foreign_tls = 0;
   std::uint64_t foreign_key = 0;
   std::uint64_t foreign_forgotten = 0;

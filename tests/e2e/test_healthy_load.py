@@ -80,7 +80,7 @@ def run(rate, seconds):
         repaired = total(states, "exchanged_in")
         share = repaired / (written * (len(clients) - 1))
         print(f"{done:,} operations in {seconds} s ({done / asked:.0%} of the requested rate), {written:,} records")
-        print(f"taken from rumours {total(states, 'rumours_taken'):,}, known or older {total(states, 'rumours_known'):,}, "
+        print(f"taken from rumours {total(states, 'rumours_applied'):,}, known or older {total(states, 'rumours_known'):,}, "
               f"refused {total(states, 'rumours_refused'):,}, missed {total(states, 'rumours_missed'):,}")
         print(f"moved by repair {repaired:,} ({share:.3%}), sessions that repaired "
               f"{total(states, 'sessions_repaired')}, equal {equal_after:.1f} s after the last write")

@@ -91,7 +91,7 @@ def measure(hosts):
             hosts[number % min(20, count)].redis("SET", f"key:{first + number:08}", "v" * 100)
 
     def received():
-        return sum(counter(host, "rumours_taken") + counter(host, "rumours_known") for host in hosts)
+        return sum(counter(host, "rumours_applied") + counter(host, "rumours_known") for host in hosts)
     before = sent_by(hosts)
     write(0, 20)
     first = received()

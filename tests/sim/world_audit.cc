@@ -427,7 +427,7 @@ void World::count() {
     stats.sessions_repaired += counters.sessions_repaired;
     stats.sessions_failed += counters.sessions_failed;
     stats.records_repaired += counters.exchanged_in;
-    stats.records_by_rumour += counters.rumours_taken;
+    stats.records_by_rumour += counters.rumours_applied;
     stats.versions_skipped += counters.rumours_skipped;
     stats.coverage_proofs += counters.coverage_proofs;
     stats.future_records += counters.future_records;

@@ -102,7 +102,7 @@ def knocking():
         meanwhile = latencies(node, 5)
         strangers.join()
         os.sched_setaffinity(0, range(os.cpu_count()))
-        refused = node.metrics()['starling_foreign_frames_total{reason="crowd"}']
+        refused = node.metrics()['starling_foreign_frames_total{reason="overload"}']
         return before, meanwhile, refused
 
 

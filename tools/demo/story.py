@@ -22,7 +22,7 @@ NOTED_WEST, NOTED_EAST = ("editors",), ("games",)
 TIMEOUT = 300  # Seconds for five nodes to become equal.
 CHUNK = 500  # Keys of one MGET.
 # The counters of all records that arrive at a node, whether it needs them or not.
-ARRIVALS = ("exchanged_in", "exchanged_known", "rumours_taken", "rumours_known")
+ARRIVALS = ("exchanged_in", "exchanged_known", "rumours_applied", "rumours_known")
 
 
 class Mismatch(Exception):

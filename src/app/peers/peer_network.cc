@@ -86,7 +86,7 @@ void PeerNetwork::measure(views::Daemon& daemon) const {
   daemon.foreign_malformed = counted.foreign_malformed + counted.hostile_frames + sent.malformed;
   daemon.foreign_own_id = counted.foreign_own_id;
   daemon.foreign_silent = counted.handshakes_timed_out;
-  daemon.foreign_crowd = counted.half_open_refused;
+  daemon.foreign_overload = counted.half_open_refused;
   daemon.foreign_tls = counted.tls_failed;
   daemon.foreign_key = counted.strangers;
   daemon.foreign_forgotten = counted.forgotten;

@@ -28,7 +28,7 @@ struct Counters : replica::Counters {
   std::uint64_t rumours_acknowledged = 0;  // Durable at the peer.
   std::uint64_t rumours_declined = 0;      // Refused by the peer.
   std::uint64_t rumours_dropped = 0;       // Left the log before every peer had answered.
-  std::uint64_t rumours_taken = 0;         // Received, and won the merge.
+  std::uint64_t rumours_applied = 0;       // Received, and won the merge.
   std::uint64_t rumours_known = 0;         // Received, but known already or older.
   // Received, but refused: frozen, no room, corrupt, too far ahead, or excluded by horizon or
   // roster.
@@ -42,7 +42,7 @@ struct Counters : replica::Counters {
   std::uint64_t exchanged_known = 0;  // Those that this node held already, or in a newer version.
   std::uint64_t exchanged_out = 0;    // Records sent in sessions.
   std::uint64_t heartbeats_sent = 0;
-  std::uint64_t heartbeats_heard = 0;
+  std::uint64_t heartbeats_received = 0;
   std::uint64_t heartbeats_foreign = 0;  // Not comparable: other roster, horizon or digest version.
   std::uint64_t sessions_equal = 0;
   std::uint64_t sessions_repaired = 0;
@@ -53,10 +53,10 @@ struct Counters : replica::Counters {
   std::uint64_t exchange_bytes_in = 0;
   std::uint64_t exchange_bytes_out = 0;
   std::uint64_t refused_calls = 0;
-  std::uint64_t publications_sent = 0;     // To peers; a message counts once for each.
-  std::uint64_t publications_heard = 0;    // From peers.
-  std::uint64_t publications_dropped = 0;  // Too many were waiting on the link.
-  std::uint64_t protocol_errors = 0;       // Invalid or unexpected messages from peers.
+  std::uint64_t publications_sent = 0;      // To peers; a message counts once for each.
+  std::uint64_t publications_received = 0;  // From peers.
+  std::uint64_t publications_dropped = 0;   // Too many were waiting on the link.
+  std::uint64_t protocol_errors = 0;        // Invalid or unexpected messages from peers.
 };
 
 // The member that holds the horizon back, while records wait to be purged.

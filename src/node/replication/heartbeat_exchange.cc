@@ -23,13 +23,13 @@ HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers cons
 // ---- messages of peers --------------------------------------------------------------------------
 
 void HeartbeatExchange::on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat) {
-  ++shared_.counters.heartbeats_heard;
+  ++shared_.counters.heartbeats_received;
   tracker_.on_heartbeat(sender, heartbeat);
   compare_root(sender, heartbeat);
 }
 
 void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full) {
-  ++shared_.counters.heartbeats_heard;
+  ++shared_.counters.heartbeats_received;
   const auto& stability = storage_.stability;
   const auto members = stability.member_count();
   tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));

@@ -184,7 +184,7 @@ void Publications::on_publication(core::NodeId id, Publication message) {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return;
   if (message.number != 0 && !forward(id, message)) return on_taken(id, bytes_of(message));
-  ++shared_.counters.publications_heard;
+  ++shared_.counters.publications_received;
   // A peer that sends more than it should cannot make this node keep it.
   if (arriving_bytes_ > 4 * limits::publications_waiting_bytes_max) {
     return deliver(id, std::move(message));

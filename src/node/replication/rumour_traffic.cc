@@ -160,7 +160,7 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
     if (merged.refused > 0) shared_.gaps.on_refused(writer, span);
     on_merged(number);
     has_late_ |= has_late;
-    counters_.rumours_taken += merged.taken;
+    counters_.rumours_applied += merged.taken;
     counters_.rumours_refused += merged.refused;
     counters_.rumours_known += count - merged.taken - merged.refused;
     if (if_missed && merged.taken > 0) forwarding_.on_repaired(peer, *std::move(if_missed));

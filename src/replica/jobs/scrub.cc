@@ -121,7 +121,7 @@ bool Scrub::is_wrong(const Job& job) const {
 }
 
 void Scrub::mend(const Job& job) {
-  ++storage_.counters.leaves_mended;
+  ++storage_.counters.leaves_corrected;
   storage_.notice(core::Severity::alarm, "scrub",
                   "a Merkle tree leaf did not match its records; rebuilding the leaf");
   storage_.index.recount(job.leaf.begin);

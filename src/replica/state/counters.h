@@ -12,7 +12,7 @@ struct Counters {
   std::uint64_t same_stamp_conflicts = 0;
   std::uint64_t corrupt_records = 0;
   std::uint64_t scrubbed_records = 0;    // Read and checked by the scrub.
-  std::uint64_t leaves_mended = 0;       // Leaves that disagreed with their records.
+  std::uint64_t leaves_corrected = 0;    // Leaves that disagreed with their records.
   std::uint64_t corrupt_received = 0;    // From peers, dropped: the value does not match its hash.
   std::uint64_t conflicts = 0;           // Losers that the winner's writer had not seen.
   std::uint64_t conflicts_combined = 0;  // Likewise, but a conflict rule keeps the loser.

@@ -35,7 +35,7 @@ TEST_CASE("a write reaches the peer as a rumour, and healthy nodes open no sessi
   CHECK(a.root == b.root);
   CHECK(sessions(pair.a, a) + sessions(pair.b, b) == 0);
   CHECK(a.counters.rumours_sent == 40);
-  CHECK(b.counters.rumours_taken == 40);
+  CHECK(b.counters.rumours_applied == 40);
 }
 
 TEST_CASE("an idle pair with equal data sends a heartbeat only at every eighth cut") {

@@ -181,7 +181,7 @@ TEST_CASE("after a partition of fifteen seconds rumours alone bring both nodes t
   CHECK(a.root == b.root);
   CHECK(sessions(pair.a) + sessions(pair.b) == 0);
   CHECK(a.counters.exchanged_in + b.counters.exchanged_in == 0);
-  CHECK(a.counters.rumours_taken == 1000);
+  CHECK(a.counters.rumours_applied == 1000);
   CHECK_FALSE(a.oldest_unacknowledged);
 }
 

@@ -50,7 +50,7 @@ TEST_CASE_FIXTURE(Fixture, "the scrub reads every record exactly once per period
   pass(7 * 24h);
   CHECK(status().counters.scrubbed_records >= 1'000);
   CHECK(status().counters.scrubbed_records < 1'300);
-  CHECK(status().counters.leaves_mended == 0);
+  CHECK(status().counters.leaves_corrected == 0);
 }
 
 TEST_CASE_FIXTURE(Fixture, "verify finds a wrong count and missing key metadata, and mends both") {
@@ -81,12 +81,12 @@ TEST_CASE_FIXTURE(Fixture, "a leaf that does not match its records is counted ag
   // Changed in the store without the node.
   host.store.records.at(core::encode_key("k500")).head.stamp.hlc.value += 1;
   pass(8 * 24h);
-  CHECK(status().counters.leaves_mended == 1);
+  CHECK(status().counters.leaves_corrected == 1);
   CHECK(host.has_noticed("did not match its records"));
   CHECK(status().root.has_value());
   CHECK(status().root != right);
   pass(8 * 24h);
-  CHECK(status().counters.leaves_mended == 1);
+  CHECK(status().counters.leaves_corrected == 1);
 }
 
 TEST_CASE_FIXTURE(Fixture, "a check for an operator reports a range in parts and changes nothing") {
@@ -99,9 +99,9 @@ TEST_CASE_FIXTURE(Fixture, "a check for an operator reports a range in parts and
   CHECK(all.records == 999);
   CHECK(all.bytes == 999);
   CHECK(verify(core::all_keys(), false).leaves_wrong == 1);
-  CHECK(status().counters.leaves_mended == 0);
+  CHECK(status().counters.leaves_corrected == 0);
   CHECK(verify(core::range_of_prefix("k5"), true).leaves_wrong == 1);
-  CHECK(status().counters.leaves_mended == 1);
+  CHECK(status().counters.leaves_corrected == 1);
   CHECK(verify(core::all_keys(), false).leaves_wrong == 0);
 }
 
@@ -138,7 +138,7 @@ TEST_CASE_FIXTURE(Fixture, "an unreadable record counts as missing, and its leaf
   host.store.corrupt.insert(core::encode_key("k500"));
   pass(8 * 24h);
   CHECK(status().counters.corrupt_records == 1);
-  CHECK(status().counters.leaves_mended == 0);
+  CHECK(status().counters.leaves_corrected == 0);
   CHECK(status().live_records[0] == 999);
 }
 

@@ -26,7 +26,7 @@ std::size_t count(const std::string& text, const std::string& part) {
 TEST_CASE("a metric has one help line, one type, and a line for each value") {
   views::Measurements from;
   from.node.counters.heartbeats_sent = 4;
-  from.node.counters.heartbeats_heard = 3;
+  from.node.counters.heartbeats_received = 3;
   CHECK(
       metrics_page(from).contains("# HELP starling_heartbeats_total Heartbeats sent and received.\n"
                                   "# TYPE starling_heartbeats_total counter\n"

@@ -100,7 +100,7 @@ Outcome<CheckRound> round_from(const Json& status) {
                    "starling version   (the daemon must have the same version)");
   }
   const auto& counters = part(status, "counters");
-  return CheckRound{cut_after(*now), number_field(counters, "rumours_taken") +
+  return CheckRound{cut_after(*now), number_field(counters, "rumours_applied") +
                                          number_field(counters, "exchanged_in")};
 }
 
