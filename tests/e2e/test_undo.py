@@ -364,7 +364,7 @@ def shops():
         before = moment(*nodes)
         cluster.wait_equal()
 
-        def delete_unseen_price(key, *restarted):
+        def delete_unseen_price(key, *restarted, writes_again):
             """Only the office ever has the price 2. Returns the period of the delete."""
             cluster.partition([shop1.name], [office.name, shop2.name])
             send(office, [f"SET {key} 2"])
@@ -374,7 +374,8 @@ def shops():
             for node in office, *restarted:
                 node.kill()  # Its log of rumours ends with the process.
                 node.start().wait_running()
-            send(office, ["SET open 1"])  # Its rumour shows that earlier ones are missing.
+            if writes_again:
+                send(office, ["SET open 1"])  # Its rumour shows that earlier ones are missing.
             wait_until(lambda: not any(one["linked"] for one in shop1.others()), 60, "the shop has lost its links")
             cluster.heal()
             cluster.wait_equal([office.name, shop1.name])
@@ -382,7 +383,7 @@ def shops():
 
         with checks.case("a shop that was stopped refuses to restore old prices, and its advice leads to the new ones"):
             shop2.stop()
-            period = delete_unseen_price("tea", shop1)
+            period = delete_unseen_price("tea", shop1, writes_again=True)
             shop2.start().wait_ready()
             cluster.wait_equal()
             whole_gap = f"undo tea --since {before} --by {shop1.status()['id']} --yes"
@@ -396,7 +397,7 @@ def shops():
             equal(office.redis("GET", "tea"), b"2")
         with checks.case("a short outage counts if another member restarted before it sent its writes"):
             cluster.wait_equal()
-            period = delete_unseen_price("rice")
+            period = delete_unseen_price("rice", writes_again=False)
             contains(run(shop1, f"undo rice {period} --by {shop1.name} --yes", 2), "was offline")
         with checks.case("mistakes from before and after the outages are undone on any member"):
             cluster.wait_equal()

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <span>
 #include <utility>
 
 #include "node/limits.h"
@@ -32,10 +33,10 @@ OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& cl
   for (const auto& heard : ledger.heard)
     contact_at_ = std::max(contact_at_, core::cut_of(heard.hlc));
   if (!ledger.outages.empty() && ledger.outages.back().cuts.end == history::Ledger::never)
-    contact_ = Contact::offline_in_ledger;
+    contact_ = Contact::offline;
 }
 
-void OutageTracker::on_contact(std::optional<core::Cut> contact) {
+void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused_link) {
   const auto now = core::cut_of(clock_.hlc());
   const auto members = stability_.member_count();
   const bool is_alone = members < 2;
@@ -44,22 +45,33 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact) {
     contact.reset();
   contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
   members_max_ = contact_ == Contact::online ? members : std::max(members_max_, members);
-  if (contact_ == Contact::online && !contact) contact_ = Contact::offline;
-  if (contact_ == Contact::offline && !is_alone && may_have_missed_writes(now)) add_outage(now);
+  if (!is_alone) {
+    if (contact_ == Contact::online && !contact) begin_outage();
+    if (contact_ != Contact::online && contact_ != Contact::offline &&
+        may_have_missed_writes(now)) {
+      if (contact_ == Contact::starting) begin_outage();
+      contact_ = Contact::offline;
+    }
+  }
   auto& outages = recorder_.edit_ledger().outages;
-  if (contact_ == Contact::offline_in_ledger && members_max_ > 2 && outages.back().partner) {
+  const bool is_in_ledger = contact_ == Contact::interrupted || contact_ == Contact::offline;
+  if (is_in_ledger && members_max_ > 2 && outages.back().partner) {
     outages.back().partner = {};
     recorder_.save_ledger();
   }
-  if (!is_alone && contact <= contact_at_) return;
+  const bool awaits_link = contact_ == Contact::interrupted && has_paused_link;
+  if (!is_alone && (contact <= contact_at_ || awaits_link)) return;
 
   contact_at_ = std::max(contact_at_, contact.value_or(now));
-  if (std::exchange(contact_, Contact::online) != Contact::offline_in_ledger) return;
-  outages.back().cuts.end = now;
-  recorder_.save_ledger();
+  if (is_in_ledger) end_outage(now);
+  contact_ = Contact::online;
 }
 
-// After a short outage, such as a restart, neighbours normally send every write from their logs.
+void OutageTracker::on_link_ended(bool has_contact) {
+  if (contact_ == Contact::online && !has_contact && stability_.member_count() > 1) begin_outage();
+  if (contact_ == Contact::interrupted) contact_ = Contact::offline;
+}
+
 bool OutageTracker::may_have_missed_writes(core::Cut now) const {
   const core::Cut first{contact_at_.second + 1};
   const auto is_within = [&](const history::Gap& gap) { return gap.cuts.end > first; };
@@ -68,19 +80,28 @@ bool OutageTracker::may_have_missed_writes(core::Cut now) const {
          std::ranges::any_of(recorder_.ledger().gaps, is_within);
 }
 
-void OutageTracker::add_outage(core::Cut now) {
-  contact_ = Contact::offline_in_ledger;
+void OutageTracker::begin_outage() {
+  contact_ = Contact::interrupted;
   auto others = stability_.membership_history().members();
   std::erase(others, storage_.options.id);
   auto& outages = recorder_.edit_ledger().outages;
   outages.push_back({{{contact_at_.second + 1}, history::Ledger::never},
                      others.size() == 1 ? others[0] : core::NodeId{}});
+  recorder_.save_ledger();
+}
+
+void OutageTracker::end_outage(core::Cut now) {
+  auto& outages = recorder_.edit_ledger().outages;
+  outages.back().cuts.end = now;
+  if (contact_ == Contact::interrupted) outages.pop_back();
   if (outages.size() > limits::outages_max) merge_closest_outages(recorder_.edit_ledger(), now);
   recorder_.save_ledger();
 }
 
 bool OutageTracker::was_offline_for(const history::Selection& selection) const {
-  return std::ranges::any_of(recorder_.ledger().outages, [&](const history::Outage& outage) {
+  std::span outages{recorder_.ledger().outages};
+  if (contact_ == Contact::interrupted) outages = outages.first(outages.size() - 1);
+  return std::ranges::any_of(outages, [&](const history::Outage& outage) {
     if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
     const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
     // A member that replaces its own writes leaves a gap.

@@ -6,6 +6,9 @@
 // having seen it, this node receives only the replacement, and no gap shows that. An undo of the
 // replacement would restore an outdated value.
 //
+// A short outage does not count if the neighbours resend every write afterwards. They do so when
+// all links resume, and normally when this node has restarted.
+//
 // Invariant: an undo may overlap an outage only if every write that this node may have missed in it
 // is either selected or would show as a gap.
 
@@ -31,13 +34,16 @@ class OutageTracker {
 
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
-  void on_contact(std::optional<core::Cut> contact);
+  void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
+  // A link has ended for good. `has_contact`: another one leads to the rest of the cluster.
+  void on_link_ended(bool has_contact);
   // Whether an undo of this selection would break the invariant.
   bool was_offline_for(const history::Selection& selection) const;
 
  private:
   bool may_have_missed_writes(core::Cut now) const;
-  void add_outage(core::Cut now);
+  void begin_outage();
+  void end_outage(core::Cut now);
 
   replica::Storage& storage_;
   const replica::Clock& clock_;
@@ -45,9 +51,14 @@ class OutageTracker {
   history::Recorder& recorder_ = storage_.records.recorder();
   const stability::Stability& stability_ = storage_.stability;
 
-  // An outage goes into the ledger once may_have_missed_writes(). It has no end while it lasts.
-  enum class Contact : std::uint8_t { online, offline, offline_in_ledger };
-  Contact contact_ = Contact::offline;
+  enum class Contact : std::uint8_t {
+    starting,
+    online,
+    // In these two states, the ledger's last outage has no end.
+    interrupted,  // That outage counts only if the process ends first.
+    offline,
+  };
+  Contact contact_ = Contact::starting;
   core::Cut contact_at_;
   core::Cut running_at_;         // The last call of on_contact().
   std::size_t members_max_ = 0;  // The largest roster since this node was last online.

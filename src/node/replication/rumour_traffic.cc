@@ -37,6 +37,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     links_[peer].window.on_resumed(clock_.instant());
     links_[peer].drain = {};
   } else {
+    note_link_ended(peer);
     links_[peer] = {};
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
@@ -48,6 +49,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
 }
 
 void RumourTraffic::on_link_down(core::NodeId peer) {
+  note_link_ended(peer);
   log_.on_link_down(peer);
   intake_.on_link_down(peer);
   links_.erase(peer);
@@ -441,20 +443,29 @@ void RumourTraffic::review_gaps(bool is_last) {
   const auto cut = storage_.index.newest_cut();
   if (!storage_.records.recorder().is_on() || !replica_.has_begun()) return;
   if (std::exchange(gaps_reviewed_at_, cut) == cut && !is_last) return;
-  shared_.outages.on_contact(last_contact());
+  const auto is_paused = [this](const auto& link) { return !shared_.links.is_up(link.first); };
+  // A node that is shutting down closes its links itself.
+  if (storage_.lifecycle() != replica::Lifecycle::stopping)
+    shared_.outages.on_contact(last_contact(), std::ranges::any_of(links_, is_paused));
   auto& gaps = shared_.gaps;
   const bool is_large = neighbours_.is_large();
   if (is_large && !is_last && cut.second % core::limits::cuts_kept != 0) return;
   after_arrived([&gaps, heard = gaps.review(is_large)] { gaps.set_heard(heard); });
 }
 
-std::optional<core::Cut> RumourTraffic::last_contact() const {
+std::optional<core::Cut> RumourTraffic::last_contact(core::NodeId except) const {
   std::optional<core::Cut> last;
   if (shared_.is_frozen() || !neighbours_.is_in_majority()) return last;
   for (const auto peer : shared_.links.up()) {
-    if (neighbours_.leads_out(peer)) last = std::max(last, storage_.stability.frontier_of(peer));
+    if (peer != except && neighbours_.leads_out(peer))
+      last = std::max(last, storage_.stability.frontier_of(peer));
   }
   return last;
+}
+
+void RumourTraffic::note_link_ended(core::NodeId peer) {
+  if (links_.contains(peer) && storage_.lifecycle() != replica::Lifecycle::stopping)
+    shared_.outages.on_link_ended(last_contact(peer).has_value());
 }
 
 void RumourTraffic::flush() {

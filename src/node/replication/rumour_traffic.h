@@ -172,7 +172,8 @@ class RumourTraffic {
   void hurry();
   void review_gaps(bool is_last);
   // See OutageTracker::on_contact().
-  std::optional<core::Cut> last_contact() const;
+  std::optional<core::Cut> last_contact(core::NodeId except = {}) const;
+  void note_link_ended(core::NodeId peer);
   void push();
   // After an outage or a pause, each key is sent once.
   void coalesce_backlog(core::NodeId peer);

@@ -239,7 +239,7 @@ TEST_CASE_FIXTURE(Members,
   pass(1s);
   CHECK(!a.reply_to(ticket));
   SUBCASE("slow") { pass(limits::undo_pause_max); }
-  SUBCASE("absent") { partition(); }
+  SUBCASE("absent") { pause(); }
   CHECK(answer(a.get("k")) == "old");
 }
 
@@ -369,18 +369,52 @@ TEST_CASE_FIXTURE(Members, "the rumours of a returning member close the gap of i
   CHECK(value_at(b, away) == expected);
 }
 
+TEST_CASE_FIXTURE(Members, "a short outage counts unless the link resumes") {
+  pass(10s);
+  pause();
+  pass(3s);
+  const auto since = last_cut(a);
+  const auto until = write("wrong");
+  bool is_outage = true;
+  SUBCASE("it resumes") {
+    resume();
+    is_outage = false;
+  }
+  SUBCASE("a new link replaces it") {
+    is_held = false;
+    link();
+  }
+  pass(10s);
+  CHECK(is_refused(a, {since, until}) == is_outage);
+  CHECK(ledger_of(a).outages.size() == (is_outage ? 1 : 0));
+}
+
+TEST_CASE_FIXTURE(Members, "a short outage counts if the node stops before it is over") {
+  pass(10s);
+  pause();
+  pass(3s);
+  const auto since = last_cut(a);
+  const auto until = write("wrong");
+  Persisted persisted;
+  persisted.ledger = a.store.meta.at(ports::Meta::history);
+  FakeHost restarted{with_history(1), persisted};
+  restarted.now = a.now;
+  restarted.start();
+  CHECK(is_refused(restarted, {since, until}));
+}
+
 TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long outage") {
   const std::vector by_a{core::NodeId{1}};
   const auto online = write("1");
   pass(10s);
-  partition();
+  pause();
   pass(5s);
   const auto since = last_cut(a);
   const auto until = write("wrong");
   CHECK_FALSE(is_refused(a, {since, until}));
   pass(30s);
   CHECK(is_refused(a, {since, until}));
-  link();
+  resume();
   pass(10s);
   CHECK(is_refused(a, {since, until}));
   CHECK(is_refused(a, {online, last_cut(a), by_a}));
@@ -410,6 +444,37 @@ TEST_CASE("a flapping link does not make the connected days before it count as a
   for (std::uint64_t flap = 0; flap < 100; ++flap) CHECK(is_offline(370 * day + flap * 600));
   CHECK_FALSE(is_offline(368 * day));
   CHECK_FALSE(is_offline(ledger.points[0].second));
+}
+
+TEST_CASE("a short outage counts if one of several links does not resume") {
+  testing::FakeTrio trio{with_history};
+  auto &a = trio.a, &b = trio.b, &c = trio.c;
+  const auto resume = [&](FakeHost& host, std::uint64_t peer) {
+    const auto number = std::to_string(peer);
+    host.deliver(LinkUp{.peer = {peer},
+                        .address = "host-" + number + ":1",
+                        .name = "n" + number,
+                        .continues = true});
+  };
+  trio.start();
+  trio.pass(10s);
+  for (auto* other : {&a, &b}) other->deliver(LinkDown{{3}, "silence", true});
+  for (const std::uint64_t other : {1U, 2U}) c.deliver(LinkDown{{other}, "silence", true});
+  trio.pass(2s);
+  const auto since = last_cut(c);
+  trio.pass(2s);
+  resume(b, 3);
+  resume(c, 2);
+  trio.pass(4s);
+  bool is_outage = true;
+  SUBCASE("it is replaced") { trio.link(a, c); }
+  SUBCASE("it resumes") {
+    resume(a, 3);
+    resume(c, 1);
+    is_outage = false;
+  }
+  trio.pass(5s);
+  CHECK(is_refused(c, {since, {since.second + 1}}) == is_outage);
 }
 
 TEST_CASE("a node that was away refuses to undo what the others changed meanwhile") {
