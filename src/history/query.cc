@@ -169,13 +169,15 @@ class PageReader {
                   .expiry_ms = summary.last_end_ms,
                   .is_last = part.is_last};
     part.each_item([&](const Item& item) {
-      if (item.type() < found.type) return;
-      const bool would_hide_rest = found.type != types::Type::none && item.type() != found.type;
+      // An element that another type hides still affects the key's TTL.
+      const bool is_hidden = item.type() < found.type;
+      if (is_hidden && (item.is_string() || found.expiry_ms == 0)) return;
+      const bool would_hide_rest = found.type != types::Type::none && item.type() > found.type;
       auto reading = read_item(part.string, item, Moment::at(terms_.since()), terms_.node);
       if (reading.is_unknown || (reading.has_expired_since && would_hide_rest))
         return void(++found.not_kept);
       if (reading.has_expired_since) return void(++found.expired_since);
-      if (!reading.value) return;
+      if (is_hidden || !reading.value) return;
       if (item.is_string()) found.expiry_ms = reading.value->expiry_ms;
       found.values.emplace_back(item.name(), *std::move(reading.value));
     });
