@@ -277,7 +277,7 @@ TEST_CASE("seeds that once failed pass") {
   replay(85510187, 9, accident, ample, plain);      // A withdrawal arrives during a recount.
   replay(85425011, 4, overlapping, none, metered);  // The clone of a new host is expelled.
   replay(85725041, 2, overlapping, ample, metered);  // A host that shares its id loses its disk.
-  replay(86400025, 14, ordinary, none, plain);      // An expired, hidden field affected a TTL.
+  replay(86400025, 14, ordinary, none, plain);       // An expired, hidden field affected a TTL.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {
