@@ -161,7 +161,7 @@ def counted(node):
         "RESP": metrics.get('starling_resp_rejected_total{reason="protocol"}', 0),
         "HTTP": metrics["starling_http_refused_total"],
         **{name: metrics[f'starling_foreign_frames_total{{reason="{name}"}}']
-           for name in ("cluster", "malformed", "tls", "crowd")},
+           for name in ("cluster", "malformed", "tls", "overload")},
     }
 
 
@@ -193,7 +193,7 @@ def besieged(cluster):
         for name, least in (("RESP", attacks[0].sent), ("HTTP", attacks[1].sent // 2), ("cluster", 1),
                             ("malformed", 1), ("tls", 1)):
             assert after[name] - before[name] >= least, f"{name}: {before[name]} to {after[name]}, at least {least} more"
-        for names, sent in ((("cluster", "malformed"), attacks[3].sent), (("tls", "crowd"), attacks[2].sent)):
+        for names, sent in ((("cluster", "malformed"), attacks[3].sent), (("tls", "overload"), attacks[2].sent)):
             strange = sum(after[name] - before[name] for name in names)
             assert strange >= sent // 2, f"{' and '.join(names)}: {strange} of {sent}"
     if not IS_SANITIZED:
