@@ -81,6 +81,15 @@ struct BoundsReply {
 // every peer hold the same records.
 class SharedRecords {
  public:
+  // Equal only for objects that share the same list, even after that list is gone. It does not keep
+  // the records in memory.
+  struct Identity {
+    std::weak_ptr<const void> list;
+    friend bool operator==(const Identity& a, const Identity& b) {
+      return !a.list.owner_before(b.list) && !b.list.owner_before(a.list);
+    }
+  };
+
   SharedRecords() : SharedRecords{std::vector<ports::KeyedRecord>{}} {}
   SharedRecords(std::vector<ports::KeyedRecord> records)
       : held_{std::make_shared<std::vector<ports::KeyedRecord>>(std::move(records))} {}
@@ -89,8 +98,7 @@ class SharedRecords {
 
   const std::vector<ports::KeyedRecord>& operator*() const { return *held_; }
   const std::vector<ports::KeyedRecord>* operator->() const { return held_.get(); }
-  // Identical for all objects that share the same list.
-  const void* identity() const { return held_.get(); }
+  Identity identity() const { return {held_}; }
   // Call these two only while no other SharedRecords holds the same list.
   void append(ports::KeyedRecord record) { held_->push_back(std::move(record)); }
   void replace(std::size_t place, ports::KeyedRecord record) {

@@ -18,6 +18,8 @@ inline constexpr int segment_bytes_max = core::limits::packet_bytes_max - 60;
 // Consecutive rumours travel in bundles of up to this size. Larger ones hardly compress better.
 inline constexpr std::size_t bundle_bytes_max = 64 * 1024;
 inline constexpr std::size_t bundle_frames_max = 256;
+// Recent messages of rumours that further links can share. Each send searches all of them.
+inline constexpr std::size_t shared_messages_max = 16;
 
 // ---- compression ------------------------------------------------------------------------------
 // A smaller message has too little repetition to gain anything.

@@ -9,15 +9,11 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
-#include "gossip/rumours.h"
 #include "identity/invitation.h"
 #include "net/listener.h"
-#include "pacing/token_bucket.h"
 #include "transport/admission.h"
-#include "transport/bundle.h"
-#include "transport/compression.h"
 #include "transport/limits.h"
-#include "wire/codec.h"
+#include "transport/message_codec.h"
 
 namespace starling::transport {
 namespace {
@@ -34,144 +30,10 @@ bool is_repair_batch(const node::StreamBody& body) {
                                 std::holds_alternative<reconcile::SeekReply>(*message));
 }
 
-// Empty unless the frame has rumours or a repair batch.
-std::span<const ports::KeyedRecord> records_in(const node::Frame& frame) {
-  if (const auto* rumours = std::get_if<gossip::Rumours>(&frame.body)) return *rumours->records;
-  const auto* const message = std::get_if<reconcile::Message>(&frame.body);
-  if (const auto* push = std::get_if<reconcile::Push>(message)) return push->records;
-  if (const auto* pulled = std::get_if<reconcile::PullReply>(message)) return pulled->records;
-  if (const auto* found = std::get_if<reconcile::SeekReply>(message)) return found->records;
-  return {};
-}
-
 bool is_awaited_by_client(const node::StreamBody& body) {
   const auto* const rumours = std::get_if<gossip::Rumours>(&body);
   return rumours != nullptr && rumours->is_awaited;
 }
-
-// The frames at the front that travel as one message: several rumours, or any single frame.
-std::span<const node::Frame> first_bundle(std::span<const node::Frame> frames) {
-  std::size_t count = 0;
-  for (std::size_t bytes = 0; count < std::min(frames.size(), limits::bundle_frames_max); ++count) {
-    const auto* const rumours = std::get_if<gossip::Rumours>(&frames[count].body);
-    if (rumours == nullptr || rumours->records->empty()) break;
-    bytes += gossip::size_of(rumours->records);
-    if (bytes > limits::bundle_bytes_max) break;
-  }
-  return frames.first(std::max<std::size_t>(count, 1));
-}
-
-// Converts between frames and the messages of links that are up. Compresses only records.
-class MessageCodec {
- public:
-  MessageCodec(net::EventLoop& loop, const LinkOptions& options)
-      : loop_{loop},
-        compresses_{options.compresses},
-        uncompressed_databases_{options.uncompressed_databases},
-        rumour_budget_{{.per_second = limits::compressed_rumour_bytes_per_second,
-                        .burst = limits::compressed_rumour_bytes_per_second},
-                       loop.now().instant} {}
-
-  // Passes the frames of the message to `take`, up to the first invalid one.
-  core::Result<void> decode(core::BytesView message, std::uint16_t version,
-                            core::FunctionRef<void(node::Frame&)> take) {
-    core::Result<core::Bytes> plain;
-    if (is_compressed(message)) {
-      plain = compressor_.decompress(message);
-      if (!plain) return std::unexpected(plain.error());
-      message = *plain;
-    }
-    const auto parts = split_bundle(message);
-    if (!parts) return std::unexpected(parts.error());
-    for (const auto part : *parts) {
-      auto frame = wire::decode_link_frame(part, version);
-      if (!frame) return std::unexpected(frame.error());
-      take(*frame);
-    }
-    return {};
-  }
-
-  // Rumours go to all peers. Their links share one encoded message, however large it is.
-  LinkBuffer::Message encode(std::span<const node::Frame> frames, std::uint16_t version) {
-    std::vector<RumoursId> ids;
-    for (const auto& frame : frames) {
-      const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
-      // An empty message has the sequence of the next one, whose list may get the same address.
-      if (rumours == nullptr || rumours->records->empty()) return make(frames, version);
-      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
-                     rumours->has_predecessor, rumours->coalesced, rumours->records.identity()});
-    }
-    std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
-    for (auto one = recent_.begin(); one != recent_.end(); ++one) {
-      if (one->ids != ids || one->version != version) continue;
-      std::rotate(one, one + 1, recent_.end());
-      return recent_.back().message.lock();
-    }
-    auto message = make(frames, version);
-    if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
-    recent_.push_back({std::move(ids), version, message});
-    return message;
-  }
-
- private:
-  static constexpr std::size_t recent_max = 16;
-  struct RumoursId {
-    gossip::Route route;
-    std::uint64_t first;
-    bool is_awaited;
-    bool has_predecessor;
-    std::optional<gossip::Coalesced> coalesced;
-    const void* records;  // Sequences are never used again, so an old address does no harm.
-    bool operator==(const RumoursId&) const = default;
-  };
-  struct Recent {
-    std::vector<RumoursId> ids;
-    std::uint16_t version;
-    std::weak_ptr<const core::Bytes> message;
-  };
-
-  LinkBuffer::Message make(std::span<const node::Frame> frames, std::uint16_t version) {
-    core::Bytes bytes;
-    for (const auto& frame : frames) {
-      auto encoded = wire::encode_link_frame(frame, version);
-      if (frames.size() == 1) {
-        bytes = std::move(encoded);
-      } else {
-        append_to_bundle(bytes, encoded);
-      }
-    }
-    if (may_compress(frames, bytes.size())) {
-      if (auto compressed = compressor_.compress(bytes)) bytes = *std::move(compressed);
-    }
-    return std::make_shared<const core::Bytes>(std::move(bytes));
-  }
-
-  // Repair needs no budget here: its own rate limit protects clients.
-  bool may_compress(std::span<const node::Frame> frames, std::size_t bytes) {
-    if (!compresses_ || !has_compressible_size(bytes)) return false;
-    if (records_in(frames.front()).empty() || has_uncompressed_database(frames)) return false;
-    return !std::holds_alternative<gossip::Rumours>(frames.front().body) ||
-           rumour_budget_.take(bytes, loop_.now().instant);
-  }
-
-  bool has_uncompressed_database(std::span<const node::Frame> frames) const {
-    if (uncompressed_databases_.none()) return false;
-    for (const auto& frame : frames) {
-      for (const auto& record : records_in(frame)) {
-        const auto space = core::space_of(core::key_for_users(record.key));
-        if (space < core::databases && uncompressed_databases_[space]) return true;
-      }
-    }
-    return false;
-  }
-
-  net::EventLoop& loop_;
-  const bool compresses_;
-  const std::bitset<core::databases> uncompressed_databases_;
-  Compressor compressor_;
-  pacing::TokenBucket rumour_budget_;
-  std::vector<Recent> recent_;  // The least recently used comes first.
-};
 
 }
 
@@ -230,7 +92,9 @@ struct LinkPool::Impl final : LinkOwner {
   net::AtTurnEnd free_closed;
   net::Timer report_owed_soon;
   net::Timer end_asleep;
-  MessageCodec codec{loop, options};
+  MessageCodec codec{
+      {.compresses = options.compresses, .uncompressed_databases = options.uncompressed_databases},
+      loop.now().instant};
   std::unique_ptr<net::Listener> listener;
 
   Impl(net::EventLoop& on, LinkOptions chosen, const Security& security, const core::Prng& seeded,
@@ -858,7 +722,7 @@ bool LinkPool::send(core::NodeId peer, std::span<const node::Frame> frames) {
   while (!frames.empty()) {
     const auto bundle = first_bundle(frames);
     frames = frames.subspan(bundle.size());
-    auto message = in.codec.encode(bundle, link->version());
+    auto message = in.codec.encode(bundle, link->version(), in.loop.now().instant);
     const auto priority = priority_of(bundle.front().body, message->size());
     if (message->size() > core::limits::frame_bytes_max) {
       has_sent_all = false;

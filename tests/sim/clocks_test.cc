@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <ranges>
+#include <vector>
 
 #include "core/key.h"
 #include "sim/fleet.h"
@@ -20,9 +21,10 @@ using std::chrono::days;
 
 const auto session = core::encode_key("session");
 
-// Host 0 is the office, and the only host that can be dialled.
+// Host 0 is the office, and the only host that can be dialled. With no office, all hosts can be.
 struct Shops {
-  explicit Shops(std::size_t hosts = 3) : fleet{{.hosts = hosts, .offices = 1}} {
+  explicit Shops(std::size_t hosts = 3, std::size_t offices = 1)
+      : fleet{{.hosts = hosts, .offices = offices}} {
     fleet.found(hosts);
     fleet.run_for(40s);
   }
@@ -177,6 +179,32 @@ TEST_CASE("nobody follows a host that is years ahead, even the office or one of 
       INFO(hosts, " hosts, ", wild, " is ahead: ", broken);
       CHECK(broken.contains("lacks the newest"));
     }
+  }
+}
+
+TEST_CASE("running hosts with NTP do not follow two tills that boot days ahead and write") {
+  Shops shops{4, 0};
+  auto& fleet = shops.fleet;
+  // Rumours go out in the order of the ids. So each till first encodes them for the other till, the
+  // only member with which it has kept time.
+  std::vector<std::size_t> by_id{0, 1, 2, 3};
+  std::ranges::sort(by_id, {}, [&](std::size_t host) { return fleet.host(host).id(); });
+  const std::vector<std::size_t> tills{by_id[0], by_id[1]};
+  const std::vector<std::size_t> running{by_id[2], by_id[3]};
+  shops.renew_session(running.front(), days{1});
+
+  for (const auto till : tills) fleet.kill(till);
+  for (const auto till : tills) {
+    shops.step(till, days{3});
+    fleet.start(till);
+  }
+  fleet.run_for(10s);
+  for (const auto till : tills) REQUIRE(fleet.host(till).status()->is_clock_confirmed);
+  shops.write_everywhere(10s);
+
+  for (const auto host : running) {
+    CHECK(shops.is_off_by(host, 0s));
+    CHECK(shops.session_ttl(host) > 23h);
   }
 }
 

@@ -12,7 +12,6 @@
 #include "support/writes.h"
 #include "transport/limits.h"
 #include "transport/link_pool.h"
-#include "wire/codec.h"
 
 namespace starling::sim {
 namespace {
@@ -294,10 +293,11 @@ void Fleet::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
   }
 }
 
-void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
-  const auto to = host_of_id_.at(effect.peer);
-  const auto& body = effect.frame.body;
-  auto records = given_records(effect.frame);
+void Fleet::on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
+                    core::BytesView bytes) {
+  const auto to = host_of_id_.at(peer);
+  const auto& body = frame.body;
+  auto records = given_records(frame);
   records_repaired += records.size();
   if (const auto* claims = std::get_if<membership::Claims>(&body)) note_claims(*claims);
   const auto* rumours = std::get_if<gossip::Rumours>(&body);
@@ -309,7 +309,6 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
     ++write->received;
     if (rumours != nullptr && rumours->route == gossip::Route::own) ++write->sent_by_writer;
   }
-  auto bytes = wire::encode_link_frame(effect.frame);
   const auto packets = 1 + bytes.size() / tcp_packet_payload;
   const auto forth = bytes.size() + tls_and_frame_head + packets * tcp_packet_head;
   const auto back = (packets + 1) / 2 * tcp_packet_head;
@@ -317,14 +316,14 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
   traffic[to].bytes_received += forth;
   traffic[to].bytes += back;
   traffic[host].bytes_received += back;
-  const bool is_repair = std::holds_alternative<reconcile::Message>(effect.frame.body);
-  network_.send_frame(host, to, std::move(bytes),
+  const bool is_repair = std::holds_alternative<reconcile::Message>(body);
+  network_.send_frame(host, to, core::Bytes{bytes}, bytes.size(),
                       is_repair ? Network::Priority::repair : Network::Priority::normal);
 }
 
 void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace.add(bytes);
-  auto frame = wire::decode_link_frame(bytes);
+  auto frame = hosts_[to]->decode(bytes);
   if (alter_frame) alter_frame(to, frame.value());
   hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
 }

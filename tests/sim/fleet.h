@@ -131,7 +131,8 @@ class Fleet final : private Receiver, private Surroundings {
   void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) override;
 
   void on_send(std::size_t host, node::SendDatagram&& effect) override;
-  void on_send(std::size_t host, node::SendFrame&& effect) override;
+  void on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
+               core::BytesView bytes) override;
   void on_dial(std::size_t host, const node::Dial& effect) override;
   void on_undial(std::size_t host, const node::Undial& effect) override;
   void on_beacon(std::size_t) override {}

@@ -16,6 +16,7 @@
 #include "identity/voucher.h"
 #include "store/fetch_many.h"
 #include "support/invariants.h"
+#include "transport/bundle.h"
 #include "wire/codec.h"
 
 namespace starling::sim {
@@ -30,6 +31,8 @@ constexpr std::uint64_t ballast_bytes = disk_needs_bytes / 4;
 constexpr core::Duration disk_interval = 1s;
 constexpr core::Duration tight_disk_interval = 100ms;
 constexpr core::Duration free_space_pause = 500ms;
+
+constexpr std::uint16_t link_version = wire::Versions{}.newest();
 
 membership::Address first_address_of(std::size_t host) {
   return "host-" + std::to_string(host) + ":1";
@@ -331,6 +334,28 @@ core::Result<std::optional<node::Datagram>> Host::unpack(core::BytesView bytes) 
   return std::optional{*std::move(datagram)};
 }
 
+// As LinkPool::send does. The network then carries the frames of a bundle one by one.
+void Host::send(core::NodeId peer, std::span<const node::Frame> frames) {
+  while (!frames.empty()) {
+    const auto bundle = transport::first_bundle(frames);
+    frames = frames.subspan(bundle.size());
+    sent_.push_back(codec_.encode(bundle, link_version, instant()));
+    const auto parts = transport::split_bundle(*sent_.back()).value();
+    STARLING_ASSERT(parts.size() == bundle.size());
+    for (std::size_t at = 0; at < parts.size(); ++at) {
+      around_.on_send(options_.index, peer, bundle[at], parts[at]);
+    }
+  }
+}
+
+core::Result<node::Frame> Host::decode(core::BytesView bytes) {
+  node::Frame decoded{};
+  const auto good =
+      codec_.decode(bytes, link_version, [&](node::Frame& frame) { decoded = std::move(frame); });
+  if (!good) return std::unexpected(good.error());
+  return decoded;
+}
+
 // ---- the process --------------------------------------------------------------------------------
 
 bool Host::knows(const Host& peer) const { return !accepted_keys(peer).empty(); }
@@ -388,9 +413,7 @@ void Host::take_turn() {
   for (;;) {
     auto effects = process_->node.end_turn(now());
     if (effects.empty()) break;
-    for (auto& effect : effects) {
-      std::visit([this](auto&& one) { this->perform(std::move(one)); }, std::move(effect));
-    }
+    perform_all(std::move(effects));
   }
   check_invariants();
   arm_timer();
@@ -468,6 +491,22 @@ std::optional<node::Status> Host::status(node::Node::Members members) {
 }
 
 // ---- performing ---------------------------------------------------------------------------------
+
+// As app::Driver does.
+void Host::perform_all(node::Effects effects) {
+  const auto receiver_at = [&](std::size_t at) -> std::optional<core::NodeId> {
+    const auto* sent = at < effects.size() ? std::get_if<node::SendFrame>(&effects[at]) : nullptr;
+    return sent != nullptr ? std::optional{sent->peer} : std::nullopt;
+  };
+  for (std::size_t at = 0; at < effects.size(); ++at) {
+    const auto peer = receiver_at(at);
+    std::visit([this](auto&& one) { this->perform(std::move(one)); }, std::move(effects[at]));
+    if (!peer || peer == receiver_at(at + 1)) continue;
+    send(*peer, frames_);
+    frames_.clear();
+  }
+  sent_.clear();
+}
 
 void Host::perform(node::WriteBatch&& effect) {
   testing::check_key_metadata(effect.changes);

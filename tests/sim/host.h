@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,6 +22,7 @@
 #include "sim/timeline.h"
 #include "sim/version_log.h"
 #include "support/memory_store.h"
+#include "transport/message_codec.h"
 #include "transport/sealed_channels.h"
 
 namespace starling::sim {
@@ -30,7 +32,9 @@ class Surroundings {
  public:
   virtual ~Surroundings() = default;
   virtual void on_send(std::size_t host, node::SendDatagram&& effect) = 0;
-  virtual void on_send(std::size_t host, node::SendFrame&& effect) = 0;
+  // `bytes` is the frame's part of the message that the host's codec has made for this link.
+  virtual void on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
+                       core::BytesView bytes) = 0;
   virtual void on_dial(std::size_t host, const node::Dial& effect) = 0;
   virtual void on_undial(std::size_t host, const node::Undial& effect) = 0;
   virtual void on_beacon(std::size_t host) = 0;
@@ -157,6 +161,8 @@ class Host {
   core::Result<std::optional<core::Bytes>> pack(const node::SendDatagram& effect);
   // None: the datagram belongs to no channel, or has arrived before.
   core::Result<std::optional<node::Datagram>> unpack(core::BytesView bytes);
+  // For the bytes of one frame, as Surroundings::on_send gets them.
+  core::Result<node::Frame> decode(core::BytesView bytes);
 
   // ---- the process ------------------------------------------------------------------------------
   // What this host concludes from the hello of `peer`, which is sent and read now. Both are up.
@@ -231,6 +237,8 @@ class Host {
   void ask_for_second_host(node::LocalCall& call);
   void arm_timer();
 
+  void perform_all(node::Effects effects);
+  void send(core::NodeId peer, std::span<const node::Frame> frames);
   void perform(node::WriteBatch&& effect);
   void perform(node::SyncStore&& effect);
   void perform(node::FetchRecords&& effect);
@@ -245,7 +253,7 @@ class Host {
     });
   }
   void perform(node::SendDatagram&& effect) { around_.on_send(options_.index, std::move(effect)); }
-  void perform(node::SendFrame&& effect) { around_.on_send(options_.index, std::move(effect)); }
+  void perform(node::SendFrame&& effect) { frames_.push_back(std::move(effect.frame)); }
   void perform(node::Dial&& effect) { around_.on_dial(options_.index, effect); }
   void perform(node::Undial&& effect) { around_.on_undial(options_.index, effect); }
   void perform(node::SendBeacon&&) { around_.on_beacon(options_.index); }
@@ -305,6 +313,11 @@ class Host {
   merkle::DigestKey digest_key_;
   core::NodeId id_;
   std::unique_ptr<Process> process_;
+  // Filler values would shrink far more than real ones.
+  transport::MessageCodec codec_{transport::CodecOptions{.compresses = false}, core::Instant{}};
+  // Both are empty outside perform_all().
+  std::vector<node::Frame> frames_;                   // Consecutive frames for one peer.
+  std::vector<transport::LinkBuffer::Message> sent_;  // The codec shares only what is still held.
 };
 
 }

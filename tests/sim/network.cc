@@ -274,7 +274,8 @@ void Network::drop_link(std::size_t from, std::size_t to, const std::string& rea
   close(pair_of(from, to), reason, 50ms);
 }
 
-void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, Priority priority) {
+void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, std::size_t size,
+                         Priority priority) {
   ++frames_;
   auto& link = link_of(pair_of(from, to));
   if (!link.is_up) {
@@ -295,14 +296,14 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, Pr
     ready += timeout + 2 * delay(from, to);
   }
   if (!lane.queue.empty()) ready = std::max(ready, lane.queue.back().ready);
-  lane.bytes += bytes.size();
+  lane.bytes += size;
   auto place = lane.queue.end();
   if (priority == Priority::urgent && is_thin(from, to)) {
     place = std::ranges::find_if(lane.queue, [](const Waiting& one) {
-      return one.priority != Priority::urgent && one.sent < one.bytes.size();
+      return one.priority != Priority::urgent && one.sent < one.size;
     });
   }
-  lane.queue.insert(place, {ready, std::move(bytes), priority});
+  lane.queue.insert(place, {ready, std::move(bytes), size, priority});
   move(from, to);
 }
 
@@ -312,7 +313,7 @@ void Network::move(std::size_t from, std::size_t to) {
   if (lane.is_moving || lane.queue.empty()) return;
   lane.is_moving = true;
   const auto& front = lane.queue.front();
-  if (is_thin(from, to) && front.sent < front.bytes.size()) return send_part(from, to);
+  if (is_thin(from, to) && front.sent < front.size) return send_part(from, to);
   timeline_.at(front.ready,
                [this, from, to, epoch = link.epoch] { deliver_front(from, to, epoch); });
 }
@@ -336,7 +337,7 @@ void Network::send_part(std::size_t from, std::size_t to) {
   const auto& link = link_of(pair_of(from, to));
   std::size_t bytes = 0;
   for (const auto& waiting : link.lanes.at(from).queue) {
-    bytes = std::min(part_bytes, bytes + waiting.bytes.size() - waiting.sent);
+    bytes = std::min(part_bytes, bytes + waiting.size - waiting.sent);
     if (bytes == part_bytes) break;
   }
   timeline_.at(pass(from, to, bytes), [this, from, to, bytes, epoch = link.epoch] {
@@ -353,7 +354,7 @@ void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
   lane.is_moving = false;
   if (!carries(pair) || held_.contains(pair)) return;  // unblock() or release() continues.
   for (auto waiting = lane.queue.begin(); waiting != lane.queue.end() && bytes > 0; ++waiting) {
-    const auto share = std::min(bytes, waiting->bytes.size() - waiting->sent);
+    const auto share = std::min(bytes, waiting->size - waiting->sent);
     waiting->sent += share;
     bytes -= share;
     link.has_repair_moved |= share > 0 && waiting->priority == Priority::repair;
@@ -375,8 +376,8 @@ void Network::deliver_front(std::size_t from, std::size_t to, std::uint64_t epoc
   const auto pair = pair_of(from, to);
   if (!carries(pair) || held_.contains(pair)) return;  // unblock() or release() continues.
   const auto bytes = std::move(lane.queue.front().bytes);
+  lane.bytes -= lane.queue.front().size;
   lane.queue.pop_front();
-  lane.bytes -= bytes.size();
   if (lane.was_full && lane.bytes < knobs_.link_queue_bytes_max / 2) {
     lane.was_full = false;
     receiver_.on_link_drained(from, to);

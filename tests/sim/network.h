@@ -59,8 +59,9 @@ class Network {
 
   void send_datagram(std::size_t from, std::size_t to, core::Bytes bytes);
   // Drops the frame if there is no link or its queue is full. On a thin link, urgent frames pass
-  // between the parts of others.
-  void send_frame(std::size_t from, std::size_t to, core::Bytes bytes, Priority priority);
+  // between the parts of others. The frame takes `size` bytes in the queue and on a thin link.
+  void send_frame(std::size_t from, std::size_t to, core::Bytes bytes, std::size_t size,
+                  Priority priority);
   void dial(std::size_t from, std::size_t to);
   void undial(std::size_t from, std::size_t to);
   bool has_dialled(std::size_t from, std::size_t to) const { return dialled_.contains({from, to}); }
@@ -125,8 +126,9 @@ class Network {
   struct Waiting {
     core::Instant ready;
     core::Bytes bytes;
+    std::size_t size = 0;
     Priority priority = Priority::normal;
-    std::size_t sent = 0;  // Of `bytes`, over a thin link.
+    std::size_t sent = 0;  // Of `size`, over a thin link.
   };
   // One direction of a link.
   struct Lane {

@@ -710,8 +710,9 @@ bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& giv
   return core::cut_of(now).second <= kept_until;
 }
 
-void World::on_send(std::size_t host, node::SendFrame&& effect) {
-  if (const auto given = given_records(effect.frame); !given.empty() && !is_thief(host)) {
+void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
+                    core::BytesView bytes) {
+  if (const auto given = given_records(frame); !given.empty() && !is_thief(host)) {
     const auto status = at(host).status(node::Node::Members::none);
     // A host that has just found a corrupt record is behind, but may still send what was requested
     // before. And any host may send the version that is corrupt elsewhere.
@@ -722,24 +723,28 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
     add(with_excuse(check_gives(*status, given), excuse_if(is_rotten, Exemption::corrupt_record)));
     if (plan_.is_calm && !has_repaired_values_) {
       has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
-        if (may_differ_by_delete(host, one, effect.frame.hlc)) return true;
+        if (may_differ_by_delete(host, one, frame.hlc)) return true;
         tell(std::format("host {} repairs {} of {} without a fault", host, text_of_key(one.key),
                          rank_text(Rank{one.record.head})));
         return false;
       });
     }
   }
-  const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body);
+  const auto* rumours = std::get_if<gossip::Rumours>(&frame.body);
   if (rumours != nullptr && rumours->route == gossip::Route::own) {
     for (const auto& [key, record] : *rumours->records) {
       stamps_.on_rumour(host, record.head.made(), at(host).batches_synced());
     }
   }
-  const auto peer = links_[host].find(effect.peer);
-  if (peer == links_[host].end()) return;
-  auto bytes = wire::encode_frame(effect.frame);
-  const auto priority = transport::priority_of(effect.frame.body, bytes.size());
-  network_.send_frame(host, peer->second, std::move(bytes), priority);
+  if (rumours != nullptr && bytes != wire::encode_link_frame(frame)) {
+    add(check_wire("a shared rumour", "it was encoded for another receiver"));
+  }
+  const auto link = links_[host].find(peer);
+  if (link == links_[host].end()) return;
+  // Frames count with their unpacked size. The timing of the pinned seeds depends on that.
+  const auto size = wire::encode_frame(frame).size();
+  network_.send_frame(host, link->second, core::Bytes{bytes}, size,
+                      transport::priority_of(frame.body, size));
 }
 
 void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
@@ -752,7 +757,7 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
 
 void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
-  auto frame = wire::decode_link_frame(bytes);
+  auto frame = at(to).decode(bytes);
   if (!frame) return add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   siblings_.on_received(to, given_records(*frame));
