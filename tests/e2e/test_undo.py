@@ -19,10 +19,11 @@ import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
+import firewall  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import TOP, Cluster, wait_until  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
-from timing import stretched, timed  # noqa: E402
+from timing import IS_UNTIMED, stretched, timed  # noqa: E402
 
 checks = Checks()
 
@@ -58,9 +59,39 @@ def now_ms(node):
 
 def moment(*nodes):
     """Waits for the next whole second, and returns it: it separates earlier writes from later ones."""
-    second = max(map(now_ms, nodes)) // 1000 + 1
+    latest_ms = max(map(now_ms, nodes))
+    second = latest_ms // 1000 + 1
+    time.sleep(second - latest_ms / 1000)  # Only saves polls.
     wait_until(lambda: min(map(now_ms, nodes)) > second * 1000, 10, "the next second")
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
+
+
+def moment_online(*nodes):
+    """Returns a moment that lies after all outages and gaps of these nodes."""
+    def try_next():
+        since = moment(*nodes)
+        probe = f"undo k --since {since} --by 0123456789abcdef --dry-run"
+        return all(node.cli(*probe.split()).returncode == 0 for node in nodes) and since
+
+    return wait_until(try_next, 60, "the end of all outages")
+
+
+def wait_compared(*nodes):
+    """Waits until each node has found its data equal to a neighbour's, so that its next outage begins later than now."""
+    second = max(map(now_ms, nodes)) // 1000
+
+    def has_compared(node):
+        node.redis("STARLING", "CHECK")  # An idle node would compare only every eight seconds.
+        return any(one["linked"] and (one["equal_at"] or 0) > second for one in node.others())
+
+    wait_until(lambda: all([has_compared(node) for node in nodes]), 60, "a comparison on each node", interval=0.2)
+
+
+def lose_links(node):
+    """Waits until a partitioned node has no link. Where the kernel can reset its connections, they need not time out."""
+    firewall.iptables("-I", firewall.CHAIN, "-p", "tcp", "-s", node.address, "-j", "REJECT", "--reject-with", "tcp-reset", check=False)
+    firewall.iptables("-I", firewall.CHAIN, "-p", "tcp", "--tcp-flags", "RST", "RST", "-j", "ACCEPT", check=False)
+    wait_until(lambda: not any(one["linked"] for one in node.others()), 60, f"{node.name} has lost its links")
 
 
 def run(node, line, code=0):
@@ -193,6 +224,7 @@ def alone():
             for answer, code, value in (b"no", 1, None), (b"yes", 0, b"one"):
                 equal((on_terminal(node, answer, "undo", "text", "--since", before), node.redis("GET", "text")), (code, value))
         with checks.case("a hundred clients list a large value at once"):
+            moment(node)  # The time is rounded down, and must not precede the import.
             at = now_ms(node) - 1
             with concurrent.futures.ThreadPoolExecutor(100) as pool:
                 pages = pool.map(lambda _: len(send(node, [["STARLING", "PAST", 0, "AT", at, "KEY", b"\xff\0:"]])[0][0]), range(100))
@@ -328,9 +360,8 @@ def pair():
     with cluster_of(2) as cluster, checks.case("the advice undoes a shop's offline mistake, and keeps what the office wrote meanwhile"):
         nodes = office, shop = cluster.nodes
         send(office, ["SET price 1", "WAIT 1 0"])
-        cluster.wait_equal()
-        moment(*nodes)
-        cluster.wait_equal()  # The gap begins later than the history.
+        moment_online(*nodes)
+        wait_compared(*nodes)  # The gap begins later than the history.
         cluster.partition([office.name], [shop.name])
         send(office, ["SET price 2"])
         moment(*nodes)
@@ -338,8 +369,9 @@ def pair():
         send(shop, ["SET price wrong"])
         line = f"undo price --since {since} --until {moment(*nodes)}"
         send(shop, ["SET sold 1"])
-        wait_until(lambda: all("was offline" in node.cli(*line.split(), "--dry-run").stderr for node in nodes),
-                   90, "both outages are noted", interval=1)
+        for node in nodes:
+            lose_links(node)
+            contains(run(node, line + " --dry-run", 2), "was offline")
         for node in nodes:
             restart(node)  # Now only a repair can bring the writes, which leaves gaps.
         cluster.heal()
@@ -361,8 +393,8 @@ def shops():
             restart(node, **{"peers.role": role})
         send(office, ["MSET tea 1 rice 1 salt 1"])
         cluster.wait_equal()
-        before = moment(*nodes)
-        cluster.wait_equal()
+        before = moment_online(*nodes)
+        wait_compared(*nodes)
 
         def delete_unseen_price(key, *restarted, writes_again):
             """Only the office ever has the price 2. Returns the period of the delete."""
@@ -376,7 +408,7 @@ def shops():
                 node.start().wait_running()
             if writes_again:
                 send(office, ["SET open 1"])  # Its rumour shows that earlier ones are missing.
-            wait_until(lambda: not any(one["linked"] for one in shop1.others()), 60, "the shop has lost its links")
+            lose_links(shop1)
             cluster.heal()
             cluster.wait_equal([office.name, shop1.name])
             return period
@@ -396,17 +428,19 @@ def shops():
             follow(office, shell(office, printed(refused, "or")[0]))
             equal(office.redis("GET", "tea"), b"2")
         with checks.case("a short outage counts if another member restarted before it sent its writes"):
-            cluster.wait_equal()
-            period = delete_unseen_price("rice", writes_again=False)
-            contains(run(shop1, f"undo rice {period} --by {shop1.name} --yes", 2), "was offline")
+            wait_compared(*nodes)
+            line = f"undo rice {delete_unseen_price('rice', writes_again=False)} --by {shop1.name} --yes"
+            # The shop may be in sync through the other shop, before it knows whether its link to the office resumes.
+            contains(run(shop1, line, 2), "was offline")
+            moment_online(shop1)
+            contains(run(shop1, line, 2), "was offline")
         with checks.case("mistakes from before and after the outages are undone on any member"):
-            cluster.wait_equal()
-            moment(*nodes)
-            since = moment(*nodes)
+            wait_compared(*nodes)
+            since = moment_online(*nodes)
             send(shop1, ["DEL salt"])
             line = f"undo salt --since {since} --until {moment(*nodes)} --by {shop1.name} --dry-run"
             cluster.wait_equal()
-            moment(*nodes)
+            wait_compared(*nodes)
             restart(shop2)
             cluster.wait_equal()
             for node in nodes:
@@ -422,7 +456,7 @@ def shops():
 
 
 def three():
-    count = options.keys or (10_000 if IS_SANITIZED else 100_000)
+    count = options.keys or (5_000 if IS_UNTIMED else 100_000)  # The size matters only for the time.
     keys = list(chunks(count, lambda n: [f"cart:{n}"]))
     wanted = [b"%100d" % n for n in range(count)]
 
@@ -433,7 +467,7 @@ def three():
         a, b, c = cluster.nodes
         send(a, (["MSET", *words] for words in chunks(count, lambda n: (f"cart:{n}", wanted[n]))))
         cluster.wait_equal()
-        since = moment(a, b, c)
+        since = moment_online(a, b, c)
         with checks.case(f"{count:,} deleted keys come back on three nodes, and later writes of others stay"):
             send(b, [*(["DEL", *words] for words in keys), "SET device:1 on"])
             wait_until(lambda: a.redis("DBSIZE") == c.redis("DBSIZE") == 1, 60, "the deletes have spread")
@@ -499,11 +533,12 @@ def five():
         with checks.case("five hosts count, one adds wrongly, two operators undo across a partition: the sum is exact"):
             count_everywhere("WAIT 4 0")
             cluster.wait_equal()
-            since = moment(*nodes)
+            since = moment_online(*nodes)
             send(c, ["INCRBY sold 12000", "HINCRBY stock tea 12000", "WAIT 4 0"])
             send(a, ["INCRBY sold 100", "HINCRBY stock tea 100"])
             until = moment(*nodes)
             count_everywhere("WAIT 4 0")
+            wait_compared(a, e)
             cluster.partition([a.name, b.name], [c.name, d.name, e.name])
             count_everywhere()
             with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -516,7 +551,8 @@ def five():
         with checks.case("only the member that may pop restores a queue, so a finished job does not return"):
             restart(b, **{"queues.allow_pops": ["jobs"]})
             send(a, ["RPUSH jobs 1 2", "WAIT 4 0"])
-            since = moment(*nodes)
+            wait_compared(a, b)
+            since = moment_online(a, b)
             send(a, ["DEL jobs", "WAIT 4 0"])
             line = f"undo jobs --since {since} --until {moment(*nodes)} --by {a.name}"
             wait_until(lambda: a.cli(*line.split(), "--dry-run").returncode == 1, 30, "the right to pop is published")
@@ -535,6 +571,7 @@ def five():
             send(a, ["SET price 2"])
             line = f"undo price --since {since} --until {moment(a)} --by {a.name}"
             contains(run(a, line + " --dry-run"), f"{e.name} has been unreachable")
+            wait_compared(a)
             restart(a)  # Now only a repair can bring the key.
             e.start().wait_ready()
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
@@ -547,15 +584,17 @@ def five():
             equal(a.redis("GET", "price"), b"1")
         with checks.case("a host that made its mistake offline sends the operator to one that has the newer value"):
             cluster.wait_equal()
+            wait_compared(b, e)
             cluster.partition([e.name], [node.name for node in (a, b, c, d)])
             send(a, ["SET price 3", "WAIT 3 0"])
             restart(a)  # The write never reaches e, not even by a repair.
             since = moment(*nodes)
             send(e, ["DEL price"])
             line = f"undo price --since {since} --until {moment(*nodes)} --by {e.name}"
-            wait_until(lambda: e.cli(*line.split(), "--dry-run").returncode == 2, 90, "the outage is noted", interval=1)
+            lose_links(e)
             cluster.heal()
-            cluster.wait_equal()
+            cluster.wait_linked().wait_equal()
+            wait_until(lambda: b.cli(*line.split(), "--dry-run").returncode == 0, 60, "the delete has arrived without a gap")
             refused = run(e, line + " --yes", 2)
             contains(refused, "was offline")
             contains(follow(e, refused, "or"), "would be restored", "DISCARDS valid writes")
@@ -621,12 +660,15 @@ parser.add_argument("--verbose", action="store_true", help="print each command w
 options = parser.parse_args()
 parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, shops, three, five))}
 if not options.parts and not options.large:
-    # These mostly wait for the next second, so they run at once, each in its own network namespace.
+    # The parts mostly wait for the next second, so they run concurrently, each in its own network namespace.
+    timed_parts = [] if IS_UNTIMED else ["three"]
     isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
-    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "pair", "shops", "five")]:
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in parts if name not in timed_parts]:
         with checks.case(f"part {name}"):
             equal(child.wait(), 0)
-    options.parts = ["three"]
-for name in options.parts or parts:
+    options.parts = timed_parts
+elif not options.parts:
+    options.parts = list(parts)
+for name in options.parts:
     parts[name]()
 checks.end()

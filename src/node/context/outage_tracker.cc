@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <ranges>
-#include <span>
 #include <utility>
 
 #include "node/limits.h"
@@ -44,6 +43,7 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
   if (std::exchange(running_at_, now).second + limits::outage_cuts_min < now.second)
     contact.reset();
   contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
+  link_ended_at_ = std::min(link_ended_at_, now);  // The clock may have been set back.
   members_max_ = contact_ == Contact::online ? members : std::max(members_max_, members);
   if (!is_alone) {
     if (contact_ == Contact::online && !contact) begin_outage();
@@ -67,8 +67,14 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
   contact_ = Contact::online;
 }
 
-void OutageTracker::on_link_ended(bool has_contact) {
+// This cannot wait for the next cut: another link may be back by then, and hide the interruption.
+void OutageTracker::on_link_paused(bool has_contact) {
   if (contact_ == Contact::online && !has_contact && stability_.member_count() > 1) begin_outage();
+}
+
+void OutageTracker::on_link_ended(bool has_contact) {
+  link_ended_at_ = core::cut_of(clock_.hlc());
+  on_link_paused(has_contact);
   if (contact_ == Contact::interrupted) contact_ = Contact::offline;
 }
 
@@ -80,13 +86,17 @@ bool OutageTracker::may_have_missed_writes(core::Cut now) const {
          std::ranges::any_of(recorder_.ledger().gaps, is_within);
 }
 
-void OutageTracker::begin_outage() {
-  contact_ = Contact::interrupted;
+history::Outage OutageTracker::open_outage() const {
   auto others = stability_.membership_history().members();
   std::erase(others, storage_.options.id);
-  auto& outages = recorder_.edit_ledger().outages;
-  outages.push_back({{{contact_at_.second + 1}, history::Ledger::never},
-                     others.size() == 1 ? others[0] : core::NodeId{}});
+  return {.cuts = {{contact_at_.second + 1}, history::Ledger::never},
+          .partner = others.size() == 1 ? others[0] : core::NodeId{}};
+}
+
+void OutageTracker::begin_outage() {
+  // Links fail one by one, so the first may have ended while the others still seemed to be up.
+  contact_ = link_ended_at_ > contact_at_ ? Contact::offline : Contact::interrupted;
+  recorder_.edit_ledger().outages.push_back(open_outage());
   recorder_.save_ledger();
 }
 
@@ -99,15 +109,20 @@ void OutageTracker::end_outage(core::Cut now) {
 }
 
 bool OutageTracker::was_offline_for(const history::Selection& selection) const {
-  std::span outages{recorder_.ledger().outages};
-  if (contact_ == Contact::interrupted) outages = outages.first(outages.size() - 1);
-  return std::ranges::any_of(outages, [&](const history::Outage& outage) {
+  const auto makes_unsafe = [&](const history::Outage& outage) {
     if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
     const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
     // A member that replaces its own writes leaves a gap.
     const bool would_show_as_gap = outage.partner && selection.by == std::vector{outage.partner};
     return !selects_all_missed && !would_show_as_gap;
-  });
+  };
+  // This includes an interruption that may yet be removed. While one link is still paused, the node
+  // can be in sync through the others, and miss a write that only this link would have brought.
+  if (std::ranges::any_of(recorder_.ledger().outages, makes_unsafe)) return true;
+
+  // A restart that has missed writes enters the ledger only at the next cut.
+  if (contact_ != Contact::starting || stability_.member_count() < 2) return false;
+  return may_have_missed_writes(core::cut_of(clock_.hlc())) && makes_unsafe(open_outage());
 }
 
 }

@@ -6,8 +6,8 @@
 // having seen it, this node receives only the replacement, and no gap shows that. An undo of the
 // replacement would restore an outdated value.
 //
-// A short outage does not count if the neighbours resend every write afterwards. They do so when
-// all links resume, and normally when this node has restarted.
+// A short outage stops counting once the neighbours have resent every write. They do so when all
+// links resume, and normally when this node has restarted.
 //
 // Invariant: an undo may overlap an outage only if every write that this node may have missed in it
 // is either selected or would show as a gap.
@@ -35,13 +35,17 @@ class OutageTracker {
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
-  // A link has ended for good. `has_contact`: another one leads to the rest of the cluster.
+  // A link is down, but may resume. `has_contact`: another one leads to the rest of the cluster.
+  void on_link_paused(bool has_contact);
+  // A link has ended for good, and its undelivered frames are lost.
   void on_link_ended(bool has_contact);
   // Whether an undo of this selection would break the invariant.
   bool was_offline_for(const history::Selection& selection) const;
 
  private:
   bool may_have_missed_writes(core::Cut now) const;
+  // An outage since the last contact, without an end.
+  history::Outage open_outage() const;
   void begin_outage();
   void end_outage(core::Cut now);
 
@@ -55,11 +59,12 @@ class OutageTracker {
     starting,
     online,
     // In these two states, the ledger's last outage has no end.
-    interrupted,  // That outage counts only if the process ends first.
+    interrupted,  // That outage is removed if all links resume in time.
     offline,
   };
   Contact contact_ = Contact::starting;
   core::Cut contact_at_;
+  core::Cut link_ended_at_;      // The last call of on_link_ended().
   core::Cut running_at_;         // The last call of on_contact().
   std::size_t members_max_ = 0;  // The largest roster since this node was last online.
 };

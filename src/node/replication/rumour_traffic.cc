@@ -48,6 +48,12 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   catch_up_.on_sign(clock_.instant());
 }
 
+void RumourTraffic::on_link_paused(core::NodeId peer) {
+  log_.on_link_paused(peer);
+  if (storage_.lifecycle() != replica::Lifecycle::stopping)
+    shared_.outages.on_link_paused(last_contact(peer).has_value());
+}
+
 void RumourTraffic::on_link_down(core::NodeId peer) {
   note_link_ended(peer);
   log_.on_link_down(peer);

@@ -49,7 +49,7 @@ class RumourTraffic {
 
   // These handle LinkUp, LinkDown and LinkMoved: see node/api/event.h.
   void on_link_up(core::NodeId peer, bool continues);
-  void on_link_paused(core::NodeId peer) { log_.on_link_paused(peer); }
+  void on_link_paused(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
   void on_link_down(core::NodeId peer);
   // The link's queue was full, and has room again.

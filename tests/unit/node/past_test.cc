@@ -232,6 +232,7 @@ TEST_CASE("an erasure hides older rescued records under its prefix, which can st
 TEST_CASE_FIXTURE(Members,
                   "an undo waits some seconds for a slow peer, and not at all for an absent one") {
   const auto before = write("old");
+  pass(5s);  // The nodes compare their data, so an outage can begin only after `before`.
   hold();
   a.set("large", std::string(gossip::limits::rumour_log_bytes_max / 2, 'x'));
   write("wrong");
@@ -411,7 +412,7 @@ TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long
   pass(5s);
   const auto since = last_cut(a);
   const auto until = write("wrong");
-  CHECK_FALSE(is_refused(a, {since, until}));
+  CHECK(is_refused(a, {since, until}));
   pass(30s);
   CHECK(is_refused(a, {since, until}));
   resume();
@@ -446,35 +447,101 @@ TEST_CASE("a flapping link does not make the connected days before it count as a
   CHECK_FALSE(is_offline(ledger.points[0].second));
 }
 
-TEST_CASE("a short outage counts if one of several links does not resume") {
-  testing::FakeTrio trio{with_history};
-  auto &a = trio.a, &b = trio.b, &c = trio.c;
-  const auto resume = [&](FakeHost& host, std::uint64_t peer) {
+// Three linked members, of which `c` is asked.
+struct ThreeMembers : testing::FakeTrio {
+  ThreeMembers() : FakeTrio{with_history} {
+    start();
+    pass(10s);
+  }
+
+  // These take the id of the member at the other end of a link of `c`.
+  void pause(std::uint64_t peer) {
+    host_of(peer).deliver(LinkDown{{3}, "silence", true});
+    c.deliver(LinkDown{{peer}, "silence", true});
+  }
+  void resume(std::uint64_t peer) {
+    host_of(peer).deliver(resumed_link_to(3));
+    c.deliver(resumed_link_to(peer));
+  }
+  FakeHost& host_of(std::uint64_t peer) { return peer == 1 ? a : b; }
+
+  static LinkUp resumed_link_to(std::uint64_t peer) {
     const auto number = std::to_string(peer);
-    host.deliver(LinkUp{.peer = {peer},
-                        .address = "host-" + number + ":1",
-                        .name = "n" + number,
-                        .continues = true});
-  };
-  trio.start();
-  trio.pass(10s);
-  for (auto* other : {&a, &b}) other->deliver(LinkDown{{3}, "silence", true});
-  for (const std::uint64_t other : {1U, 2U}) c.deliver(LinkDown{{other}, "silence", true});
-  trio.pass(2s);
+    return LinkUp{.peer = {peer},
+                  .address = "host-" + number + ":1",
+                  .name = "n" + number,
+                  .continues = true};
+  }
+
+  // Whether `c` refuses to undo its own changes in the second after `since`.
+  bool refuses_undo(core::Cut since) {
+    return is_refused(c, {since, {since.second + 1}, {core::NodeId{3}}});
+  }
+};
+
+TEST_CASE_FIXTURE(ThreeMembers, "a short outage counts until all of several links have resumed") {
+  pause(1);
+  pause(2);
+  pass(2s);
   const auto since = last_cut(c);
-  trio.pass(2s);
-  resume(b, 3);
-  resume(c, 2);
-  trio.pass(4s);
+  pass(2s);
+  resume(2);
+  pass(4s);
+  CHECK(refuses_undo(since));
   bool is_outage = true;
-  SUBCASE("it is replaced") { trio.link(a, c); }
-  SUBCASE("it resumes") {
-    resume(a, 3);
-    resume(c, 1);
+  SUBCASE("the last one is replaced") { link(a, c); }
+  SUBCASE("the last one resumes") {
+    resume(1);
     is_outage = false;
   }
-  trio.pass(5s);
-  CHECK(is_refused(c, {since, {since.second + 1}}) == is_outage);
+  pass(5s);
+  CHECK(refuses_undo(since) == is_outage);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "an outage counts if all links are down only between two cuts") {
+  const auto since = last_cut(c);
+  pause(1);
+  pause(2);
+  resume(2);
+  link(a, c);
+  pass(10s);
+  CHECK(refuses_undo(since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "an outage counts if a link ends before the others time out") {
+  const auto since = last_cut(c);
+  partition(a, c);
+  pause(2);
+  pass(2s);
+  resume(2);
+  link(a, c);
+  pass(12s);
+  CHECK(refuses_undo(since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a node that keeps another link is not offline") {
+  const auto since = last_cut(c);
+  pause(1);
+  pass(2s);
+  link(a, c);
+  pass(10s);
+  CHECK_FALSE(refuses_undo(since));
+}
+
+TEST_CASE("a restart counts as soon as a repair shows that the node has missed writes") {
+  FakeHost host{with_history(2), FakeHost::entered(2, {1, 2})};
+  host.start();
+  host.pass(5s);
+  const history::Selection selection{last_cut(host), {last_cut(host).second + 1}};
+  host.pass(3s);
+  host.deliver(LinkUp{{1}, "host-1:1", "n1"});
+  REQUIRE_FALSE(is_refused(host, selection));
+  const auto now = core::hlc_of(host.now.wall);
+  const ports::KeyedRecord missed{core::encode_key("k"),
+                                  {{.stamp = {now, {1}}, .tombstone = true}}};
+  host.deliver(FrameReceived{
+      {1}, {now, gossip::Rumours{.records = {missed}, .route = gossip::Route::repair}}});
+  CHECK(is_refused(host, selection));
 }
 
 TEST_CASE("a node that was away refuses to undo what the others changed meanwhile") {
