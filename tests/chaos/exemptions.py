@@ -37,5 +37,5 @@ ALL = [value for value in list(globals().values()) if isinstance(value, Exemptio
 CLOSE_WRITES = Exemption("clock order", 0.002, "writes", "Clock order")
 OLD_DATE_WRITE = Exemption("old date: write", 0.01, "writes", "Clock order")
 OLD_DATE_TTL = Exemption("old date: TTL", 0.02, "writes", "Old date")
-APART = Exemption("clocks apart", 0.001, "outages", "Clock skew")
+APART = Exemption("clocks apart", 0.001, "outages", "KI-301")
 OF_MONTH = [CLOSE_WRITES, OLD_DATE_WRITE, OLD_DATE_TTL, APART]
