@@ -31,7 +31,7 @@ constexpr auto frame_kinds = std::to_array<std::string_view>(
      "DescendReply",     "Pull",           "PullReply",      "Push",
      "PushReply",        "Abort",          "Offer",          "OfferReply",
      "MoreCells",        "CellsReply",     "Seek",           "SeekReply"});
-constexpr auto body_kinds = std::variant_size_v<node::StreamBody>;
+constexpr auto body_kinds = std::variant_size_v<node::StreamBody::Variant>;
 static_assert(frame_kinds.size() == body_kinds + std::variant_size_v<reconcile::Message>);
 
 class Forgery {

@@ -9,6 +9,7 @@
 
 #include "core/notice.h"
 #include "node/api/event.h"
+#include "node/api/large_variant.h"
 #include "node/api/local_api.h"
 #include "replica/state/request.h"
 
@@ -131,10 +132,11 @@ struct Reply {
   LocalReply reply;
 };
 
-using Effect = std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, SetMetered,
-                            WriteBatch, SyncStore, FetchRecords, ListRange, ListPurgeable, ListKept,
-                            ListPast, RestartProcess, KeyInForce, Reply, AnswersDue, Published,
-                            KeysChanged, core::Notice>;
+using Effect =
+    LargeVariant<std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink,
+                              SetMetered, WriteBatch, SyncStore, FetchRecords, ListRange,
+                              ListPurgeable, ListKept, ListPast, RestartProcess, KeyInForce, Reply,
+                              AnswersDue, Published, KeysChanged, core::Notice>>;
 using Effects = std::vector<Effect>;
 
 }

@@ -11,6 +11,7 @@
 
 #include "core/conflict_rules.h"
 #include "node/api/greeting.h"
+#include "node/api/large_variant.h"
 #include "node/api/local_api.h"
 #include "node/api/messages.h"
 #include "node/api/status.h"
@@ -213,14 +214,13 @@ using replica::StoreRead;
 using replica::Synced;
 using replica::Written;
 
-using Event =
-    std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
-                 PeerRefused, CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained,
-                 LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
-                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
-                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, InvitationRevoked,
-                 LocalLeave, LocalToken, LocalMeet, LocalFollowClock, WallClockChecked, Welcomed,
-                 KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine,
-                 Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>;
+using Event = LargeVariant<std::variant<
+    TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered, PeerRefused,
+    CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained, LinkMeasured, Written,
+    Synced, StoreRead, DiskMeasured, LocalCall, LocalScan, LocalConflicts, LocalCompare, LocalWhy,
+    LocalSurvey, LocalWait, LocalAwait, LocalRescue, LocalVerify, LocalCancel, LocalAdmin,
+    LocalForget, InvitationRevoked, LocalLeave, LocalToken, LocalMeet, LocalFollowClock,
+    WallClockChecked, Welcomed, KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality,
+    Restrict, Combine, Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>>;
 
 }

@@ -23,6 +23,7 @@
 #include "history/query.h"
 #include "merkle/index.h"
 #include "node/api/key_report.h"
+#include "node/api/large_variant.h"
 #include "node/api/member_metrics.h"
 #include "node/api/pairing.h"
 #include "ports/store.h"
@@ -134,9 +135,10 @@ struct PastPage {
   core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
 };
 
-using LocalReply = std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Awaited,
-                                Done, AdminResult, Adopted, RescueChunk, KeptListing, Verified, Ran,
-                                MetricsReport, PastPage>;
+using LocalReply =
+    LargeVariant<std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Awaited,
+                              Done, AdminResult, Adopted, RescueChunk, KeptListing, Verified, Ran,
+                              MetricsReport, PastPage>>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;

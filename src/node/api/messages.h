@@ -14,6 +14,7 @@
 #include "gossip/messages.h"
 #include "membership/messages.h"
 #include "node/api/key_report.h"
+#include "node/api/large_variant.h"
 #include "node/api/member_metrics.h"
 #include "node/api/metering.h"
 #include "reconcile/common/messages.h"
@@ -165,13 +166,12 @@ struct SurveyReply {
 
 // One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
 // count.
-using StreamBody =
-    std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
-                 gossip::FullHeartbeat, gossip::HeartbeatRequest, reconcile::Message, diff::Message,
-                 Datagram, Publication, PublicationAck, Interest, membership::Claims,
-                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply,
-                 gossip::RumourEcho, gossip::Covered, DialTest, gossip::BoundsRequest,
-                 gossip::BoundsReply, MeteringUpdate, HandoverRequest, HandoverReply>;
+using StreamBody = LargeVariant<std::variant<
+    membership::Introduction, gossip::Rumours, gossip::RumourAck, gossip::FullHeartbeat,
+    gossip::HeartbeatRequest, reconcile::Message, diff::Message, Datagram, Publication,
+    PublicationAck, Interest, membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
+    Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest, gossip::BoundsRequest,
+    gossip::BoundsReply, MeteringUpdate, HandoverRequest, HandoverReply>>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

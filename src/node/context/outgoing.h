@@ -2,10 +2,8 @@
 // The effects of a turn, in the order in which the driver carries them out. The replica's outbox
 // holds back effects that depend on stored data until that data is written or synced, as required.
 
-#include <algorithm>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "node/api/effect.h"
 #include "replica/state/outbox.h"
@@ -31,28 +29,12 @@ class Outgoing {
   }
 
   // Frames for the broken link must not be sent over the next link to that peer.
-  void on_link_down(core::NodeId peer) {
-    std::erase_if(effects_, [peer](const Effect& effect) {
-      const auto* frame = std::get_if<SendFrame>(&effect);
-      const auto* drop = std::get_if<DropLink>(&effect);
-      const bool drops = drop != nullptr && drop->peer == peer && !drop->is_forgotten;
-      return (frame != nullptr && frame->peer == peer) || drops;
-    });
-  }
+  void on_link_down(core::NodeId peer);
 
   // Returns all effects of the turn: `first`, then the others in order.
-  Effects take(replica::Requests first) {
-    Effects all;
-    all.reserve(first.size() + effects_.size());
-    for (auto& request : first) all.push_back(effect_of(std::move(request)));
-    std::ranges::move(effects_, std::back_inserter(all));
-    effects_.clear();
-    return all;
-  }
+  Effects take(replica::Requests first);
 
-  static Effect effect_of(replica::Request request) {
-    return std::visit([](auto& one) -> Effect { return std::move(one); }, request);
-  }
+  static Effect effect_of(replica::Request request);
 
  private:
   Continuation deferred(Effect effect) {

@@ -773,7 +773,9 @@ TEST_CASE("only records are compressed, and only if the sender's options allow i
 
   auto records = *std::get<gossip::Rumours>(rumour.body).records;
   records.push_back(records.front());
-  const auto repair = [&] { return node::Frame{{1}, reconcile::Push{{}, 1, records}}; };
+  const auto repair = [&] {
+    return node::Frame{{1}, reconcile::Message{reconcile::Push{{}, 1, records}}};
+  };
   CHECK(bytes_for(a, b, repair()) < 20'000);
   const auto secret = core::encode_key("token", 3);
   std::uint64_t sequence = 1000;

@@ -17,8 +17,8 @@ std::optional<Errc> refusal_of(ports::KeyedRecord record) {
 }
 
 std::optional<Errc> refusal_of(core::Range range) {
-  const node::Frame frame{
-      {1}, reconcile::Descend{.session = {}, .basis = {}, .divisions = {}, .to_list = {range}}};
+  const reconcile::Descend descend{.session = {}, .basis = {}, .divisions = {}, .to_list = {range}};
+  const node::Frame frame{{1}, reconcile::Message{descend}};
   const auto decoded = decode_link_frame(encode_frame(frame));
   if (decoded) return {};
   return decoded.error().code;
