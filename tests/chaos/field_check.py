@@ -6,6 +6,7 @@ field_check.py [namespaces|compose] [FAULT...]      prints a line for each fault
 import contextlib
 import os
 import pathlib
+import select
 import shutil
 import signal
 import sys
@@ -106,9 +107,13 @@ class Check:
 
     def pause(self):
         self.field.pause("edge-b")
-        assert self.field.is_running("edge-b") and not self.field.cluster["edge-b"].is_ready()
-        self.write("edge-a", "pause", "1")
-        self.field.resume("edge-b")
+        assert self.field.is_running("edge-b")
+        with self.field.connect("edge-b", TIMEOUT) as client:  # The kernel still accepts connections.
+            client.send([("PING",)])
+            assert not select.select([client.socket], [], [], 1)[0], "a paused node has answered"
+            self.write("edge-a", "pause", "1")
+            self.field.resume("edge-b")
+            assert client.receive() == "PONG"
         self.appears("edge-b", "pause")
 
     def clock(self):
@@ -135,7 +140,7 @@ class Check:
     def fill_disk(self):
         self.field.fill_disk("edge-c")
         # What the node kept back for this moment is used up first.
-        wait_until(lambda: not self.takes_writes("edge-c", "x" * 100_000), TIMEOUT, "a write refused by a full disk")
+        wait_until(lambda: not self.takes_writes("edge-c", "x" * 100_000), TIMEOUT, "a write refused by a full disk", 0.02)
         self.field.free_disk("edge-c")
 
         def has_recovered():  # It may end now, as after any full disk; then a supervisor starts it.

@@ -181,7 +181,12 @@ class Run:
         all_over = any(fault.kind in ("wipe", "corrupt_sst") for fault in step.faults)
         healed = self.recorder.event("healed", fault=str(step), extra=extra,
                                      backlog=self.recorder.keys_written(0.0 if all_over else began))
-        is_equal = self._is_equal_from_now()
+        has_equal_roots = self._is_equal_from_now()
+
+        def is_equal():
+            # The checker has the last word: the lead of a restarted node's time may not have been sampled yet.
+            return has_equal_roots() and health.converged_at(self.recorder.history.agreements(), healed.at) != histories.NEVER
+
         if not self._until(is_equal, health.time_limit(healed)):
             self.recorder.event("paused")  # Shows whether it is the writes that keep the nodes apart.
             self.clients.may_write = False

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A fleet during a night of reboots. Not part of `tools/dev test`, since it takes half an hour:
+"""A fleet during a night of reboots. Not part of `tools/dev test all`, since it takes half an hour:
 
     tools/dev run -- sh -c 'PYTHONPATH=tools/harness python3 tools/harness/isolate.py -- python3 tests/e2e/night_of_reboots.py'
 

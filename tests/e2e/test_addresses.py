@@ -33,7 +33,9 @@ def restart(hosts, addresses, how=signal.SIGTERM):
     for host, address in zip(hosts, addresses):
         move(host, address)
     for host in hosts:
-        host.start().wait_healthy()
+        host.start().wait_running()
+    for host in hosts:
+        host.wait_healthy()
 
 
 def run(hosts, checks):

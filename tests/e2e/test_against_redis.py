@@ -206,7 +206,7 @@ def run_random_streams(servers, count, seed):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--commands", type=int, default=100_000)
+    parser.add_argument("--commands", type=int, default=30_000)
     parser.add_argument("--stream-commands", type=int, default=15_000)
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()

@@ -20,6 +20,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from fast_time import FastTime  # noqa: E402
 
 MONITORING = TOP / "deploy/monitoring"
 ADDRESS = "127.0.0.1:9090"
@@ -109,7 +110,9 @@ def metric_names(node):
 
 
 def live(folder):
-    with Cluster(folder / "c", 2, {"keep_deletes": "0s"}) as cluster, Prometheus(folder / "prometheus", cluster.nodes) as prometheus:
+    fast_time = FastTime(folder)
+    with Cluster(folder / "c", 2, {"keep_deletes": "0s"}, wrapper=fast_time.wrapper) as cluster, \
+            Prometheus(folder / "prometheus", cluster.nodes) as prometheus:
         a, b = checks.nodes = cluster.nodes
         cluster.wait_linked()
         wait_until(prometheus.is_ready, 60, "Prometheus")
@@ -131,10 +134,10 @@ def live(folder):
 
         with checks.case("each metric in the rules exists"):
             used = {name for rule in prometheus.rules() for name in re.findall(r"\bstarling_\w+", rule["query"])}
-            # Some exist only while a member holds back the purge of a delete.
+            # Some exist only once a member has held back the purge of a delete for a minute.
             b.cli("node", "freeze", check=True)
             a.redis("DEL", "edge-a:0")
-            wait_until(lambda: used <= metric_names(a), 60, lambda: f"metrics {used - metric_names(a)}", interval=0.2)
+            fast_time.wait_until(cluster, lambda: used <= metric_names(a), 90, lambda: f"metrics {used - metric_names(a)}")
 
         with checks.case("the rules notice that the frozen node differs, and then that it stops"):
             def wait_noticed(*alerts):

@@ -15,6 +15,7 @@ from assurance import AssuranceStory  # noqa: E402
 from browser import Browser  # noqa: E402
 from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 from teller import Teller  # noqa: E402
 
 MANUAL = (TOP / "deploy/manual/founding.md").read_text()
@@ -85,8 +86,11 @@ def demonstration(cluster):
         contains(json.dumps(signed_data(run(cluster.nodes[0], REPORT).stdout)["decisions"]), "signed_text_b64")
 
 
-for scene in (aliases, demonstration):
+def on_five_nodes(scene):
     with tempfile.TemporaryDirectory(prefix="starling-") as place, Cluster(pathlib.Path(place, "c"), 5, AMPLE_MEMORY) as five:
         checks.nodes = five.nodes
         scene(five)
+
+
+side_by_side(checks, lambda: on_five_nodes(aliases), lambda: on_five_nodes(demonstration))
 checks.end()

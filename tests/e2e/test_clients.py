@@ -101,8 +101,10 @@ def python(node, protocol):
             equal(pipe.execute(), [True] * 2000 + [b"1999", None])
         equal(client.delete(*[f"py:p:{i}" for i in range(2000)]), 2000)
 
-    with checks.case(f"python3-redis, RESP{protocol}: 70,000 keys in one command; what is too large says so"):
-        client = redis.Redis(port=node.redis_port, protocol=protocol)
+
+def many_keys(node):
+    with checks.case("python3-redis: 70,000 keys in one command; what is too large says so"):
+        client = redis.Redis(port=node.redis_port)
         names = [f"py:many:{i}" for i in range(70_000)]
         pipe = client.pipeline(transaction=False)
         for name in names:
@@ -137,6 +139,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             benchmark(program, node)
         for protocol in (2, 3):
             python(node, protocol)
+        many_keys(node)
         script("libredis-perl", "perl", "redis.pl", node)
         script("ruby-redis", "ruby", "redis.rb", node)
         with checks.case("the node still runs, and logged no errors"):

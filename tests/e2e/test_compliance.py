@@ -16,6 +16,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from shifted_clock import Clock  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 
 checks = Checks()
 
@@ -143,7 +144,7 @@ def full_disk(cluster, folder, disk):
         assert "disk" in [one["check"] for one in report(a)["violations"]]
 
 
-def main(folder):
+def one_node(folder):
     clock = Clock(folder)
     with Cluster(folder / "c", 1, AMPLE_MEMORY, wrapper=clock.wrapper()) as cluster:
         node, = checks.nodes = cluster.nodes
@@ -151,6 +152,9 @@ def main(folder):
             forecasts(node, clock)
         else:
             scores(node, folder, clock)
+
+
+def with_small_disk(folder):
     disk = folder / "full/edge-a/data"
     disk.mkdir(parents=True)
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "none", disk], check=True)
@@ -162,6 +166,6 @@ def main(folder):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="starling-") as place:
-        main(pathlib.Path(place))
+    with tempfile.TemporaryDirectory(prefix="starling-") as first, tempfile.TemporaryDirectory(prefix="starling-") as second:
+        side_by_side(checks, lambda: one_node(pathlib.Path(first)), lambda: with_small_disk(pathlib.Path(second)))
     checks.end()

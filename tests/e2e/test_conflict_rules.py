@@ -245,7 +245,11 @@ def main(folder):
             equal((advice["rule"], advice["hits"], advice["decisions"], advice["prefix"]), ("union", 29, 31, "seat:"))
             contains(a.cli("conflicts", "rules", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
 
-        with checks.case("increments last as long as the combined value"):
+        with checks.case("increments last as long as the combined value, also if it gets a new TTL concurrently"):
+            quota_end = a.time_ms() + 30_000
+            apart(cluster, [("SET", "max:quota", 100, "PXAT", quota_end)], [("SET", "max:quota", 100, "PXAT", quota_end - 1000)])
+            apart(cluster, [("DECRBY", "max:quota", 30)], [("EXPIRE", "max:quota", 600)])
+
             end = a.time_ms() + 20_000
             apart(cluster, [("SET", "max:stock", 100), ("SET", "max:limit", 5, "PXAT", end + 600_000), ("SET", "max:kept", 100)],
                   [("SET", "max:stock", 1, "PXAT", end), ("SET", "max:limit", 0), ("DEL", "max:limit"),
@@ -260,11 +264,7 @@ def main(folder):
             a.redis("PEXPIRE", "max:stock", 1)
             wait_until(lambda: b.redis("GET", "max:stock") is None, 20, "both values and the increments to expire")
 
-        with checks.case("a new TTL also applies to a concurrent increment of the combined value"):
-            end = a.time_ms() + 30_000
-            apart(cluster, [("SET", "max:quota", 100, "PXAT", end)], [("SET", "max:quota", 100, "PXAT", end - 1000)])
-            apart(cluster, [("DECRBY", "max:quota", 30)], [("EXPIRE", "max:quota", 600)])
-            wait_until(lambda: all(node.time_ms() > end + 2000 for node in cluster.nodes), 60, "the old TTL to run out", 0.5)
+            wait_until(lambda: all(node.time_ms() > quota_end + 2000 for node in cluster.nodes), 60, "the old TTL to run out", 0.5)
             equal(read_by_all(cluster, "max:quota"), b"70")
 
         with checks.case("a sibling and its increments expire with one event"), a.connect() as listener:

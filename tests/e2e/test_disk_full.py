@@ -5,6 +5,7 @@ values of the cluster themselves have filled it, deletes on any node give the sp
 The disk is a tmpfs of a few MiB. The test needs the right to mount.
 """
 import contextlib
+import functools
 import itertools
 import os
 import pathlib
@@ -15,13 +16,15 @@ import tempfile
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import contains, equal  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 
 DISK_MIB = 64
 CHUNK = b"\0" * (1 << 16)
 IMAGES, IMAGE_BYTES = 400, 200_000  # More than the disk holds.
+checks = Checks()
 
 
 class Disk:
@@ -109,7 +112,7 @@ def play(cluster, disk):
             equal(writers[0].write(), None, "a write elsewhere")
         with contextlib.suppress(ConnectionError):
             return b.metrics()['starling_rumours_total{result="refused"}'] > 0
-    wait_until(has_refused_peers, 60, "rumours refused on edge-b")
+    wait_until(has_refused_peers, 60, "rumours refused on edge-b", interval=0)
     equal(a.members()["edge-b"]["state"], "alive", "edge-b as edge-a sees it")
     equal(b.pid(), pid, "the process of edge-b")
 
@@ -139,7 +142,6 @@ def play(cluster, disk):
     wait_until(lambda: (writers[1].write() or "").startswith("ERR disk is"), 30, "a refusal, once more")
     b.stop()
     equal(b.exit_code(), 0, "exit code of who was stopped on a full disk")
-    return len(writers[0].acknowledged) + len(writers[1].acknowledged)
 
 
 def purge_on_full_disk(cluster, disk):
@@ -267,27 +269,30 @@ def missing_or_down(node, values):
         return ["edge-b does not answer"]
 
 
-def on_small_disk(story, *arguments):
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+def on_small_disk(sentence, story, *arguments):
+    with checks.case(sentence), tempfile.TemporaryDirectory(prefix="starling-") as folder:
         cluster = Cluster(pathlib.Path(folder, "cluster"), *arguments)
         disk = Disk(cluster["b"].folder / "data")
         if not disk.mount():
             sys.exit("this test needs the right to mount a small disk: run it as root")
         try:
             with cluster:
-                return story(cluster, disk)
+                story(cluster, disk)
         finally:
             disk.unmount()
 
 
 def main():
-    on_small_disk(greedy_neighbour, 2)
-    on_small_disk(popped_job, 2, {"queues.allow_pops": [""]})
-    on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
-    on_small_disk(enlarge_for_purge, 2)
-    on_small_disk(empty_and_join, 2)
-    writes = on_small_disk(play, 2)
-    print(f"{writes} acknowledged writes, none lost; the node reported the full disk, served reads, restarted and recovered")
+    cases = [
+        ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
+        ("it starts although another program takes every free byte", greedy_neighbour, 2),
+        ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
+        ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
+        ("without enough space to purge, a larger disk helps", enlarge_for_purge, 2),
+        ("without enough space to purge, the node can join again with an empty disk", empty_and_join, 2),
+    ]
+    side_by_side(checks, *(functools.partial(on_small_disk, *case) for case in cases))
+    checks.end()
 
 
 if __name__ == "__main__":

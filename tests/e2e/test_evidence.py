@@ -17,6 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 from timing import timed  # noqa: E402
 
 checks = Checks()
@@ -304,12 +305,13 @@ def many_items(cluster, items=3_000_000):
         timed(during <= before + 0.5, f"p99 {during} ms")
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-    with Cluster(pathlib.Path(folder, "c"), 4, {"anchor_seconds": HOUR}) as running:
-        four_nodes(running)
-    with Cluster(pathlib.Path(folder, "clock"), 2, {"anchor_seconds": HOUR}) as running:
-        wrong_clock(running)
-    if IS_LARGE:
-        with Cluster(pathlib.Path(folder, "many"), 2, {"anchor_seconds": 60}) as running:
-            many_items(running)
+def on_cluster(story, count, hour=HOUR):
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
+            Cluster(pathlib.Path(folder, "c"), count, {"anchor_seconds": hour}) as cluster:
+        story(cluster)
+
+
+side_by_side(checks, lambda: on_cluster(four_nodes, 4), lambda: on_cluster(wrong_clock, 2))
+if IS_LARGE:
+    on_cluster(many_items, 2, hour=60)
 checks.end()

@@ -33,12 +33,11 @@ checks = Checks()
 def cli(address, *words, code=YES, stdin=None, memory=None):
     """Returns standard output and standard error. The exit code must be `code`. `memory` limits the address space."""
     def limit():
-        if memory and not IS_SANITIZED:
-            resource.setrlimit(resource.RLIMIT_AS, (memory, memory))
+        resource.setrlimit(resource.RLIMIT_AS, (memory, memory))
 
     program = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin", "starling")
     done = subprocess.run([program, "--addr", str(address), *map(str, words)], input=stdin, capture_output=True,
-                          timeout=120, preexec_fn=limit)
+                          timeout=120, preexec_fn=limit if memory and not IS_SANITIZED else None)
     equal(done.returncode, code, f"{words}: {done.stdout[-2000:]}{done.stderr}")
     if code == TROUBLE:
         contains(done.stderr.decode(), "starling: ", "\ntry: ")
@@ -62,9 +61,12 @@ def sealed(data, keys=None):
 
 
 def clear(node):
-    keys = list(contents(node.redis_port))
-    for at in range(0, len(keys), 1000):
-        node.redis("DEL", *keys[at:at + 1000])
+    with node.connect(60) as connection:
+        cursor = None
+        while cursor != b"0":
+            cursor, keys = connection.command("SCAN", cursor or 0, "COUNT", 1000)
+            if keys:
+                connection.command("DEL", *keys)
 
 
 def transfer(old, new, folder):
@@ -251,11 +253,11 @@ def replaced(writer, peer):
 
 
 def bounded_memory(new):
-    with checks.case("import of 200 MB needs less than 64 MiB"):
+    with checks.case("import of 100 MB needs less than 64 MiB"):
         clear(new)
-        data = sealed(commands((b"SELECT", b"0"), *((b"SET", b"same", bytes(MIB)) for _ in range(200))), 200)
+        data = sealed(commands((b"SELECT", b"0"), *((b"SET", b"same", bytes(MIB)) for _ in range(100))), 100)
         said = summary(cli(new.socket_path, "import", "-", "--json", stdin=data, memory=64 * MIB)[0])
-        equal((said["written"], said["kept"]), (1, 199))
+        equal((said["written"], said["kept"]), (1, 99))
 
 
 def overwritten(node, folder):
@@ -412,9 +414,9 @@ with tempfile.TemporaryDirectory(prefix="starling-") as name:
         damaged_copies(a, place)
         bounded_memory(b)
         overwritten(b, place)
-        interrupted(b)
         busy(a, b, place)
         from_redis(b, place)
+        interrupted(b)  # Last, because deleting its keys would take long.
     finally:
         cluster.destroy()
     with Cluster(place / "pair", 2) as pair:

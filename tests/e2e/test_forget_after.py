@@ -14,6 +14,7 @@ from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from firewall import CHAIN, drop, iptables, make_chain  # noqa: E402
 from node import PEER_PORT  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 
 checks = Checks()
 
@@ -145,10 +146,8 @@ def by_operator(cluster):
 
 
 def behind_nat(cluster):
-    office, shop, *_ = cluster.nodes
+    office, shop = cluster.nodes
     with checks.case("a shop does not remove its only office, which could not dial it to return"):
-        for node in (office, shop):
-            wipe(node)
         make_chain()
         iptables("-A", CHAIN, "-d", shop.address, "-p", "tcp", "--dport", str(PEER_PORT), "--syn", "-j", "DROP")
         for node in (office, shop):
@@ -162,21 +161,32 @@ def behind_nat(cluster):
             equal((status["roster_members"], status["forgotten_ids"]), (2, 0))
 
 
-def main():
+@contextlib.contextmanager
+def empty_nodes(count):
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "c"), 4)
+        cluster = Cluster(pathlib.Path(folder, "c"), count)
         checks.nodes = cluster.nodes
         first = cluster.nodes[0]
         cluster.settings = {"peers.token": secrets.token_hex(24), "peers.seeds": [first.peer_address],
                             "peers.founders": [first.name], "peers.forget_after": "5s"}
         try:
-            for node in cluster.nodes[:3]:
-                node.start().wait_ready()
-            for part in (partition, scale_down, by_operator, behind_nat):
-                part(cluster)
+            yield cluster
         finally:
             cluster.destroy()
-    checks.end()
 
 
-main()
+def four_hosts():
+    with empty_nodes(4) as cluster:
+        for node in cluster.nodes[:3]:
+            node.start().wait_ready()
+        for part in (partition, scale_down, by_operator):
+            part(cluster)
+
+
+def office_and_shop():
+    with empty_nodes(2) as cluster:
+        behind_nat(cluster)
+
+
+side_by_side(checks, four_hosts, office_and_shop)
+checks.end()

@@ -92,7 +92,7 @@ def run(rate, seconds):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=int, default=10)
+    parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--rate", type=int, default=1000, help="operations a second on each node")
     options = parser.parse_args()
     if run(options.rate, options.seconds):

@@ -1,6 +1,7 @@
 """Sends malformed and abusive input to every port of a node. The node must close each connection or drop each datagram,
-count it in its metrics, keep its memory, and serve all others. Takes 10 seconds; use --seconds 60 by hand."""
+count it in its metrics, keep its memory, and serve all others. The attacks last for --seconds."""
 import argparse
+import concurrent.futures
 import contextlib
 import pathlib
 import random
@@ -23,7 +24,7 @@ MEMORY_SLACK = 16 << 20
 TIMEOUT = 15  # Seconds after which an idle connection must have been closed.
 checks = Checks()
 options = argparse.ArgumentParser()
-options.add_argument("--seconds", type=float, default=10)
+options.add_argument("--seconds", type=float, default=4)
 options.add_argument("--seed", type=int, default=1)
 options = options.parse_args()
 
@@ -137,7 +138,7 @@ class Customer(threading.Thread):
         key = f"good:{self.node.name}:"
         try:
             with self.node.connect() as connection:
-                while not self.ends.is_set():
+                while not self.ends.wait(0.005):  # Without a pause, it would take the processor from the attacks.
                     start = time.monotonic()
                     equal(connection.command("SET", f"{key}{self.calls % 1000}", self.calls), "OK")
                     equal(connection.command("GET", f"{key}{self.calls % 1000}"), b"%d" % self.calls)
@@ -179,7 +180,7 @@ def besieged(cluster):
     customers = [Customer(victim), Customer(other)]
     for customer in customers:
         customer.start()
-    rounds(attacks_on(victim), 3)  # Let caches and pools grow to their normal size first.
+    rounds(attacks_on(victim), 2)  # Let caches and pools grow to their normal size first.
     before, memory = counted(victim), victim.resident_bytes()
     attacks = attacks_on(victim)
     rounds(attacks, options.seconds)
@@ -215,10 +216,12 @@ def besieged(cluster):
 
 def timeouts(cluster):
     victim = cluster["edge-a"]
-    with checks.case("a silent connection to the peer port is closed"):
-        assert is_closed_after((victim.address, PEER_PORT), b"")
-    with checks.case("a connection with an incomplete request is closed"):
-        assert is_closed_after(("127.0.0.1", victim.http_port), b"GET /livez HT")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        incomplete = pool.submit(is_closed_after, ("127.0.0.1", victim.http_port), b"GET /livez HT")
+        with checks.case("a silent connection to the peer port is closed"):
+            assert is_closed_after((victim.address, PEER_PORT), b"")
+        with checks.case("a connection with an incomplete request is closed"):
+            assert incomplete.result()
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

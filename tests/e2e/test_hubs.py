@@ -2,10 +2,10 @@
 nothing may say "equal", and `doctor` must fail within two minutes."""
 import pathlib
 import sys
-import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
+from fast_time import FastTime  # noqa: E402
 from namespaces import Namespaces  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
 from timing import timed  # noqa: E402
@@ -25,7 +25,8 @@ def main():
         east, west = site.add("east", 11), site.add("west", 12)
         shops = [site.add(f"shop{number}", 20 + number, is_behind_nat=True) for number in range(8)]
         odd, clock = shops[-1], Clock(east.folder)
-        odd.wrapper = clock.wrapper()
+        fast = FastTime(site.folder)
+        site.wrapper, odd.wrapper = fast.wrapper, fast.timeline.wrapper(clock)
         east.start().wait_healthy()
         for host in west, *shops:
             host.start().wait_healthy().join(east)
@@ -38,10 +39,10 @@ def main():
         shops[1].cli("redis", "starling", "await", "cfg:", "60000", check=True)
 
         clock.set_ahead(DAY_NS)
-        began = time.monotonic()
+        began = fast.now()
         for host in east, shops[0]:
-            wait_until(lambda: "shop7 has not been compared" in failures_of(host), 240, f"a failure on {host.name}", interval=1)
-        took = time.monotonic() - began
+            fast.wait_until(site, lambda: "shop7 has not been compared" in failures_of(host), 240, f"a failure on {host.name}")
+        took = fast.now() - began
         timed(took < 120, f"doctor has failed after {took:.0f} s")
         assert view_of(east)[odd.name]["linked"]
         assert "correct whichever date is wrong" in failures_of(east)

@@ -99,7 +99,7 @@ def rotation(a, b, c):
             try:
                 with node.connect() as connection:  # One connection for the whole time.
                     number = 0
-                    while not is_over.is_set():
+                    while not is_over.wait(0.005):
                         connection.command("SET", f"rotation:{node.name}:{number}", number)
                         number += 1
                         written[node.name] = number

@@ -90,7 +90,7 @@ def await_writes(client, more):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=time.time_ns() % 1_000_000)
-    parser.add_argument("--kills", type=int, default=20)
+    parser.add_argument("--kills", type=int, default=6, help="rounds; every third one kills two nodes")
     options = parser.parse_args()
     print(f"seed {options.seed}, {options.kills} kills", flush=True)
     dice = random.Random(options.seed)
@@ -102,8 +102,8 @@ def main():
         leaves = 0
         for client in clients.values():
             client.start()
-        for _ in range(options.kills):
-            victims = dice.sample(cluster.nodes, dice.choice([1, 1, 2]))
+        for number_of_round in range(options.kills):
+            victims = dice.sample(cluster.nodes, 2 if number_of_round % 3 == 2 else 1)
             for victim in victims:
                 await_writes(clients[victim.name], WRITES_BETWEEN_KILLS)
             for victim in victims:

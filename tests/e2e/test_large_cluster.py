@@ -40,7 +40,7 @@ def wait_for_states(hosts, alive, timeout=90):
             seen = {member["name"] for member in host.others() if member["state"] in ("alive", "suspect")}
             if wrong := seen ^ ({one.name for one in alive} - {host.name}):
                 yield host.name, wrong
-    wait_until(lambda: not any(differences()), timeout, lambda: f"the states of members: {list(differences())}", interval=0.2)
+    wait_until(lambda: not any(differences()), timeout, lambda: f"the states of members: {list(differences())}", interval=0.3)
 
 
 class Load(threading.Thread):
@@ -52,7 +52,7 @@ class Load(threading.Thread):
 
     def run(self):
         for number, host in enumerate(itertools.cycle(self.hosts)):
-            if self.is_over.wait(0.05):
+            if self.is_over.wait(0.2):
                 return
             with contextlib.suppress(Exception), host.connect() as connection:
                 connection.command("STARLING", "ACK", "durable")
@@ -125,9 +125,9 @@ def measure(hosts):
 def use_it(hosts):
     """What applications and operators do reaches members that are no neighbours."""
     # Links from the time of joining stay for a minute. A host that has many could soon have all.
-    wait_until(lambda: min(map(links, hosts)) <= 8, 120, "a host with few links")
+    wait_until(lambda: min(map(links, hosts)) <= 8, 120, "a host with few links", interval=0.5)
     here = min(hosts, key=links)
-    wait_until(lambda: any(member["distant"] for member in here.others()), 90, "a member that is no neighbour")
+    wait_until(lambda: any(member["distant"] for member in here.others()), 90, "a member that is no neighbour", interval=0.2)
     name = next(member["name"] for member in here.others() if member["distant"])
     there = next(host for host in hosts if host.name == name)
     with there.connect() as subscriber:
@@ -195,15 +195,15 @@ def main():
             host.start().wait_healthy()
         wait_for_states(hosts, hosts)
         wait_until(lambda: all(links(host) >= 2 and all(member["state"] == "alive" for member in host.others()) for host in hosts),
-                   60, "links of all hosts after their restarts")
+                   60, "links of all hosts after their restarts", interval=0.3)
         frozen = use_it(hosts)
+        wait_until(lambda: len(load.written) > 100, 60, "100 acknowledged writes")
         load.is_over.set()
         load.join()
         frozen.cli("node", "thaw", check=True)
 
         checked = hosts[-1].cli("check", "--all", "--within", "60s")
         assert checked.returncode == 0, checked.stdout
-        assert len(load.written) > 100
         for host in hosts:
             assert host.redis("MGET", *load.written) == list(load.written.values()), f"{host.name} lacks a write"
             assert counter(host, "protocol_errors") == 0, host.log_tail()

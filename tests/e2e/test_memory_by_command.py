@@ -6,7 +6,7 @@ requests and replies together reach a multiple of the budget. The peak of reside
 each of them. How long another client had to wait meanwhile, without and with transactions, is printed and not judged:
 it depends on the machine.
 
-    test_memory_by_command.py [--all] [--clients 1] [--times 4] [COMMAND ...]
+    test_memory_by_command.py [--all] [--clients 1] [--times N] [COMMAND ...]
 
 Without --all and COMMAND, a selection runs: commands that hold much for their size.
 """
@@ -181,9 +181,10 @@ def main():
     parser.add_argument("--all", action="store_true", help="every command of the table")
     parser.add_argument("--shard", type=int, nargs=2, default=(1, 1), metavar=("K", "N"), help="only the K-th of every N commands")
     parser.add_argument("--clients", type=int, default=1, help="connections at a time")
-    parser.add_argument("--times", type=float, default=4, help="requests and replies together, in budgets")
+    parser.add_argument("--times", type=float, help="requests and replies together, in budgets; by default 2, and 4 with --all")
     parser.add_argument("commands", nargs="*", metavar="COMMAND")
     options = parser.parse_args()
+    volume = (options.times or (4 if options.all else 2)) * BUDGET
     chosen = options.commands or ([] if options.all else SELECTION)
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
             Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "96MiB", "queues.allow_pops": ["list"]}) as cluster:
@@ -198,7 +199,7 @@ def main():
         if any(row["name"] in ON_ELEMENTS for row in rows):
             load_elements(client)
         other = OtherClient(node.redis_port)
-        time.sleep(2)
+        time.sleep(0.5)  # The duration of the measurement on an idle node.
         aim = max(5 * other.stop()[0], WAIT_AIM_MS)
         worst = []
         waits = []
@@ -207,9 +208,9 @@ def main():
             requests = requests_of(row)
             node.peak_bytes(reset=True)
             size = len(requests[0]) + MIB * VALUES_ANSWERED.get(row["name"], 0)
-            count = max(1, min(REQUESTS_MAX, int(options.times * BUDGET / size)) // options.clients)
+            count = max(1, min(REQUESTS_MAX, int(volume / size)) // options.clients)
             waited = []
-            large = max(1, min(LARGE_TRANSACTION, int(options.times * BUDGET / len(requests[0]) / options.clients)))
+            large = max(1, min(LARGE_TRANSACTION, int(volume / len(requests[0]) / options.clients)))
             if row["name"] in ON_ELEMENTS:
                 count = large = max(1, ELEMENT_REQUESTS_MAX // options.clients)
             for sent, transaction in ((count, 0), (count, SMALL_TRANSACTION), (large, LARGE_TRANSACTION)):

@@ -21,7 +21,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 import browser as browsers  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from timing import timed  # noqa: E402
+from timing import IS_UNTIMED, timed  # noqa: E402
 
 PAGE = TOP / "src/admin/page"
 LIBRARY = pathlib.Path("/usr/share/javascript/dygraphs")  # Of Debian's package libjs-dygraphs.
@@ -255,7 +255,7 @@ def states(browser, server):
 
     with checks.case("the first metrics appear within 300 ms, in one of 30 attempts, because others use this host"):
         best = math.inf
-        attempts = 30
+        attempts = 1 if IS_UNTIMED else 30
         while best >= 300 and attempts > 0:
             attempts -= 1
             page = browser.open(server.url)

@@ -24,6 +24,7 @@ from firewall import CHAIN, iptables, make_chain  # noqa: E402
 from node import PEER_PORT  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 
 checks = Checks()
 DECLINED = 'starling_rumours_total{result="declined"}'
@@ -209,8 +210,7 @@ def settings(cluster):
 
 
 def long_waits(cluster):
-    a, b = cluster.nodes
-    b.start().wait_ready()
+    a, b = cluster.unite().nodes
     patient = {"resp__ack": "fast", "resp__ack_alone": "refuse", "resp__ack_timeout": "10s"}
     restart(a, **patient)
     wait_confirming(a)
@@ -343,24 +343,37 @@ def separate_nodes(folder, count, behind_routers=0):
         yield cluster.start(wait=False).wait_ready()
 
 
+def one_pair(top):
+    with separate_nodes(top / "pair", 2) as cluster:
+        first_steps(cluster)
+        kinds_of_writes(cluster)
+        settings(cluster)
+
+
+def other_pairs(top):
+    with separate_nodes(top / "patient", 2) as cluster:
+        long_waits(cluster)
+    with small_disk(top / "hindered/edge-b/data") as disk, separate_nodes(top / "hindered", 2) as cluster:
+        hindrances(cluster, Clock(top), disk)
+
+
+def cluster_loses_writers(top, times, count=3, hidden=0, at_once=1):
+    with checks.case(f"{count} hosts, {hidden} behind routers; writers destroyed: {times}; no write is lost"), \
+            separate_nodes(top / "writers", count, hidden) as cluster:
+        lose_writers(cluster, times, at_once)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--large", nargs="?", type=int, const=200, metavar="WRITERS")
     large = parser.parse_args().large
-    with tempfile.TemporaryDirectory(prefix="starling-") as top:
-        folder = pathlib.Path(top, "cluster")
-        if not large:
-            with separate_nodes(folder, 2) as cluster:
-                first_steps(cluster)
-                kinds_of_writes(cluster)
-                settings(cluster)
-                long_waits(cluster)
-            with small_disk(folder / "edge-b/data") as disk, separate_nodes(folder, 2) as cluster:
-                hindrances(cluster, Clock(pathlib.Path(top)), disk)
-        for count, hidden, at_once in ((3, 0, 1), (12, 10, 5)) if large else ((3, 0, 1),):
-            with checks.case(f"{count} hosts, {hidden} behind routers; writers destroyed: {large or 1}; no write is lost"), \
-                    separate_nodes(folder, count, hidden) as cluster:
-                lose_writers(cluster, large or 1, at_once)
+    with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
+        top = pathlib.Path(scratch)
+        if large:
+            cluster_loses_writers(top, large)
+            cluster_loses_writers(top, large, count=12, hidden=10, at_once=5)
+        else:
+            side_by_side(checks, lambda: one_pair(top), lambda: other_pairs(top), lambda: cluster_loses_writers(top, 1))
     checks.end()
 
 

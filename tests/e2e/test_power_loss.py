@@ -83,7 +83,7 @@ def cut_once(node, disk, firsts):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--cuts", type=int, default=10)
+    parser.add_argument("--cuts", type=int, default=3)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         cluster = Cluster(pathlib.Path(folder, "cluster"), 1)

@@ -1,37 +1,31 @@
 """Deletes are purged once all members hold them, and not before. A forgotten member does not delay the purge, and does
 not bring deleted keys back.
 
-    test_purge.py [--keys 20000]
+    test_purge.py [--keys 12000]
 """
 import argparse
 import contextlib
 import pathlib
 import sys
 import tempfile
-import time
-
-import redis
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from fast_time import FastTime  # noqa: E402
 
+KEYS = 12_000  # More than one pass of the purger removes.
 BATCH = 1000
 KEPT = 50  # Keys that are never deleted.
 
 
 def write(node, keys, value):
-    client = redis.Redis(port=node.redis_port)
     for start in range(0, len(keys), BATCH):
-        pipeline = client.pipeline(transaction=False)
-        for key in keys[start:start + BATCH]:
-            pipeline.set(key, value)
-        pipeline.execute()
+        node.redis("MSET", *(word for key in keys[start:start + BATCH] for word in (key, value)), timeout=60)
 
 
 def delete(node, keys):
-    client = redis.Redis(port=node.redis_port)
-    return sum(client.delete(*keys[start:start + BATCH]) for start in range(0, len(keys), BATCH))
+    return sum(node.redis("DEL", *keys[start:start + BATCH], timeout=60) for start in range(0, len(keys), BATCH))
 
 
 def is_purged(node):
@@ -46,14 +40,14 @@ def is_home_anew(node, former, members):
     return False
 
 
-def main():
+def main(folder):
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keys", type=int, default=20_000)
+    parser.add_argument("--keys", type=int, default=KEYS, help="with more than the default, the test runs in real time")
     keys = [f"key:{i}" for i in range(parser.parse_args().keys)]
     timeout = 150 + len(keys) / 5000
     checks = Checks()
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}) as cluster:
+    fast = FastTime(folder, is_real=len(keys) > KEYS)
+    with Cluster(folder / "cluster", 3, {"keep_deletes": "0s"}, wrapper=fast.wrapper) as cluster:
         a, b, c = checks.nodes = cluster.nodes
         write(a, [f"kept:{i}" for i in range(KEPT)], "kept")
 
@@ -73,10 +67,10 @@ def main():
             write(a, keys, "first")
             cluster.wait_equal(timeout=timeout)
             equal(delete(b, keys), len(keys), "deleted")
-            began = time.monotonic()
-            wait_until(lambda: all(is_purged(node) for node in cluster.nodes), timeout, lambda: "purged: " + str(
-                [(node.name, node.status()["tombstones"], node.status()["root"]) for node in cluster.nodes]), 0.5)
-            print(f"      {len(keys)} purged within {time.monotonic() - began:.0f} s of the last delete")
+            began = fast.now()
+            fast.wait_until(cluster, lambda: all(is_purged(node) for node in cluster.nodes), timeout, lambda: "purged: " + str(
+                [(node.name, node.status()["tombstones"], node.status()["root"]) for node in cluster.nodes]))
+            print(f"      {len(keys)} purged within {fast.now() - began:.0f} s of the last delete")
             leaves = [node.status()["leaves"] for node in cluster.nodes]
             assert max(leaves) < 10, f"leaves of trees of {KEPT} records: {leaves}"
             cluster.wait_equal(timeout=20)
@@ -92,7 +86,7 @@ def main():
             c.kill()
             equal(delete(a, keys), len(keys), "deleted")
             horizon = a.status()["horizon"]
-            time.sleep(75)  # Two steps of the horizon: long enough for a wrong one to happen.
+            fast.sleep(cluster, 75)  # Two steps of the horizon: long enough for a wrong one to happen.
             for node in (a, b):
                 equal(node.status()["tombstones"], len(keys), f"tombstones of {node.name}")
             equal(a.status()["horizon"], horizon, "horizon")
@@ -101,8 +95,8 @@ def main():
         with checks.case("after the member is forgotten, the tombstones are purged"):
             done = a.cli("cluster", "forget", "edge-c", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
-            wait_until(lambda: is_purged(a) and is_purged(b), timeout, lambda: "purged: " + str(
-                [(node.name, node.status()["tombstones"]) for node in (a, b)]), 0.5)
+            fast.wait_until(cluster, lambda: is_purged(a) and is_purged(b), timeout, lambda: "purged: " + str(
+                [(node.name, node.status()["tombstones"]) for node in (a, b)]))
 
         with checks.case("the member returns with its old data: no key comes back, and its own writes go to the rescue list"):
             cluster.partition(["edge-c"], ["edge-a", "edge-b"])
@@ -111,16 +105,15 @@ def main():
             written, former = c.status()["hlc"], c.status()["id"]
             write(a, ["one more"], "deleted in a moment")
             equal(delete(a, ["one more"]), 1, "deleted")
-            wait_until(lambda: a.status()["horizon"] > written and b.status()["horizon"] > written, 150,
-                       "a horizon above the writes of the absent one", 1)
+            fast.wait_until(cluster, lambda: a.status()["horizon"] > written and b.status()["horizon"] > written, 150,
+                            "a horizon above the writes of the absent one")
             cluster.heal()
             c.cli("join", "--keep-data", "--yes", a.invitation(), check=True)
             wait_until(lambda: is_home_anew(c, former, 3), 90, "edge-c taken in under a new id", 0.5)
             cluster.wait_equal(timeout=60)
             for node in cluster.nodes:
-                client = redis.Redis(port=node.redis_port)
-                equal(client.mget(keys[:500] + ["own:1", "own:2"]), [None] * 502, f"deleted keys on {node.name}")
-                equal(client.get("kept:1"), b"kept")
+                equal(node.redis("MGET", *keys[:500], "own:1", "own:2"), [None] * 502, f"deleted keys on {node.name}")
+                equal(node.redis("GET", "kept:1"), b"kept")
             listed = c.cli("conflicts", "rescue", "list", "--json")
             equal(listed.returncode, 0, listed.stdout + listed.stderr)
             contains(listed.stdout, "own:1", "own:2")
@@ -129,9 +122,10 @@ def main():
             applied = c.cli("conflicts", "rescue", "apply", "--all", "--yes")
             equal(applied.returncode, 0, applied.stdout + applied.stderr)
             cluster.wait_equal(timeout=60)
-            equal(redis.Redis(port=a.redis_port).get("own:1"), b"of the absent one")
+            equal(a.redis("GET", "own:1"), b"of the absent one")
     checks.end()
 
 
 if __name__ == "__main__":
-    main()
+    with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
+        main(pathlib.Path(scratch))

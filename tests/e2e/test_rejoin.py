@@ -9,8 +9,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
+from fast_time import FastTime  # noqa: E402
 
-JOBS = 20_000  # More than one page of `rescue list` can skip.
+JOBS = 17_000  # More than one page of `rescue list` can skip.
 POPS = {"queues.allow_pops": ["queue"]}
 checks = Checks()
 
@@ -104,7 +105,7 @@ def flushed_spare(cluster):
             equal(contents(node.redis_port), before, node.name)
 
 
-def beyond_window(cluster):
+def beyond_window(cluster, fast):
     office, shop = cluster.nodes
     jobs = [f"job:{number}" for number in range(JOBS)]
     batches = [jobs[first:first + 1000] for first in range(0, JOBS, 1000)]
@@ -116,7 +117,7 @@ def beyond_window(cluster):
         part(cluster)
         for batch in batches:
             office.redis("DEL", *batch)
-        wait_until(lambda: office.status()["tombstones"] == 0, 150, "the purge", 0.5)
+        fast.wait_until(cluster, lambda: office.status()["tombstones"] == 0, 150, "the purge")
         joined = rejoin(cluster)
         contains(joined, f"{JOBS + 3:,} old records", "starling conflicts rescue list --all", "discard the keys that were deleted")
         assert "apply --all" not in joined, joined
@@ -140,10 +141,15 @@ def beyond_window(cluster):
 
 
 def main():
-    for story, settings in (within_window, POPS), (flushed_spare, {}), (beyond_window, POPS | {"keep_deletes": "0s"}):
+    for story, settings in (within_window, POPS), (flushed_spare, {}):
         with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings) as cluster:
             checks.nodes = cluster.nodes
             story(cluster)
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        fast = FastTime(pathlib.Path(folder))
+        with Cluster(pathlib.Path(folder, "c"), 2, POPS | {"keep_deletes": "0s"}, wrapper=fast.wrapper) as cluster:
+            checks.nodes = cluster.nodes
+            beyond_window(cluster, fast)
     checks.end()
 
 

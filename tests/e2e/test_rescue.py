@@ -8,6 +8,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
+from fast_time import FastTime  # noqa: E402
 
 # For each key, the commands that all members know, and those of the host that is cut off.
 STORIES = {
@@ -39,7 +40,7 @@ def play(node, part):
                 client.command(*command.replace("{}", key).split())
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}) as cluster:
+def run(cluster, fast):
     a, b, away = checks.nodes = cluster.nodes
     for amount in 100, 1:
         away.redis("INCRBY", "own", amount)
@@ -57,11 +58,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     wanted = contents(away.redis_port) | {b"busy": (b"1", -1), b"level": (b"11", -1), b"stock": ({b"apples": (b"11", -1)}, -1),
                                           b"basket": ({b"apples": (b"1", -1)}, -1)}
 
-    wait_until(lambda: a.cli("cluster", "forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten", 1)
-    wait_until(lambda: not a.redis("EXISTS", "session", "queue"), 60, "the TTLs end for the members", 0.5)
+    fast.wait_until(cluster, lambda: a.cli("cluster", "forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten")
+    fast.wait_until(cluster, lambda: not a.redis("EXISTS", "session", "queue"), 60, "the TTLs end for the members")
     a.redis("SET", "moves the horizon", 1, "PX", 1)
     expired = a.status()["hlc"]
-    wait_until(lambda: all(node.status()["horizon"] > expired for node in (a, b)), 180, "the purge", 1)
+    fast.wait_until(cluster, lambda: all(node.status()["horizon"] > expired for node in (a, b)), 180, "the purge")
     b.cli("node", "freeze", check=True)  # The members make no more progress, so the next write is recent enough to join them.
     frozen_at = b.time_ms()
     wait_until(lambda: away.time_ms() > frozen_at + 1000, 10, "the next cut")
@@ -69,7 +70,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     away.redis("SET", "version", 2)
     cluster.heal()
     with checks.case("check fails on a host that has heard that it is forgotten"):
-        wait_until(lambda: away.status()["refused_peers"], 120, "a refusal", 0.5)
+        fast.wait_until(cluster, lambda: away.status()["refused_peers"], 120, "a refusal")
         equal(away.cli("check", "--within", "3s").returncode, 1)
     away.cli("join", "--keep-data", "--yes", a.invitation(), check=True)
     b.cli("node", "thaw", check=True)
@@ -89,4 +90,10 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     for name, (_, commands) in STORIES.items():
         with checks.case(commands.replace("{}", name)):
             equal(contents(a.redis_port).get(name.encode()), wanted.get(name.encode()))
+
+
+with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+    fast_time = FastTime(pathlib.Path(folder))
+    with Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}, wrapper=fast_time.wrapper) as three:
+        run(three, fast_time)
 checks.end()

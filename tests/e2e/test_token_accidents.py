@@ -2,6 +2,7 @@
 
 Arguments: the names of the cases to run; none for all.
 """
+import functools
 import json
 import pathlib
 import secrets
@@ -13,7 +14,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 
+LANES = 3  # Cases that run at the same time.
 checks = Checks()
 OLD, NEW = secrets.token_hex(24), secrets.token_hex(24)
 
@@ -235,16 +238,19 @@ def lost_founder(a, b, c, _):
         node.wait_ready(60)
 
 
-for case in (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, unlinked, false_seed,
-             restored, rotation, replaced, lost_founder):
-    if sys.argv[1:] and case.__name__ not in sys.argv:
-        continue
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "c"), 4)
-        checks.nodes = cluster.nodes
-        try:
-            with checks.case(case.__doc__):
-                case(*cluster.nodes)
-        finally:
-            cluster.destroy()
+def run(cases):
+    for case in cases:
+        with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+            cluster = Cluster(pathlib.Path(folder, "c"), 4)
+            checks.nodes = cluster.nodes
+            try:
+                with checks.case(case.__doc__):
+                    case(*cluster.nodes)
+            finally:
+                cluster.destroy()
+
+
+CASES = (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, unlinked, false_seed, restored, rotation, replaced, lost_founder)
+chosen = [case for case in CASES if not sys.argv[1:] or case.__name__ in sys.argv]
+side_by_side(checks, *(functools.partial(run, chosen[lane::LANES]) for lane in range(LANES)))
 checks.end()

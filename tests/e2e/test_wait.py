@@ -1,6 +1,6 @@
 """Writes that WAIT has counted on other nodes still exist after the writer and its disk are destroyed.
 
-    test_wait.py [--times 10]
+    test_wait.py [--times N]
 """
 import argparse
 import os
@@ -80,7 +80,7 @@ def lose_the_writer(folder):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--times", type=int, default=10, help="how many writers are destroyed")
+    parser.add_argument("--times", type=int, default=2, help="how many writers are destroyed")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with Cluster(pathlib.Path(folder, "words"), 3) as cluster:

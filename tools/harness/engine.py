@@ -142,11 +142,9 @@ class Engine:
 
 def _texts(stream):
     """(stdout, stderr) of a stream in the engine's framing: kind, three zeros, length, bytes."""
-    parts = {1: b"", 2: b""}
-    while len(stream) >= 8:
-        kind, length = stream[0], int.from_bytes(stream[4:8], "big")
-        parts[kind] = parts.get(kind, b"") + stream[8:8 + length]
-        stream = stream[8 + length:]
+    parts, at = {1: bytearray(), 2: bytearray()}, 0
+    while at + 8 <= len(stream):
+        kind, end = stream[at], at + 8 + int.from_bytes(stream[at + 4:at + 8], "big")
+        parts.setdefault(kind, bytearray()).extend(stream[at + 8:end])
+        at = end
     return parts[1].decode(errors="replace"), parts[2].decode(errors="replace")
-
-

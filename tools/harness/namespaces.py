@@ -3,10 +3,12 @@
 The switch has a fixed name and is created in the caller's network, so run the caller under isolate.py.
 """
 import contextlib
+import json
 import os
 import subprocess
 
 from node import Node
+from resp import ReplyError
 from support import HarnessError, run, wait_until
 
 NETWORK = "10.96.0"
@@ -102,6 +104,17 @@ class NamespaceNode(Namespace, Node):
             run("mount", "--mkdir", "-t", "tmpfs", "-o", f"size={disk_mib}m", "none", self.data_dir.parent)
             self.cleanup.callback(run, "umount", "--lazy", self.data_dir.parent, check=False)
         self.data_dir.mkdir(parents=True, mode=0o700)
+
+    def _readiness(self):
+        """Asks what `starling health` asks. Starting that program for each poll would cost more than the node itself."""
+        if self.client_address:
+            return super()._readiness()
+        with contextlib.suppress(OSError, ReplyError), self.connect() as client:
+            client.socket.settimeout(1)
+            report = json.loads(client.command("STARLING", "MONITOR", "PASSIVE"))
+            problems = [finding["text"] for finding in report["findings"] if finding["level"] != "ok"]
+            return report["node"]["ready"], "\n".join(problems)
+        return False, ""
 
     def spawn(self, *words):
         """Starts a background command on the host. It runs until the cluster is destroyed."""

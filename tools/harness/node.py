@@ -125,7 +125,7 @@ class Node:
         """Waits until the node has also caught up, so that its readiness probe succeeds."""
         return self._wait(self.is_ready, timeout, "healthy", interval=0.1)
 
-    def _wait(self, condition, timeout, state, interval=0.02):
+    def _wait(self, condition, timeout, state, interval=None):
         def holds():
             if not self.is_running():
                 raise HarnessError(f"{self.name} exited with code {self.exit_code()}:\n{self.log_tail()}")

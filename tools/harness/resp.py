@@ -64,6 +64,13 @@ class Connection:
         if not line.endswith(b"\r\n"):
             raise ConnectionError("the server closed the connection")
         kind, rest = line[:1], line[1:-2]
+        if kind == b"$":
+            if (size := int(rest)) < 0:
+                return None
+            data = self.reader.read(size + 2)
+            if len(data) != size + 2:
+                raise ConnectionError("the server closed the connection")
+            return data[:-2]
         if kind == b"+":
             return rest.decode()
         if kind == b"-":
@@ -72,13 +79,6 @@ class Connection:
             return int(rest)
         if kind == b"_":
             return None
-        if kind == b"$":
-            if int(rest) < 0:
-                return None
-            data = self.reader.read(int(rest) + 2)
-            if len(data) != int(rest) + 2:
-                raise ConnectionError("the server closed the connection")
-            return data[:-2]
         if kind in b"*~>":
             return None if int(rest) < 0 else [self._reply() for _ in range(int(rest))]
         if kind == b"%":

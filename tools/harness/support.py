@@ -13,20 +13,32 @@ BIN = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").
 # tools/dev passes the host's proxy on for downloads. Nodes must not inherit it: their traffic stays on the test's own networks.
 HOST_PROXY = {name: os.environ.pop(name) for name in ("https_proxy", "HTTPS_PROXY") if name in os.environ}
 
+POLL_PAUSE_MIN, POLL_PAUSE_MAX = 0.02, 0.25  # Seconds.
+
 
 class HarnessError(Exception):
     """A command failed, a wait timed out, or a node is in the wrong state for the call."""
 
 
-def wait_until(condition, timeout, what, interval=0.02):
-    """Polls condition() and returns its first true value. `what`, a string or a function, describes it if the wait times out."""
+def wait_until(condition, timeout, what, interval=None):
+    """Polls condition() and returns its first true value. `what`, a string or a function, describes it if the wait times out.
+    `interval` fixes the seconds between two polls."""
     timeout = stretched(timeout)
-    deadline = time.monotonic() + timeout
+    began = asked = time.monotonic()
     while not (value := condition()):
-        if time.monotonic() > deadline:
+        now = time.monotonic()
+        if now > began + timeout:
             raise HarnessError(f"not within {timeout} s: {what() if callable(what) else what}")
-        time.sleep(interval)
+        time.sleep(poll_pause(now - asked, now - began) if interval is None else interval)
+        asked = time.monotonic()
     return value
+
+
+def poll_pause(poll_seconds, waited_seconds):
+    """A costly poll, such as one that starts a program, is repeated less often, so that waiting tests leave the processors to
+    the others. That prolongs a wait by a tenth at most."""
+    pause = min(20 * poll_seconds, waited_seconds / 10, POLL_PAUSE_MAX)
+    return max(pause, POLL_PAUSE_MIN)
 
 
 def run(*words, check=True, timeout=180, input=None, errors="replace", **options):

@@ -21,7 +21,7 @@ SOURCES = "CMakeLists.txt src schema tools/starling tools/bench tools/cmake depl
 
 KEYS = 100_000
 RECONCILE = f"starling_bench_reconcile {KEYS}"
-POWER = "tests/e2e/test_power_loss.py"
+POWER = "tests/e2e/test_power_loss.py --cuts 10"
 IDLE = "tools/bench/idle_traffic.py"
 MEMORY = "tests/e2e/test_memory.py --records 10000000"
 COMMANDS = ("GET", "SET", "HSET", "INCR")
@@ -140,7 +140,7 @@ its disk after `WAIT` has returned, and checks that its peers have the writes.
 
 {shown(POWER)}
 
-{shown("tests/e2e/test_wait.py")}
+{shown("tests/e2e/test_wait.py --times 10")}
 
 ## Repair
 
