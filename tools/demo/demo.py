@@ -6,6 +6,7 @@
     demo.py assurance    demonstrates voting, anchors, audit evidence and undo instead
 """
 import argparse
+import gc
 import os
 import pathlib
 import sys
@@ -52,6 +53,7 @@ def assurance():
 
 
 def up():
+    gc.disable()  # The demonstration keeps a million objects until it ends, and scanning them takes seconds.
     cluster = five_nodes()
     data = indexes.load(CACHE)
     cluster.start()

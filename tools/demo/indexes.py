@@ -3,6 +3,7 @@
 apt fetches the indexes from the mirror that this system uses, checks their signatures, and unpacks them into a folder
 of the project. That folder is the cache: nothing is fetched twice.
 """
+import concurrent.futures
 import dataclasses
 import os
 import pathlib
@@ -41,11 +42,9 @@ def fetch(folder):
 
 def load(folder):
     """The two indexes that fetch() has stored in `folder`, or generated ones if there are none."""
-    files = [_file_of(folder, release) for release in RELEASES]
-    if not all(files):
-        return generate()
-    return [_parse(release, _apt("/usr/lib/apt/apt-helper", "cat-file", file))
-            for release, file in zip(RELEASES, files)]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        indexes = list(pool.map(lambda release: _read(folder, release), RELEASES))
+    return indexes if all(indexes) else generate()
 
 
 # ---- apt --------------------------------------------------------------------------------------
@@ -102,6 +101,12 @@ def _update(folder, release):
     _apt("apt-get", *_private(folder, release), "-q", "--error-on=any", "update")
 
 
+def _read(folder, release):
+    """None if the index has not been fetched."""
+    file = _file_of(folder, release)
+    return file and _parse(release, _apt("/usr/lib/apt/apt-helper", "cat-file", file))
+
+
 def _parse(release, text):
     """If a name occurs twice, the last stanza counts, as with two SETs."""
     records, count = {}, 0
@@ -113,7 +118,7 @@ def _parse(release, text):
 
 
 def section_of(stanza):
-    found = re.search(rb"^Section: (?:\S+/)?(\S+)$", stanza, re.MULTILINE)
+    found = re.search(rb"\nSection: (?:\S+/)?(\S+)\n", stanza)
     return found[1].decode() if found else ""
 
 

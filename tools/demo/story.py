@@ -9,10 +9,9 @@ import shlex
 import subprocess
 import time
 
-import redis
-
 from cluster import wait_until
 from indexes import section_of
+from resp import Connection, encode
 from teller import megabytes, percent
 from truth import Difference, Side, conflicts_of, kind_of
 
@@ -108,9 +107,11 @@ class Story:
             self.cli(node.name, "node", "freeze")
         self.cluster.heal()
         self.cluster.wait_linked()
-        self.quote("edge-a", "diff", "edge-d", "--limit", "3", exit_code=1)
-        summary, entries = self.cluster["edge-a"].diff("edge-d")
-        truth = self.truth = Difference(self.west, self.east)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            expected = pool.submit(Difference, self.west, self.east)
+            self.quote("edge-a", "diff", "edge-d", "--limit", "3", exit_code=1)
+            summary, entries = self.cluster["edge-a"].diff("edge-d")
+        truth = self.truth = expected.result()
         teller.fact(f"To check this result, the demo compared everything it wrote. It expects {len(truth.keys):,} keys to differ:")
         teller.table(["", "keys"], [
             [f"only on {WEST[0]}'s side", truth.kinds["only_a"]],
@@ -154,14 +155,12 @@ class Story:
 
     def show_conflicts(self):
         """A write that lost is in the journal of the nodes that held it."""
-        lost, may_be_listed = conflicts_of(self.west, self.east)
-        listed = set()
-        for node in self.cluster.nodes:
-            self.teller.progress(f"reading the conflict journal of {node.name}")
-            for line in self.cli(node.name, "conflicts", "list", "--json").splitlines():
-                entry = json.loads(line)
-                if entry["type"] == "conflict":
-                    listed.add(entry["key"].encode())
+        self.teller.progress("reading the conflict journals")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            journals = pool.map(lambda node: self.cli(node.name, "conflicts", "list", "--json"), self.cluster.nodes)
+            lost, may_be_listed = conflicts_of(self.west, self.east)
+            entries = (json.loads(line) for journal in journals for line in journal.splitlines())
+            listed = {entry["key"].encode() for entry in entries if entry["type"] == "conflict"}
         missed, invented = lost - listed, listed - may_be_listed
         demand(not missed and not invented, f"the conflict journals name each key with a lost write and no other; "
                f"{len(missed)} are missing {sorted(missed)[:3]}, {len(invented)} had none {sorted(invented)[:3]}")
@@ -172,7 +171,7 @@ class Story:
     # ---- talking to nodes ---------------------------------------------------------------------
     def write(self, name, commands, what):
         """Writes through redis-cli --pipe; returns the seconds it took."""
-        data = b"".join(encoded(words) for words in commands)
+        data = encode(commands)
         began = time.monotonic()
         client = subprocess.Popen(["redis-cli", "-p", str(self.cluster[name].redis_port), "--pipe"],
                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
@@ -268,15 +267,11 @@ class Story:
 
     def demand_content(self, node):
         keys = sorted(self.truth.winners)
-        client = redis.Redis(port=node.redis_port)
-        for at in range(0, len(keys), CHUNK):
-            self.teller.progress(f"reading {node.name}: {percent(at, len(keys))}")
-            chunk = keys[at:at + CHUNK]
-            for key, value in zip(chunk, client.mget(chunk)):
-                demand(value == self.truth.winners[key].value, f"{node.name} holds the winner of {key}")
-        demand(client.dbsize() == self.truth.live_count(),
-               f"{node.name} holds {self.truth.live_count():,} keys; it says {client.dbsize():,}")
-
-
-def encoded(words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+        with Connection(node.redis_port, timeout=TIMEOUT) as client:
+            for at in range(0, len(keys), CHUNK):
+                self.teller.progress(f"reading {node.name}: {percent(at, len(keys))}")
+                chunk = keys[at:at + CHUNK]
+                for key, value in zip(chunk, client.command("MGET", *chunk), strict=True):
+                    demand(value == self.truth.winners[key].value, f"{node.name} holds the winner of {key}")
+            count = client.command("DBSIZE")
+        demand(count == self.truth.live_count(), f"{node.name} holds {self.truth.live_count():,} keys; it says {count:,}")
