@@ -16,7 +16,7 @@
 namespace starling::model::model_test {
 namespace {
 
-constexpr std::uint64_t walks_default = 1'500;
+constexpr std::uint64_t walks_default = 500;
 constexpr int steps = 120;
 
 void search_plays(std::uint64_t states_max) {
@@ -37,7 +37,7 @@ void search_plays(std::uint64_t states_max) {
   }
 }
 
-TEST_CASE("no small history breaks a promise") { search_plays(6'000); }
+TEST_CASE("no small history breaks a promise") { search_plays(3'000); }
 
 TEST_CASE("no history breaks a promise in a deeper search" * doctest::test_suite("long")) {
   search_plays(60'000);

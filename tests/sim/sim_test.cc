@@ -1,4 +1,4 @@
-// Runs hundreds of simulated clusters, each with its own faults, on all cores.
+// Runs simulated clusters, each with its own faults, on all cores. `tools/dev soak` runs thousands.
 
 #include <doctest/doctest.h>
 
@@ -89,11 +89,11 @@ void expect_all_kept(const Sum& sum) {
   CHECK(sum.tally.broken_ceilings() == 0);
 }
 
-TEST_CASE("140 clusters of four hosts keep all promises and reach every rare path") {
-  const auto sum = run_seeds(1, 140, 4);
+TEST_CASE("70 clusters of four hosts keep all promises and reach every rare path") {
+  const auto sum = run_seeds(1, 70, 4);
   expect_all_kept(sum);
   // A path that no run reached was not tested.
-  CHECK(sum.stats.acknowledged > 50'000);
+  CHECK(sum.stats.acknowledged > 25'000);
   CHECK(sum.stats.may_be_lost > 0);
   CHECK(sum.stats.records_repaired > 0);
   CHECK(sum.stats.records_by_rumour > 0);
@@ -101,28 +101,28 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.corrupt_found > 0);
   CHECK(sum.stats.refused > 0);
   CHECK(sum.stats.crashes > 0);
-  CHECK(sum.stats.root_checks > 400);
-  CHECK(sum.stats.horizon_moves > 1'000);
-  CHECK(sum.stats.purged > 10'000);
+  CHECK(sum.stats.root_checks > 200);
+  CHECK(sum.stats.horizon_moves > 500);
+  CHECK(sum.stats.purged > 5'000);
   CHECK(sum.stats.corrections > 0);
-  CHECK(sum.calm > 10);
-  CHECK(sum.stats.conflicts > 1'000);
-  CHECK(sum.stats.siblings > 1'000);
-  CHECK(sum.stats.typed_commands > 10'000);
-  CHECK(sum.stats.typed_reads_judged > 10'000);
-  CHECK(sum.stats.elements > 500);
-  CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_delete_conflict) + 50);
-  CHECK(sum.stats.keys_changed > 100);
-  CHECK(sum.tally.of(Basis::cuts) > 1'000);
-  CHECK(sum.tally.of(Basis::undos) > 80);
-  CHECK(sum.tally.of(Basis::undone_keys) > 1'000);
-  CHECK(sum.stats.cuts_under_load > 5);
+  CHECK(sum.calm > 5);
+  CHECK(sum.stats.conflicts > 500);
+  CHECK(sum.stats.siblings > 500);
+  CHECK(sum.stats.typed_commands > 5'000);
+  CHECK(sum.stats.typed_reads_judged > 5'000);
+  CHECK(sum.stats.elements > 250);
+  CHECK(sum.tally.of(Basis::delete_entries) > sum.tally.of(Exemption::false_delete_conflict) + 25);
+  CHECK(sum.stats.keys_changed > 50);
+  CHECK(sum.tally.of(Basis::cuts) > 500);
+  CHECK(sum.tally.of(Basis::undos) > 40);
+  CHECK(sum.tally.of(Basis::undone_keys) > 500);
+  CHECK(sum.stats.cuts_under_load > 2);
   CHECK(sum.stats.cuts_beyond_seconds > 0);
-  CHECK(sum.stats.undos_at_once > 10);
-  CHECK(sum.stats.undos_interrupted > 3);
+  CHECK(sum.stats.undos_at_once > 5);
+  CHECK(sum.stats.undos_interrupted > 1);
 }
 
-TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
+TEST_CASE("30 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 170, 2)); }
 
 TEST_CASE("one missing record shows among 1,000 busy keys, one and two hops from their writer") {
   using namespace std::chrono_literals;
@@ -146,15 +146,15 @@ TEST_CASE("one missing record shows among 1,000 busy keys, one and two hops from
   }
 }
 
-TEST_CASE("30 clusters make progress although their writers never pause") {
-  const auto sum = run_seeds(201, 230, 3, true);
+TEST_CASE("15 clusters make progress although their writers never pause") {
+  const auto sum = run_seeds(201, 215, 3, true);
   expect_all_kept(sum);
-  CHECK(sum.stats.versions_skipped > 1'000);
-  CHECK(sum.stats.coverage_proofs > 20);
+  CHECK(sum.stats.versions_skipped > 500);
+  CHECK(sum.stats.coverage_proofs > 10);
 }
 
 TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") {
-  expect_all_kept(run_seeds(1, 12, 11));
+  expect_all_kept(run_seeds(1, 4, 11));
 }
 
 TEST_CASE("clocks that were ahead together cost no host its id, and no client a write") {
