@@ -5,7 +5,8 @@ import time
 from checks import IS_SANITIZED
 from cluster import wait_until
 from shifted_clock import Clock, Timeline
-from timing import timed
+from support import HarnessError
+from timing import stretched, timed
 
 TICK = 0.1  # Seconds; well below the daemon's shortest timeout.
 TICK_PAUSE = 0.01  # Real seconds, for the kernel and the daemons' worker threads.
@@ -41,7 +42,10 @@ class FastTime:
         """Polls once a second. The timeout is in the time of the nodes, too."""
         def holds():
             self.sleep(cluster, 1)
-            return condition()
+            value = condition()
+            if not value and self.now() - began > stretched(timeout):
+                raise HarnessError(f"not within {stretched(timeout)} s of the nodes' time: {what() if callable(what) else what}")
+            return value
 
         began = self.now()
         wait_until(holds, timeout, what, interval=0)

@@ -19,10 +19,11 @@ def side_by_side(checks, *stories):
     processes = [forking.Process(target=tell, args=(story,)) for story in stories]
     for process in processes:
         process.start()
-    for process in processes:
+    for number, process in enumerate(processes, 1):
         process.join()
         if process.exitcode != 0:
-            checks.failed.append(f"a part of the test ended with code {process.exitcode}")
+            checks.failed.append(f"part {number} of the test ended with code {process.exitcode}")
+            print(f"FAIL  {checks.failed[-1]}", flush=True)
     while not results.empty():
         passed, failed = results.get()
         checks.passed += passed

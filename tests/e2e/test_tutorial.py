@@ -17,12 +17,14 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import AMPLE_MEMORY, Checks, equal  # noqa: E402
 from procedures import BLOCKS  # noqa: E402
-from timing import stretched  # noqa: E402
+from timing import IS_UNTIMED, stretched  # noqa: E402
 
 # Times of day, durations, sizes, node ids, the version, and the number of further issues, which depends on the machine.
 VARYING = re.compile(r"\d\d:\d\d:[\d.]+|(?:[\d.,]+ (?:ms|s|min|B|[KMGT]iB)\b ?)+|\b[0-9a-f]{16}\b|version [\d.]+|\d+ more issues")
 # These only report a state, which a busy machine may be slow to reach.
 REPEATABLE = re.compile(r"\w+ (status|check .*)\n")
+# A join prints this if it takes more than a few seconds, as it may on a busy machine.
+SLOW_JOIN = re.compile(r"^the inviting member has not responded yet; .*\n", re.M)
 
 
 class Shell:
@@ -61,6 +63,8 @@ def steps():
 
 
 def stable_words(output):
+    if IS_UNTIMED:
+        output = SLOW_JOIN.sub("", output)
     return VARYING.sub(" _ ", re.sub(r"\S*/tmp\.\w+", "DIR", output)).split()
 
 
