@@ -5,6 +5,7 @@ include(tools/cmake/programs.cmake)
 include(tools/cmake/layers.cmake)
 
 # The layers of src/, lowest first. A folder includes lower layers only, never a neighbour.
+set(IS_PURE ON)
 layer(core)
 layer(merkle pacing ports stability)
 layer(types)
@@ -13,6 +14,7 @@ layer(replica membership gossip reconcile)
 layer(diff)
 layer(node)
 layer(policy)
+set(IS_PURE OFF)
 layer(wire store net views)
 layer(identity)
 layer(anchors)
@@ -50,6 +52,9 @@ endif()
 if(STARLING_FOR_RELEASE)  # Other builds optimise these fully, for the simulator.
   optimise_less(starling_diff starling_identity starling_membership starling_policy)
 endif()
+if(is_quick_build)  # The simulator spends no time in these.
+  optimise_less(starling_app starling_identity starling_net starling_resp)
+endif()
 
 # The page that the admin port shows in a browser.
 set(dygraphs /usr/share/javascript/dygraphs)
@@ -69,8 +74,12 @@ suite(golden)
 suite(sim)
 bounded_model(tests/model)
 mutants(tests/support/mutants.py tests/model/one_key*.cc tests/sim/guards_test.cc tests/sim/queues_test.cc)
-real_processes(tests/e2e BUSY against_redis demonstration healthy_load hostile kill long_commands memory memory_by_command power_loss strangers)
+real_processes(tests/e2e
+  QUICK backup_stream capture cli clocks compatibility concurrent_writes damaged_store deletes_stay_deleted diff expulsion
+    first_sync kill leave manual messages purge redis_setups rotten_value startup tutorial typed_tools upgrade users wait
+  BUSY against_redis demonstration healthy_load hostile memory memory_by_command power_loss strangers)
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
+slow(sim.sim model.model sim.profiles sim.fleet sim.exemptions sim.star)
 source_rules(tools/tidy/selftest.py)
 benchmarks(tools/bench)
 commands_for_editors(starlingd)
@@ -79,8 +88,10 @@ if(STARLING_SANITIZE MATCHES address)
 endif()
 if(STARLING_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL Debug)
   # These are small, and unit tests spend much of their time in them.
-  set(optimised starling_core starling_merkle starling_types starling_membership starling_membership_test)
-  set_property(TARGET ${optimised} APPEND PROPERTY COMPILE_OPTIONS -O1)
-  precompile_standard_headers(EXCEPT ${optimised})
+  set_property(TARGET starling_core starling_merkle starling_types starling_membership starling_membership_test
+    APPEND PROPERTY COMPILE_OPTIONS -O1)
+  precompile_standard_headers()
+elseif(is_quick_build)
+  precompile_standard_headers()
 endif()
 include(tools/cmake/install.cmake)

@@ -6,8 +6,17 @@ The database of a unity build names only the generated units. This one names eac
 import json, pathlib, re, sys
 
 
+# The options of the quick build that only g++ knows, and its precompiled header.
+GCC_ONLY = re.compile(r" (-fno-(inline-functions-called-once|ipa-\S+|tree-\S+)|--param=\S+|-Wno-stringop-\S+|-Winvalid-pch -include \S+)")
+
+
+def for_clang(entry):
+    """Editors and clang-tidy parse with clang, which refuses unknown options."""
+    return {**entry, "command": GCC_ONLY.sub("", entry["command"])}
+
+
 def by_source(entries):
-    for entry in entries:
+    for entry in map(for_clang, entries):
         unit = entry["file"]
         is_unity = "/Unity/unity_" in unit
         for source in re.findall(r'^#include "(.+)"', pathlib.Path(unit).read_text(), re.M) if is_unity else [unit]:

@@ -48,13 +48,23 @@ function(owns folder)
   endif()
 endfunction()
 
-# unit_test(NAME SOURCE...): makes the program starling_<NAME>_test and the test unit.<NAME>.
+# unit_test(NAME SOURCE...): makes the program starling_<NAME>_test and the test unit.<NAME>. All unit tests run with
+# sanitizers. Those of the pure layers (IS_PURE) also run without, on the objects of the daemon. Cases of the doctest
+# suite "large" take a second, but a minute with sanitizers, so only tools/dev soak runs them that way.
 function(unit_test name)
-  add_executable(starling_${name}_test EXCLUDE_FROM_ALL ${ARGN})
-  target_link_libraries(starling_${name}_test PRIVATE starling_testing)
-  add_test(NAME unit.${name} COMMAND starling_${name}_test)
-  set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${one_core})
-  add_dependencies(unit_tests starling_${name}_test)
+  set(program starling_${name}_test)
+  add_executable(${program} EXCLUDE_FROM_ALL ${ARGN})
+  target_link_libraries(${program} PRIVATE starling_testing)
+  if(STARLING_SANITIZE)
+    add_test(NAME unit.${name} COMMAND ${program} --test-suite-exclude=large)
+  elseif(IS_PURE)
+    add_test(NAME unit.${name} COMMAND ${program})
+    optimise_less(${program})
+  else()
+    return()  # The target exists for editors.
+  endif()
+  set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${half_core})
+  add_dependencies(unit_tests ${program})
 endfunction()
 
 enable_testing()

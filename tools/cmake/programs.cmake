@@ -1,10 +1,9 @@
 # Functions that make programs, test suites and benchmarks from the layers.
 
-# ctest runs four tests per processor at a time, because tests with real nodes mostly wait. PROCESSORS says how many of
-# these places a test takes. A test that uses a whole core takes four. Test programs built here run at a low priority,
-# so that they do not delay the real nodes of other tests.
-set(one_core 4)
-set(CMAKE_TEST_LAUNCHER nice -n 10)
+# ctest runs eight tests per processor at a time, because tests with real nodes mostly wait. PROCESSORS says how many of
+# these slots a test takes. A test that uses a whole core takes eight.
+set(one_core 8)
+set(half_core 4)
 
 # web_page(FOLDER FILE...): compiles the files into the library of this folder of src/, which serves them.
 function(web_page folder)
@@ -84,6 +83,7 @@ function(simulator name folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   list(FILTER sources EXCLUDE REGEX "_(test|main)\\.cc$")
   add_library(starling_world STATIC ${sources})
+  set_target_properties(starling_world PROPERTIES UNITY_BUILD_BATCH_SIZE 24)  # As one unit, it needs over 2 GB.
   target_link_libraries(starling_world PUBLIC starling_testing ${LOWER_LAYERS})
   add_executable(${name} ${folder}/sim_main.cc)
   optimise_less(${name})
@@ -91,11 +91,22 @@ function(simulator name folder)
   use_jemalloc(${name})
   # Failing tests print a command line that replays them. This checks that such a command works.
   add_test(NAME sim.replay COMMAND ${name} --seed 1 --nodes 3)
-  set_tests_properties(sim.replay PROPERTIES LABELS sim TIMEOUT 300)
+  add_test(NAME sim.random COMMAND ${name} --seed 1 --runs 10)
+  set_tests_properties(sim.replay sim.random PROPERTIES LABELS sim TIMEOUT 1800 PROCESSORS ${one_core})
 endfunction()
 
-# suite(NAME): makes one program for tests/NAME, and one ctest for each file in it, so that the files run in parallel
-# and a failure names its file. Cases of the doctest suite "long" are left to tools/dev soak.
+# test_each_file(NAME FILE...): adds one ctest for each of these files of starling_<NAME>_test, so that the files run in
+# parallel and a failure names its file. Cases of the doctest suite "long" are left to tools/dev soak.
+function(test_each_file name)
+  foreach(test IN LISTS ARGN)
+    get_filename_component(file ${test} NAME)
+    string(REPLACE "_test.cc" "" short ${file})
+    add_test(NAME ${name}.${short} COMMAND starling_${name}_test --source-file=*/${file} --test-suite-exclude=long)
+    set_tests_properties(${name}.${short} PROPERTIES LABELS ${name} TIMEOUT 1800 PROCESSORS ${one_core})
+  endforeach()
+endfunction()
+
+# suite(NAME): makes the test program of tests/NAME.
 function(suite name)
   file(GLOB tests CONFIGURE_DEPENDS tests/${name}/*_test.cc tests/${name}/*/*_test.cc)
   add_executable(starling_${name}_test ${tests})
@@ -105,12 +116,7 @@ function(suite name)
   optimise_less(starling_${name}_test)
   use_jemalloc(starling_${name}_test)
   add_custom_target(${name}_tests DEPENDS starling_${name}_test)
-  foreach(test IN LISTS tests)
-    get_filename_component(file ${test} NAME)
-    string(REPLACE "_test.cc" "" short ${file})
-    add_test(NAME ${name}.${short} COMMAND starling_${name}_test --source-file=*/${file} --test-suite-exclude=long)
-    set_tests_properties(${name}.${short} PROPERTIES LABELS ${name} TIMEOUT 1800 PROCESSORS ${one_core})
-  endforeach()
+  test_each_file(${name} ${tests})
 endfunction()
 
 # bounded_model(FOLDER): makes the test program of the model. It searches, so it is optimised.
@@ -120,13 +126,18 @@ function(bounded_model folder)
   target_link_libraries(starling_model_test PRIVATE
     starling_testing starling_node)
   use_jemalloc(starling_model_test)
-  add_test(NAME model.small COMMAND starling_model_test -sfe=*/guards_test.cc -tc=*small*)
-  add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small* -tse=long)
-  add_test(NAME model.guards COMMAND starling_model_test -sf=*/guards_test.cc)
-  set_tests_properties(model.small model.long model.guards PROPERTIES
-    LABELS model TIMEOUT 1800 PROCESSORS ${one_core})
-  # It is the longest test, so it begins first. It then yields to the real nodes and to the compiler.
-  set_tests_properties(model.small PROPERTIES COST 100 TIMEOUT 3000)
+  list(FILTER sources INCLUDE REGEX "_test\\.cc$")
+  test_each_file(model ${sources})
+endfunction()
+
+# slow(TEST...): leaves these tests to "tools/dev test all". The first one begins first, so name the longest first.
+function(slow)
+  list(LENGTH ARGN cost)
+  foreach(test IN LISTS ARGN)
+    set_property(TEST ${test} APPEND PROPERTY LABELS slow)
+    set_property(TEST ${test} PROPERTY COST ${cost})
+    math(EXPR cost "${cost} - 1")
+  endforeach()
 endfunction()
 
 # mutants(SCRIPT PATTERN...): makes starling_mutants_test, on request, from these tests and from src/replica as SCRIPT
@@ -145,11 +156,12 @@ function(mutants script)
   add_test(NAME mutants.apply COMMAND python3 ${CMAKE_SOURCE_DIR}/${script})
 endfunction()
 
-# real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
-# for events and use little of a core. BUSY tests put load on their nodes. All run beside others, and therefore untimed
-# (tools/harness/timing.py). The programs rot_value and forge_documents let a test change a stopped store.
+# real_processes(FOLDER QUICK TEST... BUSY TEST...): adds tests that start real nodes, each test in its own network. All
+# but the QUICK ones are left to "tools/dev test all". Most of them wait for events and use little of a core. BUSY tests
+# put load on their nodes. All run beside others, and therefore untimed (tools/harness/timing.py). The programs
+# rot_value and forge_documents let a test change a stopped store.
 function(real_processes folder)
-  cmake_parse_arguments(PARSE_ARGV 1 these "" "" BUSY)
+  cmake_parse_arguments(PARSE_ARGV 1 these "" "" "QUICK;BUSY")
   foreach(program rot_value forge_documents)
     add_executable(${program} tests/support/${program}.cc)
     target_link_libraries(${program} PRIVATE ${LOWER_LAYERS})
@@ -158,14 +170,17 @@ function(real_processes folder)
   foreach(test IN LISTS tests)
     get_filename_component(short ${test} NAME_WE)
     string(REGEX REPLACE "^test_" "" short ${short})
-    set(places 1)
+    set(slots 1)
     if(short IN_LIST these_BUSY)
-      set(places ${one_core})
+      set(slots ${one_core})
     endif()
     add_test(NAME e2e.${short} COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/harness/isolate.py -- python3 ${test})
     set_tests_properties(e2e.${short} PROPERTIES
-      LABELS e2e PROCESSORS ${places} TIMEOUT 1800
+      LABELS e2e PROCESSORS ${slots} TIMEOUT 1800
       ENVIRONMENT "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${CMAKE_SOURCE_DIR}/tools/harness;STARLING_UNTIMED=1;PYTHONDONTWRITEBYTECODE=1")
+    if(NOT short IN_LIST these_QUICK)
+      slow(e2e.${short})
+    endif()
   endforeach()
 endfunction()
 
@@ -189,10 +204,10 @@ function(chaos folder daemon main)
   set(environment "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONDONTWRITEBYTECODE=1")
   foreach(test checker health month types)
     add_test(NAME chaos.${test} COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/test_${test}.py)
-    set_tests_properties(chaos.${test} PROPERTIES LABELS unit ENVIRONMENT "${environment}")
+    set_tests_properties(chaos.${test} PROPERTIES LABELS chaos ENVIRONMENT "${environment}")
   endforeach()
   add_test(NAME chaos.field COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/field_check.py)
-  set_tests_properties(chaos.field PROPERTIES LABELS chaos TIMEOUT 900 ENVIRONMENT "${environment}")
+  set_tests_properties(chaos.field PROPERTIES LABELS "e2e;slow" TIMEOUT 900 ENVIRONMENT "${environment}")
 endfunction()
 
 # source_rules(SCRIPT): adds SCRIPT, which tests that each rule for sources can fail.

@@ -4,16 +4,29 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-# Assertions stay on in every build, so NDEBUG is not set. Line tables (-g1) are enough for a backtrace and take a third
-# of the size of full debug information.
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
-set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1")
-
 option(STARLING_JEMALLOC "Link the daemon with jemalloc; off for sanitizers" ON)
 option(STARLING_FUZZ "Count edges for libFuzzer, and lines for llvm-cov" OFF)
 option(STARLING_FOR_RELEASE "Link libraries of which little is used into the programs (tools/release)" OFF)
 set(STARLING_SANITIZE "" CACHE STRING "Sanitizers of clang, comma separated")
 set(STARLING_ROCKSDB "" CACHE FILEPATH "An archive made by deploy/toolchain/rocksdb; empty: Debian's debug build")
+
+# Whatever is measured or shipped links a release build of RocksDB, and gets -O2. Line tables (-g1) are enough for a
+# backtrace and take a third of the size of full debug information.
+#
+# The quick build, with Debian's RocksDB, is for trying out and for tests. It gets -O1 without its four slowest passes,
+# which compiles in three fifths of the time; see "Build time" in tools/README.md.
+#
+# Assertions stay on in every build, so NDEBUG is not set.
+if(STARLING_ROCKSDB OR STARLING_SANITIZE)
+  set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
+else()
+  set(is_quick_build ON)
+  string(JOIN " " CMAKE_CXX_FLAGS_RELWITHDEBINFO
+    -O1 -fno-inline-functions-called-once -fno-ipa-modref -fno-tree-dominator-opts -fno-tree-pta
+    -pipe --param=ggc-min-heapsize=1000000  # In kB. Most units then need no garbage collection.
+    # Without those passes, these warn about code that cannot be reached.
+    -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
+endif()
 
 find_program(CCACHE ccache)
 if(CCACHE)
@@ -41,14 +54,44 @@ if(STARLING_SANITIZE)
   include(${CMAKE_CURRENT_LIST_DIR}/sanitizers.cmake)
 endif()
 
-# optimise_less(TARGET...): for code that runs rarely or briefly. It compiles in half the time; in a release it is small instead.
+# optimise_less(TARGET...): for code that runs rarely or briefly. It compiles sooner; in a release it is small instead.
 function(optimise_less)
-  foreach(target IN LISTS ARGN)
-    if(STARLING_SANITIZE)
-      target_compile_options(${target} PRIVATE -O0)
-    else()
-      target_compile_options(${target} PRIVATE $<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-Os,-Og>)
+  if(STARLING_SANITIZE)
+    set(level -O0)
+  elseif(STARLING_FOR_RELEASE)
+    set(level -Os)
+  else()
+    set(level -Og)
+  endif()
+  set_property(TARGET ${ARGN} APPEND PROPERTY COMPILE_OPTIONS ${level})
+endfunction()
+
+# precompile_standard_headers(): lets the libraries and programs defined so far share precompiled headers, which saves
+# one to two seconds per unit. Each level of optimisation gets its own: clang insists on that, and g++ would silently
+# optimise at the level of the header.
+function(precompile_standard_headers)
+  # Some libraries add these options, and all users of a header must agree on them.
+  set(common -pthread -D_FILE_OFFSET_BITS=64)
+  file(CONFIGURE OUTPUT generated/headers.cc CONTENT "")
+  get_directory_property(targets BUILDSYSTEM_TARGETS)
+  foreach(target IN LISTS targets)
+    get_target_property(kind ${target} TYPE)
+    if(NOT kind MATCHES "STATIC_LIBRARY|EXECUTABLE")
+      continue()
     endif()
+    get_target_property(level ${target} COMPILE_OPTIONS)
+    list(FILTER level INCLUDE REGEX "^-O")
+    set(headers starling_headers${level})
+    if(NOT TARGET ${headers})
+      add_library(${headers} OBJECT ${CMAKE_BINARY_DIR}/generated/headers.cc)
+      target_precompile_headers(${headers} PRIVATE <algorithm> <array> <bitset> <chrono> <deque> <expected> <filesystem>
+        <format> <functional> <list> <map> <memory> <optional> <ranges> <set> <span> <string> <variant> <vector>)
+      # ccache needs the header without timestamps.
+      target_compile_options(${headers} PRIVATE ${level} ${common}
+        "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+    endif()
+    target_compile_options(${target} PRIVATE ${common})
+    target_precompile_headers(${target} REUSE_FROM ${headers})
   endforeach()
 endfunction()
 

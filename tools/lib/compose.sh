@@ -82,10 +82,10 @@ step_client_image() {
   slowly "building an image with redis-cli" "$top/build/log/client-image.log" build_image starling/client:1 "$context"
 }
 
-build_image() { # build_image NAME CONTEXT: with the package sources of this host, on $base.
-  docker build -t "$1" --build-arg BASE="$base" \
+build_image() { # build_image NAME [OPTION...] CONTEXT: with the package sources of this host, on $base.
+  docker build --build-arg BASE="$base" \
     --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
-    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$2"
+    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" -t "$@"
 }
 
 verb_image() {
@@ -96,11 +96,28 @@ verb_image() {
     printf "%s, %.0f MB", substr($1, 8, 12), $2 / 1000000 }')"
 }
 
-# Makes the runtime image from what step_prepare_image has collected.
+image_context=$top/build/image
+
+build_runtime_image() { # build_runtime_image NAME [OPTION...]
+  mkdir -p "$image_context"
+  cp "$top/deploy/toolchain/install" "$top/deploy/compose/Dockerfile" "$top/deploy/compose/packages" "$image_context" &&
+    build_image "$@" "$image_context"
+}
+
+# As choose_way. Installing the toolchain leaves a processor idle, so this also builds the part of the runtime image that
+# needs no programs. If that fails, make_image tries again and reports why.
+choose_way_with_runtime_image() {
+  if [ -z "$(why_no_compose)" ] && ! has_image starling:libraries && base=$(base_image); then
+    build_runtime_image starling:libraries --target libraries > "$top/build/log/runtime-libraries.log" 2>&1 < /dev/null &
+  fi
+  choose_way
+  wait
+}
+
+# Makes the runtime image with the programs that step_prepare_image has put into its context.
 make_image() {
   base=$(base_image) || return 1
-  slowly "building the runtime image on $base" "$top/build/log/runtime-image.log" \
-    build_image starling:dev "$top/build/image" || return
+  slowly "building the runtime image on $base" "$top/build/log/runtime-image.log" build_runtime_image starling:dev || return
   for litter in $(unnamed_images); do
     docker image rm "$litter" > /dev/null 2>&1 || true # A container may still use it.
   done

@@ -10,6 +10,7 @@ soak_parts() {
 model      computing  10  new random walks through the delete model
 mutants    computing   2  verify that the checkers catch the bugs injected by tests/support/mutants.py
 properties computing   5  property tests for codecs, merges and the index, with new inputs
+units      computing   5  the large unit tests under ASan and UBSan
 power      computing  30  a power loss at every step of 200 store workloads
 scenes     computing  15  simulations of 1,250 hosts, two cluster halves merging, and a full day
 large      computing  15  random simulations of 9 to 100 hosts
@@ -32,6 +33,7 @@ clients    daemons    10  libraries, job queues and servers that use Redis; Kube
 valkey     daemons     5  the Valkey test suite
 crash      daemons    10  200 kills under load
 counters   daemons    10  1,000 restarts of a host that increments a counter while a member is offline
+sizes      daemons    10  end-to-end tests that the gate runs at a smaller size, at their full size
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
@@ -60,6 +62,7 @@ soak_steps() {
       echo "RC_PARAMS='seed=$seed max_success=2000' tools/dev test unit wire resp"
       echo "RC_PARAMS=seed=$seed tools/dev test suite property -sfe='*/power_test.cc'"
       ;;
+    units) echo "tools/dev test unit node && tools/dev run -- build/debug/bin/starling_node_test --test-suite=large" ;;
     power)
       seq -w 0 199 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=1 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"
@@ -90,6 +93,10 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small --minutes $(each "$2" 1.6)}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
+    sizes)
+      printf 'tools/dev test e2e %s\n' "against_redis --commands 100000 --seed $seed" "hostile --seconds 60 --seed $seed" \
+        'healthy_load --seconds 30' 'power_loss --cuts 10' 'wait --times 10' 'purge --keys 20000' | shuffled
+      ;;
     counters) echo "tools/dev test e2e counters --restarts $(times_over "$2" 100)" ;;
     streams) echo "tools/dev test e2e streams --entries 100000" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
@@ -177,6 +184,7 @@ build_for_soak() {
   ! parts_of . | grep -q '^properties ' || slowly "building unit tests" "$results/build.log" tools/dev test unit wire resp
   parts_of . | while read -r part _; do
     case $part in
+      units) ;; # Its step builds the tests.
       model) echo release starling_model_test ;;
       mutants) echo release starling_mutants_test ;;
       power | properties) echo release starling_property_test ;;

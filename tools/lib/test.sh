@@ -1,4 +1,4 @@
-# The verb "test": the quick tier, the gate, and single tests. tests/README.md says what belongs into which tier.
+# The verb "test": its two levels, the quick check while editing, and single tests. See tests/README.md.
 
 verb_test() {
   cd "$top" || exit
@@ -8,7 +8,7 @@ verb_test() {
   case $kind in
     quick | unit | e2e | suite | clients | manifests | valkey) "test_$kind" "$@" ;;
     *) give_up "unknown test '$kind'; run tools/dev test, or add one of:" \
-      "  quick, unit, e2e, suite, clients, manifests, valkey, kubernetes, release" ;;
+      "  all, quick, unit, e2e, suite, clients, manifests, valkey, kubernetes, release" ;;
   esac
 }
 
@@ -63,58 +63,75 @@ quick_others() {
     slowly "20 simulations" "$top/build/log/sim.log" build/release/bin/starling_sim --seed 1 --runs 20
 }
 
-# ---- the gate
+# ---- the two levels
 
-# Runs outside the build environment, because the chaos plan needs the container engine.
-verb_gate() {
+# These two run outside the build environment, because the chaos plan needs the container engine.
+verb_test_basic() { run_levels first_level; }
+verb_test_all() {
+  [ $# -eq 0 ] || give_up "\"test all\" takes no arguments"
+  run_levels first_level second_level
+}
+
+run_levels() { # run_levels FUNCTION...: stops at the first one that fails.
   cd "$top" || exit
   begin_stages
   rm -f build/log/test-*.log build/log/failed
-  if inside step prepare_gate && together gate_tests gate_chaos; then
-    tell_stages
-    echo "chaos: $(tail -n 1 build/log/test-chaos.log)"
-    echo "tests: $(cat build/log/test-*.log | awk '/ 0 tests failed out of/ { passed += $NF } END { print passed }') passed, 0 failed"
-  else
+  choose_way_with_runtime_image
+  for level; do
+    "$level" && continue
     tell_stages
     cat build/log/failed >&2
     say "test failed in: $(sed -n 's/^FAILED //p' build/log/failed | tr '\n' ';' | sed 's/;$//; s/;/, /g')"
     return 1
-  fi
+  done
+  tell_stages
+  echo "chaos: $(tail -n 1 build/log/test-chaos.log)"
+  echo "tests: $(cat build/log/test-*.log | awk '/ 0 tests failed out of/ { passed += $NF } END { print passed }') passed, 0 failed"
 }
-
-gate_tests() { inside step gate; }
-gate_chaos() { slowly "a short chaos plan" "$top/build/log/test-chaos.log" "$top/tools/dev" chaos short; }
 
 e2e_programs="starlingd starling starlingd_next rot_value forge_documents"
 # shellcheck disable=SC2086  # A list of words.
 build_for_e2e() { build_stage "building daemon and client" "$chosen" $e2e_programs; }
 
-step_prepare_gate() { together check_sources build_for_e2e; }
+# Tests of real nodes mostly wait, so other work runs beside them. Its priority is only a little lower than theirs,
+# because it must not starve on a machine that is busy with other things.
+in_background() { CMAKE_BUILD_PARALLEL_LEVEL="${JOBS:-$(nproc)}" nice -n 5 "$top/tools/dev" step "$1"; }
 
-# Tests of real nodes mostly wait. So all others are compiled and run beside them, at a low priority.
-# Unit tests come after them: some use real sockets, whose timeouts a starved process misses.
-step_gate() { together gate_e2e_and_units gate_others; }
-gate_e2e_and_units() {
-  together gate_e2e && e2e_status=0 || e2e_status=1
-  test_unit && return "$e2e_status"
-}
-gate_others() { nice -n 15 "$top/tools/dev" step gate_compiled; }
-step_gate_compiled() {
-  export CMAKE_BUILD_PARALLEL_LEVEL="${JOBS:-$(nproc)}"
-  together gate_suites build_units
-}
+# The first level uses the build of "up", and adds only the tests to it.
+first_level() { inside step prepare_tests && together basic_tests short_chaos; }
 
-gate_e2e() {
+step_prepare_tests() { together check_sources build_for_e2e && step_prepare_image; }
+
+basic_tests() { inside step basic_tests; }
+step_basic_tests() { together basic_e2e basic_suites; }
+basic_e2e() { test_stage "end-to-end tests" release -L e2e -LE slow; }
+basic_suites() {
+  in_background build_suites && test_stage "unit, property, model and simulator tests" release -LE 'e2e|slow'
+}
+step_build_suites() { build_stage "building the tests" release all unit_tests; }
+
+# Unlike "tools/dev chaos", this builds nothing, so it need not wait for the lock that the build of the tests holds.
+short_chaos() {
+  field=$(field_of_chaos short) among=
+  if [ "$field" = compose ]; then
+    make_image || return
+    among=_composed
+  fi
+  slowly "a short chaos plan" "$top/build/log/test-chaos.log" "enter$among" "$top/tools/dev" step short_chaos "$field"
+}
+step_short_chaos() { run_chaos short --field "$1"; }
+
+second_level() { inside step slow_tests; }
+step_slow_tests() { together slow_e2e sanitized_units slow_suites; }
+slow_e2e() {
   need_packages_of tests/e2e/test_*.py
   fetch
-  test_stage "end-to-end tests" release -L 'e2e|chaos'
+  test_stage "slow end-to-end tests" release -L e2e -L slow
 }
-
-gate_suites() {
-  build_stage "building the suites" release all && test_stage "simulations, model and properties" release -LE 'unit|e2e|chaos'
-}
-
-build_units() { build_stage "building the unit tests" debug unit_tests; }
+sanitized_units() { in_background build_units && test_unit; }
+step_build_units() { build_stage "building with sanitizers" debug unit_tests; }
+slow_suites() { in_background slow_suites; }
+step_slow_suites() { test_stage "long simulations and model searches" release -L slow -LE e2e; }
 
 # Runs more tests at a time than there are processors, because those of real nodes mostly wait. programs.cmake sets
 # how much of the machine each test uses.
@@ -122,7 +139,7 @@ test_stage() { # test_stage WHAT PRESET CTEST_OPTION...
   what=$1 preset=$2
   shift 2
   log=$top/build/log/test-$(printf %s "$what" | tr -s ', ' -).log
-  slowly "$what" "$log" isolated ctest --preset "$preset" "$@" -j "${JOBS:-$(($(nproc) * 4))}"
+  slowly "$what" "$log" isolated ctest --preset "$preset" "$@" -j $((${JOBS:-$(nproc)} * 8))
 }
 
 # ---- single tests
@@ -137,7 +154,7 @@ test_unit() { # test_unit [DIR...]: folders of src/, or "cli" for the command li
   export UBSAN_OPTIONS=print_stacktrace=1
   # shellcheck disable=SC2086  # A list of words.
   build_stage "building with sanitizers" debug ${targets:-unit_tests} &&
-    test_stage "unit tests" debug -L unit -R "${names:-.}" && say "unit tests: $(grep 'tests failed out of' "$log")"
+    test_stage "unit tests with sanitizers" debug -L unit -R "${names:-.}" && say "unit tests: $(grep 'tests failed out of' "$log")"
 }
 
 e2e_names() { ls "$top/tests/e2e" | sed -n 's/^test_\(.*\)\.py$/\1/p'; }

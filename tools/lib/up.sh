@@ -11,6 +11,7 @@ verb_up() {
     --assurance) story=assurance ;;
     *) give_up "unknown option '$*'; run tools/dev up, or tools/dev up --assurance" ;;
   esac
+  choose_way_with_runtime_image
   down_quietly
   mkdir -p "$up_folder"
   enter "$top/tools/dev" step prepare_up

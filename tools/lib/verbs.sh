@@ -13,7 +13,8 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   release [--packages LIST] build the release files for amd64 and arm64 in build/dist; pass the
                             build-packages.txt of an earlier build to reproduce it exactly
   test quick                run tidy, the unit tests for changed directories, and 20 simulations
-  test                      run the tests required for a merge (about 47 minutes on two cores after "up")
+  test                      run tests of every kind on the build of "up" (5 to 6 minutes on two cores)
+  test all                  also run the sanitizers and the slow tests, as required for a merge
   soak [PART...]            run the long tests with new seeds and print a summary
                             (--minutes N, --seed N, --list)
   test unit [DIR...]        run the unit tests of all or some directories in src/, with sanitizers
@@ -88,7 +89,7 @@ need_rocksdb() {
     env APT_OPTIONS="${STARLING_APT_OPTIONS:-}" "$@" sh "$toolchain/rocksdb" "$archive" "$flags"
 }
 
-# Switches build/release from Debian's RocksDB to the release build, until the next "clean".
+# Switches build/release from Debian's RocksDB and -O1 to the release build and -O2, until the next "clean".
 step_release_rocksdb() {
   rocksdb=$top/build/rocksdb/$(dpkg-query -W librocksdb-dev | cat - "$toolchain/rocksdb" | sha256sum | cut -c 1-12).a
   need_rocksdb "(once, about 3 minutes on two cores)" "$rocksdb" -O2 || return
@@ -161,17 +162,19 @@ fetch() { # Downloads the files of the demonstration now, because it later runs 
 }
 
 step_prepare_up() {
-  step_prepare_image
+  together step_prepare_image fetch || return
   if grep -qx 'STARLING_ROCKSDB:FILEPATH=' "$top/build/release/CMakeCache.txt"; then
-    say "to save several minutes, this build uses Debian's RocksDB, which makes writes slower;"
-    say "tools/dev bench, image, package and release compile an optimised RocksDB instead"
+    say "to save several minutes, this build is less optimised and uses Debian's RocksDB, so it is slower than a release;"
+    say "tools/dev bench, image, package and release make a fully optimised build instead"
   fi
-  fetch
 }
 
 step_prepare_image() {
-  build_stage "building daemon and client" release starlingd starling
-  sh "$top/deploy/compose/collect" "$top" "$top/build/image"
+  build_stage "building daemon and client" release starlingd starling || return
+  mkdir -p "$image_context/bin"
+  for program in starlingd starling; do
+    strip -o "$image_context/bin/$program" "$top/build/release/bin/$program" && chmod 755 "$image_context/bin/$program" || return
+  done
 }
 
 step_show_up() {
@@ -221,6 +224,10 @@ field_of_chaos() {
 
 verb_chaos() {
   [ -z "$(field_of_chaos "$@")" ] || build_stage "building" "$chosen" starlingd starling starlingd_next
+  run_chaos "$@"
+}
+
+run_chaos() {
   cd "$top" || exit
   PYTHONDONTWRITEBYTECODE=1
   export PYTHONDONTWRITEBYTECODE

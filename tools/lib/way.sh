@@ -70,9 +70,7 @@ ensure_image() {
   if ! has_image "$image"; then
     base=$(base_image) || exit $?
     slowly "installing the $toolset tools on $base" "$top/build/log/image.log" \
-      docker build -t "$image" --target "$toolset" --build-arg BASE="$base" \
-      --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
-      --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$toolchain" || exit 2
+      build_image "$image" --target "$toolset" "$toolchain" || exit 2
   fi
   exec 9>&-
 }

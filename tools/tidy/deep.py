@@ -8,17 +8,25 @@ import concurrent.futures, json, os, pathlib, re, subprocess, sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build/release"
+DATABASE = BUILD / "clang-tidy"
+
+sys.dont_write_bytecode = True
+sys.path.append(str(ROOT / "tools/cmake"))
+from compile_commands import for_clang  # noqa: E402
 
 
 def units_of(folders):
+    """Returns the units of these folders, and writes their commands to DATABASE."""
     targets = {f"starling_{folder}.dir" for folder in folders} | ({"starlingd.dir"} if "app" in folders else set())
     entries = json.loads((BUILD / "compile_commands.json").read_text())
+    DATABASE.mkdir(exist_ok=True)
+    (DATABASE / "compile_commands.json").write_text(json.dumps([for_clang(entry) for entry in entries]))
     return [entry["file"] for entry in entries if targets & set(entry["output"].split("/"))]
 
 
 def findings_in(unit):
     # The flags are those of g++, so clang's own warnings are off.
-    run = subprocess.run(["clang-tidy", "--quiet", "-p", BUILD, "--extra-arg=-w", unit], capture_output=True, text=True)
+    run = subprocess.run(["clang-tidy", "--quiet", "-p", DATABASE, "--extra-arg=-w", unit], capture_output=True, text=True)
     found = re.findall(r"^.+:\d+:\d+: error: .*", run.stdout, re.M)
     return found if found or run.returncode == 0 else [f"{unit}: clang-tidy failed: {run.stdout}{run.stderr}"]
 

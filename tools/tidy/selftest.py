@@ -148,7 +148,10 @@ def calls_go_down_only(scratch):
         "CMakeLists.txt": """
             cmake_minimum_required(VERSION 3.31)
             project(planted CXX)
-            set(one_core 1)
+            set(half_core 1)
+            set(IS_PURE ON)
+            function(optimise_less)
+            endfunction()
             include(layers.cmake)
             add_library(starling_testing STATIC tests/unit/main.cc)
             layer(core)

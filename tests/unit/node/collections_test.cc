@@ -436,7 +436,8 @@ TEST_CASE("SET replaces the increments that its host had seen, and no others") {
   hosts.expect_empty_stores();
 }
 
-TEST_CASE("DEL takes more shares than one call may change, and none that arrive after it") {
+TEST_CASE("DEL takes more shares than one call may change, and none that arrive after it" *
+          doctest::test_suite("large")) {
   Hosts hosts;
   hosts.partition();
   const auto one = Decimal::from_integer(1);

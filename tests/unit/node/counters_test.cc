@@ -94,7 +94,8 @@ using Counts = std::vector<std::size_t>;
 
 }
 
-TEST_CASE("a counter keeps one record through 1,000 restarts while a member is away") {
+TEST_CASE("a counter keeps one record through 1,000 restarts while a member is away" *
+          doctest::test_suite("large")) {
   auto type = Type::string;
   SUBCASE("a string") {}
   SUBCASE("a field") { type = Type::hash; }

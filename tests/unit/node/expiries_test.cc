@@ -276,7 +276,8 @@ TEST_CASE("an end that a peer tells of too late is told when it comes") {
   CHECK(events_of(pair.b, "key") == only_expired);
 }
 
-TEST_CASE("many keys that end together are all told, before they are purged") {
+TEST_CASE("many keys that end together are all told, before they are purged" *
+          doctest::test_suite("large")) {
   Host host;
   constexpr std::size_t keys = 20'000;
   for (std::size_t i = 0; i < keys; ++i) set_for(host, "key " + std::to_string(i), 60'000);
