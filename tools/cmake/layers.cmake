@@ -50,7 +50,7 @@ endfunction()
 
 # unit_test(NAME SOURCE...): makes the program starling_<NAME>_test and the test unit.<NAME>. All unit tests run with
 # sanitizers. Those of the pure layers (IS_PURE) also run without, on the objects of the daemon. Cases of the doctest
-# suite "large" take a second, but a minute with sanitizers, so only tools/dev soak runs them that way.
+# suite "large" take about forty times as long with sanitizers, so only tools/dev soak runs them that way.
 function(unit_test name)
   set(program starling_${name}_test)
   add_executable(${program} EXCLUDE_FROM_ALL ${ARGN})
@@ -63,7 +63,7 @@ function(unit_test name)
   else()
     return()  # The target exists for editors.
   endif()
-  set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${half_core})
+  set_tests_properties(unit.${name} PROPERTIES LABELS unit PROCESSORS ${one_core})
   add_dependencies(unit_tests ${program})
 endfunction()
 

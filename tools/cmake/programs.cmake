@@ -3,7 +3,6 @@
 # ctest runs eight tests per processor at a time, because tests with real nodes mostly wait. PROCESSORS says how many of
 # these slots a test takes. A test that uses a whole core takes eight.
 set(one_core 8)
-set(half_core 4)
 
 # web_page(FOLDER FILE...): compiles the files into the library of this folder of src/, which serves them.
 function(web_page folder)

@@ -148,7 +148,7 @@ def calls_go_down_only(scratch):
         "CMakeLists.txt": """
             cmake_minimum_required(VERSION 3.31)
             project(planted CXX)
-            set(half_core 1)
+            set(one_core 1)
             set(IS_PURE ON)
             function(optimise_less)
             endfunction()
