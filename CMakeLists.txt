@@ -5,7 +5,7 @@ include(tools/cmake/programs.cmake)
 include(tools/cmake/layers.cmake)
 
 # The layers of src/, lowest first. A folder includes lower layers only, never a neighbour.
-set(IS_PURE ON)
+set(IS_PURE ON)  # The unit tests of these layers also run without sanitizers; see unit_test().
 layer(core)
 layer(merkle pacing ports stability)
 layer(types)
@@ -49,10 +49,10 @@ optimise_less(starling_config)
 if(NOT STARLING_SANITIZE)
   optimise_less(starling_admin starling_anchors starling_observe starling_views)
 endif()
-if(STARLING_FOR_RELEASE)  # Other builds optimise these fully, for the simulator.
+if(STARLING_FOR_RELEASE)  # Other builds optimise these more, for the simulator.
   optimise_less(starling_diff starling_identity starling_membership starling_policy)
 endif()
-if(is_quick_build)  # The simulator spends no time in these.
+if(is_quick_build)  # The simulator spends little time in these.
   optimise_less(starling_app starling_identity starling_net starling_resp)
 endif()
 

@@ -4,6 +4,7 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+
 option(STARLING_JEMALLOC "Link the daemon with jemalloc; off for sanitizers" ON)
 option(STARLING_FUZZ "Count edges for libFuzzer, and lines for llvm-cov" OFF)
 option(STARLING_FOR_RELEASE "Link libraries of which little is used into the programs (tools/release)" OFF)
@@ -67,8 +68,8 @@ function(optimise_less)
 endfunction()
 
 # precompile_standard_headers(): lets the libraries and programs defined so far share precompiled headers, which saves
-# one to two seconds per unit. Each level of optimisation gets its own: clang insists on that, and g++ would silently
-# optimise at the level of the header.
+# one to two seconds per unit. Each level of optimisation gets its own: clang insists on that, and g++ takes a fifth longer
+# with the header of another level.
 function(precompile_standard_headers)
   # Some libraries add these options, and all users of a header must agree on them.
   set(common -pthread -D_FILE_OFFSET_BITS=64)
