@@ -413,6 +413,8 @@ struct Hello {
   # `cluster`. Answered by a Welcome, which ends the stream.
   isProbe @18 :Bool;
   # With tokenProof, requests a report instead of membership.
+  wantsSignature @19 :Bool;
+  # With isProbe, also requests Welcome.tokenSignature. Release 0.4 ignores it.
 }
 
 struct Welcome {
@@ -434,5 +436,9 @@ struct Welcome {
   # The answer to a probe, instead of secret, roster and voucher: whether the sender is a member or
   # waits for a cluster. At most 24 KiB.
   tokenSignature @7 :Data;
-  # With a voucher: the sender's signature with the token, if its settings contain that token.
+  # The sender's signature of both node keys with the token, if its settings contain that token and
+  # its membership is confirmed (src/identity/README.md). Sent with a voucher, or with a report on
+  # request.
+  isUnconfirmed @8 :Bool;
+  # With a voucher: the sender's membership is not confirmed, so the receiver's is not either.
 }

@@ -232,6 +232,7 @@ wire::Hello Assembly::Impl::hello() const {
 void Assembly::Impl::make_node() {
   auto options = configuration.node_options(secure_peers->credentials());
   options.run_seed = prng.fork("runs").next();
+  options.mark_seed = draw_entropy();
   options.address = address.announced();
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, data_dir.store(),
                                       prng.fork("node"));
@@ -539,6 +540,7 @@ void Assembly::Impl::write_audit() {
 node::Status Assembly::Impl::status() const {
   auto status = node->status(loop.now());
   status.join_obstacle = seeds->obstacle();
+  status.denying_seed = seeds->denying_seed();
   return status;
 }
 

@@ -24,7 +24,7 @@ std::size_t Configuration::silent_connections_max() const {
 node::NodeOptions Configuration::node_options(const Credentials& credentials) const {
   node::NodeOptions options;
   options.name = settings_.name;
-  const auto& [id, key, secret, vouchers, invitation, restored_from] = credentials;
+  const auto& [id, key, secret, vouchers, invitation, restored_from, admission] = credentials;
   options.id = id;
   options.invitation = invitation;
   options.key = key.hash();

@@ -10,11 +10,39 @@ namespace {
 constexpr auto voucher_use = "starling/voucher/v2";
 constexpr std::size_t voucher_head_bytes = voucher_bytes - public_key_bytes - signature_bytes;
 
+// The two numbers in the head are the token and the count of expulsions. The digest takes the place
+// that the kind leaves unused, which release 0.4 ignores.
+core::Bytes head_of(const VoucherTerms& terms) {
+  const auto& [count, digest] = terms.expulsions;
+  const bool is_token = terms.kind == VoucherKind::token;
+  return core::little_endian(terms.signer.value) +
+         core::little_endian(is_token ? terms.token : digest) +
+         core::little_endian(is_token ? digest : count) + static_cast<char>(terms.kind);
+}
+
+VoucherTerms terms_of(core::BytesView head, core::BytesView key) {
+  const auto kind = static_cast<VoucherKind>(head.back());
+  const core::NodeId signer{core::little_endian_at(head, 0)};
+  const auto first = core::little_endian_at(head, 8);
+  const auto second = core::little_endian_at(head, 16);
+  if (kind == VoucherKind::token)
+    return {kind, signer, core::Bytes{key}, {.digest = second}, first};
+  return {kind, signer, core::Bytes{key}, {.count = second, .digest = first}};
+}
+
+// A member that has missed an expulsion still trusts the expelled host, which can give it a token
+// of its own, or forged expulsions that raise its count. Only equal digests rule that out.
+bool may_have_missed_expulsion(const VoucherTerms& voucher, const KnownExpulsions& ours) {
+  if (ours.count == 0) return false;
+  if (voucher.expulsions.digest != 0) return voucher.expulsions.digest != ours.digest;
+  // The signer ran release 0.4.
+  return voucher.kind == VoucherKind::invitation && voucher.expulsions.count < ours.count;
+}
+
 }
 
 core::Result<core::Bytes> make_voucher(const NodeKey& signer_key, const VoucherTerms& terms) {
-  const auto head = core::little_endian(terms.signer.value) + core::little_endian(terms.token) +
-                    core::little_endian(terms.expulsions) + static_cast<char>(terms.kind);
+  const auto head = head_of(terms);
   const auto signature = signer_key.sign(head + terms.key, voucher_use);
   if (!signature) return signature;
   return head + signer_key.public_key() + *signature;
@@ -28,12 +56,7 @@ core::Result<Voucher> first_voucher(core::BytesView chain, core::BytesView key) 
   const auto signature = chain.substr(head.size() + public_key.size(), signature_bytes);
   if (!is_signed_by(public_key, core::Bytes{head}.append(key), voucher_use, signature))
     return core::fail(core::Errc::refused, "its voucher is for another key");
-  return Voucher{{.kind = static_cast<VoucherKind>(head.back()),
-                  .signer = core::NodeId{core::little_endian_at(head, 0)},
-                  .key = core::Bytes{key},
-                  .expulsions = core::little_endian_at(head, 16),
-                  .token = core::little_endian_at(head, 8)},
-                 hash_of_key(public_key)};
+  return Voucher{terms_of(head, key), hash_of_key(public_key)};
 }
 
 VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFacts& facts) {
@@ -52,10 +75,11 @@ VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFa
       if (facts.is_signer_removed) return removed;
       return can_admit ? admits : needs_earlier;
     // A thief could collect the next two kinds, and use them after its expulsion.
-    case VoucherKind::invitation:
-      return can_admit && facts.expulsions <= voucher.expulsions ? admits : refused;
     case VoucherKind::token:
-      return can_admit && !facts.is_token_revoked ? admits : refused;
+      if (facts.is_token_revoked) return refused;
+      [[fallthrough]];
+    case VoucherKind::invitation:
+      return can_admit && !may_have_missed_expulsion(voucher, facts.expulsions) ? admits : refused;
   }
   return refused;
 }

@@ -20,13 +20,20 @@ enum class VoucherKind : std::uint8_t {
   token,       // The host with the key has proved a join token.
 };
 
+// The expulsions that a roster contains.
+struct KnownExpulsions {
+  std::uint64_t count = 0;
+  // A one-way hash of them, because strangers can see vouchers. Zero in a voucher of release 0.4.
+  std::uint64_t digest = 0;
+};
+
 // All of this is signed. It also determines the subject: the signer for a change of key, and
 // otherwise the id that follows from `key`.
 struct VoucherTerms {
   VoucherKind kind;
   core::NodeId signer;
   core::Bytes key;               // The hash of the subject's key.
-  std::uint64_t expulsions = 0;  // For an invitation: how many the signer's roster had.
+  KnownExpulsions expulsions{};  // For an invitation: the signer's. For a token: their digest.
   std::uint64_t token = 0;       // For a token: its id.
 };
 
@@ -39,7 +46,8 @@ struct Voucher : VoucherTerms {
   }
 };
 
-// Signer, token, expulsions and kind; the signer's public key; the signature.
+// Signer, two numbers that depend on the kind, and the kind; the signer's public key; the
+// signature.
 inline constexpr std::size_t voucher_bytes = 8 + 8 + 8 + 1 + public_key_bytes + signature_bytes;
 
 // Signs: call it on a worker.
@@ -56,7 +64,7 @@ struct Bearer {
 // What the judging node's roster says about a voucher.
 struct VoucherFacts {
   bool is_signer_member = false;  // With the key that signed.
-  std::uint64_t expulsions = 0;
+  KnownExpulsions expulsions{};
   bool is_token_revoked = false;
   bool is_signer_listed = false;  // With any key.
   bool is_signer_removed = false;

@@ -41,7 +41,7 @@ bool takes_over_founding(const SeedReport& self, std::span<const SeedAnswer> ans
     return false;
   auto missing = self.founders;
   missing.erase(self.name);
-  for (const auto& [address, kind, report, error] : answers) {
+  for (const auto& [address, kind, report, error, is_signed] : answers) {
     if (kind == SeedAnswer::Kind::unreachable) continue;
     if (kind != SeedAnswer::Kind::reported) return false;
     const bool yields =
@@ -79,6 +79,9 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
   const auto admits = [this](const SeedReport& report) {
     return report.stage == open || (report.stage == forming && report.founders.contains(name_));
   };
+  const auto rank = [&](const SeedAnswer& answer) {
+    return std::pair{admits(answer.report), answer.is_signed};
+  };
   const SeedAnswer* chosen = nullptr;
   for (const auto& answer : answers) {
     if (!is_from_member(answer)) continue;
@@ -86,7 +89,7 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
       return Wait{"the seeds " + list_of_names({chosen->address, answer.address}) +
                   " belong to different clusters"};
     }
-    if (chosen == nullptr || !admits(chosen->report)) chosen = &answer;
+    if (chosen == nullptr || rank(answer) > rank(*chosen)) chosen = &answer;
   }
   if (chosen != nullptr) {
     const auto& report = chosen->report;
@@ -107,7 +110,7 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
 std::variant<Founding::Runs, Founding::Wait> Founding::roll_call(
     std::span<const SeedAnswer> answers) const {
   Runs runs;
-  for (const auto& [address, kind, report, error] : answers) {
+  for (const auto& [address, kind, report, error, is_signed] : answers) {
     if (kind == SeedAnswer::Kind::unreachable) continue;
     if (kind != SeedAnswer::Kind::reported)
       return Wait{"it cannot tell whether the cluster exists" + seed_error(answers)};

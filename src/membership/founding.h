@@ -69,6 +69,8 @@ struct SeedAnswer {
   Kind kind = Kind::reported;
   SeedReport report{};  // If `reported`.
   std::string error{};  // Otherwise.
+  // The seed has signed with the token. Without that, it may be a former member.
+  bool is_signed = false;
 };
 
 // Whether the node `self` must end its first sync, because the only member that was ever ready has
@@ -91,7 +93,8 @@ class Founding {
   Founding(std::string name, std::set<std::string> founders);
 
   // `answers` excludes this process. Rounds must not overlap, and the node must be empty. The
-  // first suitable member is chosen, so the order should vary.
+  // first suitable member that has signed is chosen, or else the first suitable one, so the order
+  // should vary.
   Step on_round(std::span<const SeedAnswer> answers);
 
   State state() const { return state_; }

@@ -23,6 +23,15 @@ bool has_had_key(const Contact& member, core::BytesView key) {
          std::ranges::contains(member.key_changes, beginning_of(key), &KeyChange::key);
 }
 
+bool covers_keys(const Contact& ours, const Contact& theirs) {
+  if (theirs.key.empty()) return true;
+  const auto [our_rest, their_rest] = std::ranges::mismatch(ours.key_changes, theirs.key_changes,
+                                                            {}, &KeyChange::key, &KeyChange::key);
+  if (their_rest != theirs.key_changes.end()) return false;
+  // The longer history wins a merge, whatever key the shorter one ends in.
+  return our_rest != ours.key_changes.end() || ours.key == theirs.key;
+}
+
 void combine_keys(Contact& ours, const Contact& theirs) {
   if (theirs.key.empty()) return;
   auto& changes = ours.key_changes;

@@ -20,6 +20,10 @@ namespace starling::membership {
 // Whether `key` is the first key of the member, or one of its changes.
 bool has_had_key(const Contact& member, core::BytesView key);
 
+// Whether `theirs` has the same history as `ours`, or an earlier state of it. Both are contacts of
+// the same member.
+bool covers_keys(const Contact& ours, const Contact& theirs);
+
 // Merges two contacts of the same member: `ours` gets the valid key and the changes that led to it.
 // Commutative and idempotent.
 void combine_keys(Contact& ours, const Contact& theirs);

@@ -150,7 +150,7 @@ struct Expulsion {
   // cluster was restored.
   core::NodeId id;
   core::NodeId by;
-  std::uint64_t mark = 0;  // Random.
+  std::uint64_t mark = 0;  // Random, and a secret from the expelled host.
   friend auto operator<=>(const Expulsion&, const Expulsion&) = default;
 };
 

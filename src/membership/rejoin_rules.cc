@@ -43,9 +43,21 @@ bool is_by_operator(std::optional<stability::RemovalReason> removal) {
   return removal && *removal != stability::RemovalReason::absent;
 }
 
-bool is_inviter_trusted(const Rejoin& rejoin) {
+core::Result<void> check_inviter(const Rejoin& rejoin) {
   const auto id = inviter_of(rejoin);
-  return id && !is_by_operator(rejoin.ours.membership_history().removal_reason(id));
+  if (!id || is_by_operator(rejoin.ours.membership_history().removal_reason(id)))
+    return core::fail(core::Errc::refused, "it previously removed the member that would admit it");
+  // The inviter may be the expelled host, or have its roster from that host.
+  if (has_missed_expulsion(rejoin.theirs, rejoin.ours))
+    return core::fail(core::Errc::refused,
+                      "the member that would admit it has missed an expulsion");
+  return {};
+}
+
+// An id that the cluster has never heard of has only its own roster to show who invited it. An
+// impostor may have written that roster, and all of the node's data.
+bool may_trace_inviters(const Rejoin& rejoin) {
+  return rejoin.is_confirmed && !has_missed_expulsion(rejoin.ours, rejoin.theirs);
 }
 
 }
@@ -58,15 +70,18 @@ core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings
                     "an operator removed it, and it holds data that it has not handed over");
 }
 
-bool may_link_to_inviter(const Rejoin& rejoin) {
-  const auto id = inviter_of(rejoin);
-  return id && !is_by_operator(inherited_removal(rejoin.ours, id, rejoin.theirs));
+core::Result<void> may_link_to_inviter(const Rejoin& rejoin) {
+  if (auto fine = check_inviter(rejoin); !fine) return fine;
+  if (is_by_operator(inherited_removal(rejoin.ours, inviter_of(rejoin), rejoin.theirs)))
+    return core::fail(core::Errc::refused, "only a removed host vouches for that member");
+  return {};
 }
 
 core::Result<void> may_rejoin(const Rejoin& rejoin) {
-  if (!is_inviter_trusted(rejoin))
-    return core::fail(core::Errc::refused, "it previously removed the member that would admit it");
-  const auto reason = inherited_removal(rejoin.theirs, rejoin.self, rejoin.ours);
+  if (auto fine = check_inviter(rejoin); !fine) return fine;
+  const auto reason = may_trace_inviters(rejoin)
+                          ? inherited_removal(rejoin.theirs, rejoin.self, rejoin.ours)
+                          : rejoin.theirs.membership_history().removal_reason(rejoin.self);
   if (!reason) return core::fail(core::Errc::refused, "the member does not list it as removed");
   if (*reason == stability::RemovalReason::forgotten && is_receiver_outside(rejoin)) {
     return core::fail(

@@ -20,10 +20,12 @@ struct Rejoin {
   const Roster& ours;
   const Roster& theirs;         // Of the member that would admit this node.
   core::BytesView inviter_key;  // The hash of that member's key.
+  bool is_confirmed = true;     // This node: see "Who vouches for a key" in identity/README.md.
 };
+// Both functions assume that the caller has authenticated the inviter, so that `theirs` is honest.
 core::Result<void> may_rejoin(const Rejoin& rejoin);
 // Whether a node that the inviter still lists as a member may accept the inviter without a voucher.
 // It may not if the inviter is a copy of, or was invited by, a host that an operator removed.
-bool may_link_to_inviter(const Rejoin& rejoin);
+core::Result<void> may_link_to_inviter(const Rejoin& rejoin);
 
 }

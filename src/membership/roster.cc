@@ -149,23 +149,6 @@ std::vector<core::NodeId> missed_expulsions(const Roster& roster,
   return missed;
 }
 
-// The ids that both have expelled, but `unaware` only on nodes that `aware` has no reason to trust.
-// A thief who repeats an expulsion must not make a roster look as if it had heard of it.
-std::set<core::NodeId> feigned_expulsions(const Roster& aware, const Roster& unaware) {
-  const auto& history = aware.membership_history();
-  std::set<core::NodeId> feigned;
-  for (const auto& one : unaware.expulsions()) {
-    if (history.removal_reason(one.id) == stability::RemovalReason::expelled)
-      feigned.insert(one.id);
-  }
-  for (const auto& one : unaware.expulsions()) {
-    const auto* const author = history.find(one.by);
-    const bool is_trusted = author != nullptr && !author->is_expelled();
-    if (is_trusted || aware.expulsions().contains(one)) feigned.erase(one.id);
-  }
-  return feigned;
-}
-
 // An expelled host may know any token, except one that an operator has added after the expulsion.
 TokenTable merged_tokens(const Roster& ours, const Roster& theirs,
                          const stability::MembershipHistory& history) {
@@ -387,9 +370,8 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   Shared next{std::move(membership_history), std::move(followed), shared_->removals};
   next.add_removals(theirs.shared_->removals);
   next.tokens = merged_tokens(*this, theirs, next.history);
-  if (!std::ranges::includes(theirs.expulsions(), expulsions())) next.tokens.revoke_all(tokens());
-  if (!std::ranges::includes(expulsions(), theirs.expulsions()))
-    next.tokens.revoke_all(theirs.tokens());
+  if (has_missed_expulsion(theirs, *this)) next.tokens.revoke_all(tokens());
+  if (has_missed_expulsion(*this, theirs)) next.tokens.revoke_all(theirs.tokens());
   next.expulsions = expulsions();
   next.add_expulsions(theirs.expulsions());
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
@@ -522,43 +504,19 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   return from(std::move(contents));
 }
 
-std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware) {
-  // A roster that knows of the expulsion has only invitees that may stay.
-  auto inviters = missed_expulsions(unaware, aware.membership_history());
-  for (const auto id : feigned_expulsions(aware, unaware)) {
-    if (!std::ranges::contains(inviters, id)) inviters.push_back(id);
-  }
-  if (inviters.empty()) return {};
-  // With the inviter, because a member that has only taken a new id keeps its invitation, too.
-  std::map<std::pair<core::NodeId, std::uint64_t>, core::NodeId> expelled_by_invitation;
-  for (const auto id : inviters) {
-    const auto* const host = unaware.find(id);
-    if (host && host->invitation != 0)
-      expelled_by_invitation[{host->inviter, host->invitation}] = id;
-  }
-  std::multimap<core::NodeId, core::NodeId> unknown;  // By the node that may have let it in.
+bool has_missed_expulsion(const Roster& roster, const Roster& other) {
+  return !std::ranges::includes(roster.expulsions(), other.expulsions());
+}
+
+std::vector<core::NodeId> unvouched_members(const Roster& aware, const Roster& unaware) {
+  if (!has_missed_expulsion(unaware, aware)) return {};
+  std::vector<core::NodeId> unvouched;
   for (const auto& [id, member] : unaware.contacts()) {
-    if (aware.membership_history().find(id) != nullptr) continue;
-    // Nothing shows any longer how its inviter got in.
-    const bool is_untraceable = unaware.membership_history().is_forgotten(member.inviter) &&
-                                aware.membership_history().find(member.inviter) == nullptr;
-    if ((is_untraceable || unaware.tokens().find(member.invitation) != nullptr) &&
-        !aware.tokens().is(member.invitation, TokenState::valid)) {
-      unknown.emplace(inviters.front(), id);
-      continue;
-    }
-    const auto shared = expelled_by_invitation.find({member.inviter, member.invitation});
-    unknown.emplace(shared == expelled_by_invitation.end() ? member.inviter : shared->second, id);
+    if (aware.membership_history().is_forgotten(id)) continue;  // The merge removes it anyway.
+    const auto* const known = aware.find(id);
+    if (known == nullptr || !covers_keys(*known, member)) unvouched.push_back(id);
   }
-  const auto expelled = std::ssize(inviters);
-  for (std::size_t i = 0; i < inviters.size(); ++i) {
-    const auto [first, last] = unknown.equal_range(inviters[i]);
-    std::ranges::copy(std::ranges::subrange(first, last) | std::views::values,
-                      std::back_inserter(inviters));
-  }
-  std::vector<core::NodeId> invitees{inviters.begin() + expelled, inviters.end()};
-  std::ranges::sort(invitees);
-  return invitees;
+  return unvouched;
 }
 
 std::set<core::NodeId> ids_of_expelled_hosts(const Roster& roster) {

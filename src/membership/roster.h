@@ -140,13 +140,15 @@ class Roster {
   std::shared_ptr<Shared> shared_;  // Shared with copies of this roster. Never null.
 };
 
-// An expelled node remains a member for nodes that have not heard of the expulsion. Meanwhile it
-// can invite hosts, take a new id, or use its invitation or a token again. Returns, in order of
-// ids, the members of `unaware` that may have joined this way: `aware` does not know them, and has
-// expelled their inviter or another user of their invitation, or does not hold their token valid.
-// Hosts that these members invited are included, and so are those whose inviter has come and gone
-// without `aware` knowing it.
-std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
+// Whether `other` has an expulsion that `roster` is missing. The marks decide, because an expelled
+// host can forge everything else: it can repeat its own expulsion, but never sees the real mark.
+bool has_missed_expulsion(const Roster& roster, const Roster& other);
+
+// An expelled host remains a member for nodes that have missed its expulsion, and can put any key
+// into their rosters, with any account of where it came from. Such a roster therefore vouches for
+// nobody. Returns, in order of ids, the members for which `unaware` has a key that `aware` has
+// never seen: new ids, and changes of keys. Empty if `unaware` has not missed an expulsion.
+std::vector<core::NodeId> unvouched_members(const Roster& aware, const Roster& unaware);
 
 // The expelled ids, and all earlier ids of their stores.
 std::set<core::NodeId> ids_of_expelled_hosts(const Roster& roster);

@@ -258,8 +258,9 @@ struct LinkPool::Impl final : LinkOwner {
     const auto& hello = link.peer();
     const auto& key = link.tls().peer_key();
     if (!hello.pass.empty()) return terms.security.welcome(hello.pass, key, answer);
-    terms.security.answer_token(
-        {hello.token_proof, link.tls().binding(), key, hello.node, hello.is_probe}, answer);
+    terms.security.answer_token({hello.token_proof, link.tls().binding(), key, hello.node,
+                                 hello.is_probe, hello.wants_signature},
+                                answer);
   }
 
   // Empty when the peer dialled.

@@ -6,6 +6,7 @@
 
 #include "core/bytes.h"
 #include "identity/tls.h"
+#include "identity/voucher.h"
 #include "net/byte_stream.h"
 #include "net/worker_pool.h"
 #include "node/api/event.h"
@@ -23,6 +24,7 @@ struct TokenClaim {
   core::Bytes key;      // The hash of the stranger's key.
   core::NodeId node;
   bool is_probe = false;
+  bool wants_signature = false;  // See wire::Hello.
 };
 
 // Everything referenced here must outlive the links.
@@ -47,7 +49,9 @@ struct Security {
       [](const TokenClaim&, OnWelcome answer) { answer({.refusal = "unknown token"}); };
   // For identity::VoucherFacts.
   std::function<bool(std::uint64_t token)> is_revoked = [](std::uint64_t) { return false; };
-  std::function<std::size_t()> expulsions = [] { return std::size_t{0}; };
+  std::function<identity::KnownExpulsions()> expulsions = [] {
+    return identity::KnownExpulsions{};
+  };
 };
 
 }

@@ -67,6 +67,10 @@ HealthFinding writes(const Status& status) {
             "start an existing member, or all founders of a new cluster; check that [peers] token, "
             "seeds and founders match on all nodes"};
   }
+  if (!status.denying_seed.empty()) {
+    return {"node", Level::failure, status.name + " " + impostor_text(status.denying_seed),
+            impostor_advice};
+  }
   if (!status.join_obstacle.empty()) {
     return {"node", Level::failure,
             status.name + " cannot join automatically: " + status.join_obstacle,
@@ -728,6 +732,12 @@ void stale_preferences(const policy::Precedents& precedents, const Status& statu
   }
 }
 
+}
+
+std::string impostor_text(const std::string& denying_seed) {
+  return "may have joined a former member that poses as the cluster: its inviter did not prove the "
+         "token, and the member at " +
+         denying_seed + ", which does, has never heard of this node";
 }
 
 bool is_long_gone(const MemberStatus& member, const Status& status) {

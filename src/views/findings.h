@@ -41,6 +41,13 @@ inline constexpr auto restored_advice =
     "run starling invite on a member, and starling join --keep-data INVITATION here; only if all "
     "other members are lost: starling node adopt";
 
+// For a node with a node::Status::denying_seed. The text follows the name of the node.
+std::string impostor_text(const std::string& denying_seed);
+inline constexpr auto impostor_advice =
+    "if the seeds are only cut off from each other, wait. Otherwise remove former members from "
+    "[peers] seeds, stop this node, empty its data directory and start it again. Do not join with "
+    "--keep-data, which would import that host's data";
+
 // True if no node has heard from the member for days. Only then may a finding advise forgetting it:
 // a host that is merely switched off or partitioned would lose its place in the cluster.
 // Always false on the smaller side of a partition: the two sides must not forget each other.

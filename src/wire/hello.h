@@ -49,6 +49,7 @@ struct Hello {
   // The proof of a join token, if any (identity/join_token.h). Answered with a Welcome, too.
   core::Bytes token_proof{};
   bool is_probe = false;  // With a token: the sender asks for Welcome::report, and not to join.
+  bool wants_signature = false;  // In a probe: it also asks for Welcome::token_signature.
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };
@@ -63,8 +64,10 @@ struct Welcome {
   core::Bytes token_proof{};  // Proves that the sender knows the token, even in a refusal.
   // The whole answer to a probe: the sender's state, as app/ encodes it.
   core::Bytes report{};
-  // With a voucher: the sender's signature with the token, if its settings contain that token.
+  // The sender's signature with the token, if its settings contain that token and its membership is
+  // confirmed. Sent with a voucher, or with a report on request.
   core::Bytes token_signature{};
+  bool is_unconfirmed = false;  // With a voucher: the sender's own membership is not confirmed.
 
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };

@@ -204,6 +204,7 @@ void fields(auto& pass, Is<Hello> auto& hello) {
   pass.optional(FIELD(Release), hello.release, node_name);
   pass.optional(FIELD(TokenProof), hello.token_proof, Blob{bytes_max, "proof"});
   pass(FIELD(IsProbe), hello.is_probe);
+  pass(FIELD(WantsSignature), hello.wants_signature);
 }
 
 void fields(auto& pass, Is<Welcome> auto& welcome) {
@@ -218,6 +219,7 @@ void fields(auto& pass, Is<Welcome> auto& welcome) {
   pass.optional(FIELD(Report), welcome.report, Blob{core::limits::hello_bytes_max, "report"});
   pass.optional(FIELD(TokenSignature), welcome.token_signature,
                 Blob{core::limits::hello_bytes_max, "signature"});
+  pass(FIELD(IsUnconfirmed), welcome.is_unconfirmed);
 }
 
 }

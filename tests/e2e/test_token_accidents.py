@@ -47,6 +47,10 @@ def expel(node, whom):
     return node.cli("cluster", "forget", whom, "--expel", "--yes", check=True).stdout
 
 
+def forget(node, whom):
+    wait_until(lambda: node.cli("cluster", "forget", whom, "--yes").returncode == 0, 60, f"the removal of {whom}", 0.5)
+
+
 def add(node, token):
     (node.folder / "token").write_text(token)
     node.cli("cluster", "token", "add", node.folder / "token", check=True)
@@ -182,6 +186,47 @@ def false_seed(a, b, c, d):
     await_log(start(d, NEW, c), "does not know the token")
 
 
+def impostor(a, b, c, d):
+    """a former member that deceives an empty host does not get back in through it, and that host reports it"""
+    start(a, OLD, b, founders=[a.name]).wait_ready()
+    c.start().wait_ready().cli("join", a.invitation(), check=True)
+    wait_until(lambda: c.is_ready() and states(c) == ["valid"], 30, "the token on edge-c", 0.1)
+    c.kill()
+    forget(a, c.name)
+    a.redis("SET", "secret", "1")
+    a.kill()
+    # Two invitations hide the removed id from anyone who follows the inviters in that roster.
+    d.start().wait_ready().cli("join", c.start().wait_ready().invitation(), check=True)
+    wipe(c).start().wait_ready().cli("join", d.invitation(), check=True)
+    d.kill()
+    forget(c, d.name)
+    c.redis("SET", "planted", "1")
+    equal(start(b, OLD, c, a).wait_ready(60).redis("GET", "planted"), b"1")
+
+    a.start().wait_running()
+    wait_until(lambda: "may have joined a former member" in b.log(), 120, "the warning of edge-b", 0.1)
+    contains(b.cli("doctor").stdout, "poses as the cluster", "empty its data directory")
+    equal((a.status()["roster_members"], a.redis("GET", "planted"), c.redis("GET", "secret")), (1, None, None))
+
+    # With both seeds up, an empty host takes the one that signs.
+    equal(start(wipe(b), OLD, c, a).wait_ready(60).redis("MGET", "secret", "planted"), [b"1", None])
+
+
+def confirmed(a, b, c, d):
+    """a host that joined through a member without the token in its settings is confirmed later"""
+    a.start().wait_ready()
+    add(a, OLD)
+    start(b, OLD, a).wait_ready(60)
+    start(c, OLD, b).wait_ready(60)
+    admission = lambda node: (node.folder / "data/admission").read_text()  # noqa: E731
+    equal((admission(b), admission(c)), ("unconfirmed", "unconfirmed"))
+    a.stop()
+    start(a, OLD)
+    wait_until(lambda: admission(c) == "confirmed", 120, "the confirmation of edge-b, and by it of edge-c", 0.1)
+    start(d, OLD, c).wait_ready(60)
+    equal(admission(d), "confirmed")
+
+
 def restored(a, b, *_):
     """a cluster that begins from a backup does not add the token of its settings, which may have been revoked since"""
     form(a)
@@ -250,7 +295,8 @@ def run(cases):
                 cluster.destroy()
 
 
-CASES = (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, unlinked, false_seed, restored, rotation, replaced, lost_founder)
+CASES = (impostor, confirmed, thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, unlinked, false_seed, restored, rotation,
+         replaced, lost_founder)
 chosen = [case for case in CASES if not sys.argv[1:] or case.__name__ in sys.argv]
 side_by_side(checks, *(functools.partial(run, chosen[lane::LANES]) for lane in range(LANES)))
 checks.end()

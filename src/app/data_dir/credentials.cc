@@ -15,8 +15,6 @@
 #include "app/limits.h"
 #include "config/text_file.h"
 #include "core/little_endian.h"
-#include "identity/voucher.h"
-#include "membership/roster.h"
 #include "node/api/options.h"
 #include "resp/limits.h"
 #include "store/durable_files.h"
@@ -33,6 +31,8 @@ constexpr auto secret_name = "cluster.secret";
 constexpr auto next_secret_name = "cluster.secret.next";
 constexpr auto joined_name = "joined-with";
 constexpr auto next_joined_name = "joined-with.next";
+constexpr auto admission_name = "admission";
+constexpr auto next_admission_name = "admission.next";
 constexpr auto restored_name = "restored-from";
 constexpr auto next_decision_name = "decision.next";
 constexpr auto certificate_name = "clients.crt";
@@ -46,6 +46,17 @@ core::Result<std::optional<std::uint64_t>> read_id_file(const fs::path& path) {
   if (!text) return std::unexpected(text.error());
   if (!*text) return std::nullopt;
   return core::from_hex(**text).value_or(0);
+}
+
+core::BytesView word_of(Admission admission) {
+  return admission == Admission::confirmed ? "confirmed" : "unconfirmed";
+}
+
+core::Result<Admission> read_admission(const fs::path& folder) {
+  const auto text = read_private(folder / admission_name);
+  if (!text) return std::unexpected(text.error());
+  const bool is_confirmed = !*text || **text == word_of(Admission::confirmed);
+  return is_confirmed ? Admission::confirmed : Admission::unconfirmed;
 }
 
 core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
@@ -161,6 +172,16 @@ core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_miss
 
 }
 
+identity::KnownExpulsions expulsions_in(const membership::Roster& roster) {
+  const auto count = roster.expulsion_count();
+  auto bytes = core::little_endian(count);
+  for (const auto& [id, by, mark] : roster.expulsions()) {
+    for (const auto number : {id.value, by.value, mark}) bytes += core::little_endian(number);
+  }
+  // The lowest bit keeps it apart from zero.
+  return {.count = count, .digest = core::little_endian_at(identity::sha256(bytes), 0) | 1U};
+}
+
 core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
   std::error_code error;
   if (!fs::exists(path, error) && !error) return std::nullopt;
@@ -205,6 +226,7 @@ core::Result<void> finish_change(const std::string& data_dir, core::BytesView ke
   if (std::error_code error; fs::exists(folder / next_secret_name, error)) {  // It has joined.
     if (auto done = set_restored_from(data_dir, std::nullopt); !done) return done;
     if (auto done = put_in_place(folder, next_joined_name, joined_name); !done) return done;
+    if (auto done = put_in_place(folder, next_admission_name, admission_name); !done) return done;
   }
   // The key last: until then the change can be repeated.
   if (auto done = put_in_place(folder, next_secret_name, secret_name); !done) return done;
@@ -244,9 +266,12 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (auto done = finish_adoption(store, data_dir); !done) return std::unexpected(done.error());
   const auto restored = read_id_file(folder / restored_name);
   if (!restored) return std::unexpected(restored.error());
+  const auto admission = read_admission(folder);
+  if (!admission) return std::unexpected(admission.error());
   Credentials credentials{stored->id, *std::move(*key), *std::move(secret), stored->voucher,
                           invitation->value_or(0)};
   if (*restored) credentials.restored_from = core::ClusterId{**restored};
+  credentials.admission = *admission;
   return credentials;
 }
 
@@ -302,12 +327,19 @@ core::Result<void> bind_next_key(const std::string& data_dir, std::uint64_t invi
 }
 
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
-                                    std::uint64_t invitation) {
+                                    std::uint64_t invitation, Admission admission) {
   if (secret.size() != secret_bytes) {
     return core::fail(core::Errc::malformed, "the member did not send a valid cluster secret");
   }
   if (auto bound = bind_next_key(data_dir, invitation); !bound) return bound;
-  return write_private(fs::path{data_dir} / next_secret_name, secret);
+  const fs::path folder{data_dir};
+  if (auto done = write_private(folder / next_admission_name, word_of(admission)); !done)
+    return done;
+  return write_private(folder / next_secret_name, secret);
+}
+
+core::Result<void> confirm_admission(const std::string& data_dir) {
+  return write_private(fs::path{data_dir} / admission_name, word_of(Admission::confirmed));
 }
 
 core::Result<void> set_next_decision(const std::string& data_dir, core::BytesView decision) {

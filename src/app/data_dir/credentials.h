@@ -7,6 +7,7 @@
 //   node.key.next, …    pending replacements; renamed once the store has the new key's hash
 //   invitations         the invitations that this node created; see invitations.h
 //   joined-with         the id of the invitation that this host has used last
+//   admission           "confirmed" or "unconfirmed"; see Admission
 //   decision.next       the decision of the inviter, until the store has it
 //   restored-from       the id of the cluster that a restored store has yet to join
 //   identity.copy       see identity_copy.h
@@ -15,6 +16,7 @@
 //
 // All functions block.
 
+#include <cstdint>
 #include <filesystem>
 #include <functional>
 #include <optional>
@@ -27,12 +29,21 @@
 #include "identity/invitation.h"
 #include "identity/node_key.h"
 #include "identity/tls.h"
+#include "identity/voucher.h"
+#include "membership/roster.h"
 #include "node/api/entry.h"
 #include "ports/store.h"
 #include "resp/dispatch/users.h"
 #include "wire/hello.h"
 
 namespace starling::app {
+
+// Whether this node knows that it has joined the real cluster. See "Who vouches for a key" in
+// identity/README.md.
+enum class Admission : std::uint8_t {
+  confirmed,    // Also a founder, and a store from release 0.4, which kept no record of it.
+  unconfirmed,  // Its inviter may have been a former member that posed as the cluster.
+};
 
 struct Credentials {
   core::NodeId id;
@@ -42,7 +53,11 @@ struct Credentials {
   std::uint64_t invitation = 0;  // The id of the one that this host has used last; 0: none.
   // Set while a restored store waits to join this cluster. Meanwhile `secret` is a new one.
   std::optional<core::ClusterId> restored_from{};
+  Admission admission = Admission::confirmed;
 };
+
+// For vouchers. Does not block.
+identity::KnownExpulsions expulsions_in(const membership::Roster& roster);
 
 // Files that only the daemon's user can read. None: there is no such file. A write is atomic and
 // durable.
@@ -84,9 +99,12 @@ core::Result<identity::NodeKey> next_key_for(const std::string& data_dir,
                                              const Credentials& present, std::uint64_t invitation);
 // Call it before the invitation is shown: the member then counts it as used by the next key.
 core::Result<void> bind_next_key(const std::string& data_dir, std::uint64_t invitation);
-// Keeps the secret of the cluster that this node is about to join, and the id of the invitation.
+// Keeps the secret of the cluster that this node is about to join, and how it was admitted.
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
-                                    std::uint64_t invitation = 0);
+                                    std::uint64_t invitation = 0,
+                                    Admission admission = Admission::confirmed);
+// Records that the present membership is confirmed.
+core::Result<void> confirm_admission(const std::string& data_dir);
 
 // Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
 // The store is empty, so a first sync follows. `invitation`: see node::StoredIdentity.

@@ -139,7 +139,7 @@ void Invitations::revoke(std::uint64_t id, std::move_only_function<void(Users)> 
 
 void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
-               id = ours_.id, expulsions = roster_.expulsion_count(),
+               id = ours_.id, expulsions = expulsions_in(roster_),
                now = now_()](Passes& passes) -> Outcome {
     if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
     return identity::make_voucher(key,

@@ -174,15 +174,15 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
     return core::fail(
         core::Errc::refused,
         "it does not know the node at " + joined.address +
-            ", and either that node is not configured with the same token, or the token has not "
-            "been added here since the last expulsion (see starling cluster token add)");
+            ", which did not prove the token. Either that node is not configured with the same "
+            "token, or it joined through a seed that was not");
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
-  const membership::Rejoin rejoin{credentials.id, holdings(), ours, *theirs, joined.inviter_key};
+  const membership::Rejoin rejoin{credentials.id, holdings(),         ours,
+                                  *theirs,        joined.inviter_key, parts_.peers.is_confirmed()};
   if (!theirs->contains(credentials.id)) return membership::may_rejoin(rejoin);
-  if (!membership::may_link_to_inviter(rejoin))
-    return core::fail(core::Errc::refused, "only a removed host vouches for " + joined.address);
+  if (auto fine = membership::may_link_to_inviter(rejoin); !fine) return fine;
   parts_.peers.trust_inviter(joined);
   return core::fail(core::Errc::refused, "it is still a member and only needs to reconnect");
 }

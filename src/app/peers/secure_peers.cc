@@ -68,7 +68,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
                 .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),
-                .expulsions = [this] { return node_->roster().expulsion_count(); }} {}
+                .expulsions = [this] { return expulsions_in(node_->newest_roster()); }} {}
 
 SecurePeers::~SecurePeers() = default;
 
@@ -107,8 +107,12 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
                               "finished, run starling invite there again"});
   }
   if (auto fine = check_key_stays(); !fine) return answer({.refusal = fine.error().detail});
-  auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
+  auto on_voucher = [this, answer = std::move(answer), expulsions = node_->roster().expulsions()](
+                        Invitations::Outcome voucher) mutable {
     if (!voucher) return answer({.refusal = voucher.error().detail});
+    // That expulsion may end the invitation, and the roster would reveal its mark.
+    if (node_->roster().expulsions() != expulsions)
+      return answer({.refusal = "a host was expelled meanwhile; try again"});
     if (auto fine = check_key_stays(); !fine) return answer({.refusal = fine.error().detail});
     answer(welcome_with(*std::move(voucher)));
   };
@@ -119,7 +123,8 @@ wire::Welcome SecurePeers::welcome_with(core::Bytes voucher) const {
   return {.secret = credentials_.secret,
           .roster = node_->encoded_roster(),
           .voucher = std::move(voucher),
-          .decision = decision_()};
+          .decision = decision_(),
+          .is_unconfirmed = !is_confirmed()};
 }
 
 bool SecurePeers::is_joining() const { return has_joined_ || (attempt_ && attempt_->done); }
@@ -182,17 +187,37 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
 
+Admission SecurePeers::admission_by(const wire::Welcome& welcome) const {
+  // An invitation names the inviter's key, so the operator has chosen whom to believe.
+  if (std::holds_alternative<identity::Invitation>(attempt_->credential))
+    return welcome.is_unconfirmed ? Admission::unconfirmed : Admission::confirmed;
+  const auto& inviter = attempt_->enrolment->member_key();
+  if (is_signed(welcome, inviter, attempt_->key->hash())) return Admission::confirmed;
+  // An inviter from this node's roster is as trustworthy as that roster.
+  const bool is_listed = node_->trust_of({}, inviter) == node::PeerTrust::member;
+  return is_listed ? credentials_.admission : Admission::unconfirmed;
+}
+
+void SecurePeers::confirm() {
+  auto written = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  static_cast<void>(workers_.submit([this, written] { *written = confirm_admission(data_dir_); },
+                                    [this, written] {
+                                      if (*written) credentials_.admission = Admission::confirmed;
+                                    }));
+}
+
 void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   if (!welcome) return end_attempt(std::unexpected(welcome.error()));
   auto kept = std::make_shared<core::Result<void>>();  // Filled by the worker.
   // Copied first: the argument that moves `welcome` may be evaluated before the other.
   auto secret = welcome->secret;
   auto decision = welcome->decision;
+  const auto admission = admission_by(*welcome);
   const bool is_taken = workers_.submit(
       [this, kept, secret = std::move(secret), decision = std::move(decision),
-       id = invitation_id_of(attempt_->credential)] {
+       id = invitation_id_of(attempt_->credential), admission] {
         *kept = set_next_decision(data_dir_, decision);
-        if (*kept) *kept = keep_next_secret(data_dir_, secret, id);
+        if (*kept) *kept = keep_next_secret(data_dir_, secret, id, admission);
       },
       [this, kept, welcome = *std::move(welcome)]() mutable {
         if (!*kept) return end_attempt(std::unexpected(kept->error()));

@@ -78,11 +78,16 @@ class SecurePeers {
   void use_token(const identity::JoinToken& token) { token_ = token; }
   const std::optional<identity::JoinToken>& token() const { return token_; }
   bool has_token() const { return token_.has_value(); }
-  // Asks the node at `address` for its report, after both have proved the token. Changes nothing on
-  // either node. `unavailable`: nobody has answered. Destroying the result cancels the probe.
+  struct Probed {
+    core::Bytes report;
+    bool is_signed = false;  // With the token. Only if the probe has asked for it.
+  };
+  // Asks the node at `address` for its report, after both have shown that they know the token.
+  // Changes nothing on either node. `unavailable`: nobody has answered. Destroying the result
+  // cancels the probe. A node that has no cluster, or is unconfirmed, also asks for a signature.
   std::unique_ptr<transport::Enrolment> probe(
       const std::string& address, const wire::Hello& self, const core::Prng& prng,
-      std::move_only_function<void(core::Result<core::Bytes>)> done);
+      std::move_only_function<void(core::Result<Probed>)> done);
   void offer_report(std::function<core::Bytes(core::NodeId asker)> report) {
     report_ = std::move(report);
   }
@@ -90,12 +95,15 @@ class SecurePeers {
   void join_by_token(const std::string& address, const wire::Hello& self, const core::Prng& prng,
                      Joining done);
   // Whether the inviter is in this node's roster, or has signed with this node's token. Its answer
-  // alone proves less: any host that has seen a roster with that token can make it. After an
-  // expulsion, the token must also be valid in this node's roster.
+  // alone proves less: any host that has seen a roster with that token can make it.
   bool recognises_inviter(const Joined& joined) const;
   // Lets a recognised inviter link without a voucher, until this node's roster changes. A node that
   // was away for long may know neither the present members nor those that have vouched for them.
   void trust_inviter(const Joined& joined);
+  bool is_confirmed() const { return credentials_.admission == Admission::confirmed; }
+  // Call it when a member that has signed with the token lists this node. Takes effect once it is
+  // durable; after a failure the node stays unconfirmed.
+  void confirm();
   enum class Belonging : std::uint8_t {
     member,
     forgotten,  // It may still invite, because an operator may decide that its side counts.
@@ -131,6 +139,11 @@ class SecurePeers {
   bool is_revoked(std::uint64_t token) const;
   // Also for the node that asks: with a revoked token, an expelled host could pose as the cluster.
   core::Result<void> check_not_revoked(std::uint64_t token) const;
+  // Whether the node with `member_key` has signed `welcome` for `host_key` with this node's token.
+  bool is_signed(const wire::Welcome& welcome, const core::Bytes& member_key,
+                 const core::Bytes& host_key) const;
+  // What this node's membership will be if the running attempt leads to one.
+  Admission admission_by(const wire::Welcome& welcome) const;
   // The token with this key hash, from the roster or the settings.
   std::optional<membership::TokenEntry> find_token(core::BytesView key) const;
   // For the operator of a host that has proved `token`; empty: the claim is granted.

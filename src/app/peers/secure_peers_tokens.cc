@@ -23,19 +23,26 @@ membership::TokenEntry roster_entry_of(const identity::JoinToken& token) {
 
 std::unique_ptr<transport::Enrolment> SecurePeers::probe(
     const std::string& address, const wire::Hello& self, const core::Prng& prng,
-    std::move_only_function<void(core::Result<core::Bytes>)> done) {
+    std::move_only_function<void(core::Result<Probed>)> done) {
   STARLING_ASSERT(has_token());
   auto hello = self;
   hello.is_probe = true;
-  auto on_answer = [this, token = token_->id(),
+  // It takes 5 kB, and a confirmed member has no use for it before it rejoins.
+  hello.wants_signature = belonging_ == Belonging::waiting || !is_confirmed();
+  // Set below, before any answer can arrive.
+  const auto running = std::make_shared<const transport::Enrolment*>();
+  auto on_answer = [this, token = token_->id(), running,
                     done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
     if (!answer) return done(std::unexpected(answer.error()));
     if (auto fine = check_not_revoked(token); !fine) return done(std::unexpected(fine.error()));
-    done(std::move(answer->report));
+    done(Probed{answer->report,
+                is_signed(*answer, (*running)->member_key(), credentials_.key.hash())});
   };
-  return std::make_unique<transport::Enrolment>(
+  auto enrolment = std::make_unique<transport::Enrolment>(
       loop_, workers_, *tls_, transport::TokenAt{*token_, address, listen_}, std::move(hello), prng,
       std::move(on_answer), core::Duration{}, proxy_);
+  *running = enrolment.get();
+  return enrolment;
 }
 
 void SecurePeers::join_by_token(const std::string& address, const wire::Hello& self,
@@ -49,13 +56,13 @@ void SecurePeers::join_by_token(const std::string& address, const wire::Hello& s
 bool SecurePeers::recognises_inviter(const Joined& joined) const {
   STARLING_ASSERT(has_token());
   if (node_->trust_of({}, joined.inviter_key) == node::PeerTrust::member) return true;
-  // An expelled host may have received the same settings as this node.
-  const auto& roster = node_->roster();
-  if (!roster.expulsions().empty() &&
-      !roster.tokens().is(token_->id(), membership::TokenState::valid))
-    return false;
-  const auto statement = inviter_statement(joined.inviter_key, joined.key);
-  return identity::token_proved_by(joined.welcome.token_signature, statement) == token_->key_hash();
+  return is_signed(joined.welcome, joined.inviter_key, joined.key);
+}
+
+bool SecurePeers::is_signed(const wire::Welcome& welcome, const core::Bytes& member_key,
+                            const core::Bytes& host_key) const {
+  const auto statement = inviter_statement(member_key, host_key);
+  return identity::token_proved_by(welcome.token_signature, statement) == token_->key_hash();
 }
 
 void SecurePeers::trust_inviter(const Joined& joined) {
@@ -123,7 +130,7 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
     transport::OnWelcome answer;
     core::Bytes proof;
     core::Result<core::Bytes> voucher{};
-    core::Bytes signature{};  // For recognises_inviter().
+    core::Bytes signature{};  // For is_signed().
 
     void end(wire::Welcome welcome) {
       welcome.token_proof = proof;
@@ -134,20 +141,29 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
   const auto job = std::make_shared<Job>(std::move(answer),
                                          identity::token_answer(token->answer_key, claim.binding));
   if (auto why = refusal_of(claim, token->id); !why.empty()) return job->end({.refusal = why});
-  if (claim.is_probe) return job->end({.report = report_(claim.node)});
+  // The signature asks the host to trust this node's roster. An unconfirmed node may have that
+  // roster from a former member, who would then get in on this node's token.
+  const bool may_sign = token_ && token_->id() == token->id && is_confirmed();
+  const bool signs = may_sign && (!claim.is_probe || claim.wants_signature);
+  if (claim.is_probe && !signs) return job->end({.report = report_(claim.node)});
+  const identity::VoucherTerms terms{.kind = identity::VoucherKind::token,
+                                     .signer = credentials_.id,
+                                     .key = claim.key,
+                                     .expulsions = expulsions_in(node_->roster()),
+                                     .token = token->id};
   const bool is_taken = workers_.submit(
-      [job, key = credentials_.key, id = credentials_.id, host = claim.key, token = token->id,
-       configured = token_] {
-        job->voucher = identity::make_voucher(
-            key, {.kind = identity::VoucherKind::token, .signer = id, .key = host, .token = token});
-        if (configured && configured->id() == token)
-          job->signature = configured->prove(inviter_statement(key.hash(), host)).value_or("");
+      [job, terms, key = credentials_.key, is_probe = claim.is_probe,
+       signer = signs ? token_ : std::nullopt] {
+        if (!is_probe) job->voucher = identity::make_voucher(key, terms);
+        if (signer)
+          job->signature = signer->prove(inviter_statement(key.hash(), terms.key)).value_or("");
       },
       [this, job, claim, token = token->id] {
         // The token may have been revoked meanwhile.
         const auto why = job->voucher ? refusal_of(claim, token) : job->voucher.error().detail;
         if (!why.empty()) return job->end({.refusal = why});
-        auto welcome = welcome_with(*job->voucher);
+        auto welcome = claim.is_probe ? wire::Welcome{.report = report_(claim.node)}
+                                      : welcome_with(*job->voucher);
         welcome.token_signature = std::move(job->signature);
         job->end(std::move(welcome));
       });

@@ -110,12 +110,13 @@ void SeedRound::on_resolved(const std::string& seed, const net::NameLookup::Reso
   lookups_.erase(seed);
 }
 
-void SeedRound::on_answer(const std::string& address, const core::Result<core::Bytes>& answer) {
-  const auto report = answer ? decode_report(*answer) : std::unexpected(answer.error());
+void SeedRound::on_answer(const std::string& address,
+                          const core::Result<SecurePeers::Probed>& answer) {
+  const auto report = answer ? decode_report(answer->report) : std::unexpected(answer.error());
   if (!report) {
     answers_.push_back(answer_of_failure(address, report.error()));
   } else if (report->run != options_.self.run) {
-    answers_.push_back({address, SeedAnswer::Kind::reported, *report});
+    answers_.push_back({.address = address, .report = *report, .is_signed = answer->is_signed});
   }
   next_step_.arm(loop_.now().instant);
   probes_.erase(address);

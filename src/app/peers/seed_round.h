@@ -38,7 +38,7 @@ class SeedRound {
 
  private:
   void on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved);
-  void on_answer(const std::string& address, const core::Result<core::Bytes>& answer);
+  void on_answer(const std::string& address, const core::Result<SecurePeers::Probed>& answer);
   void advance();
 
   net::EventLoop& loop_;

@@ -6,6 +6,7 @@
 
 #include "app/limits.h"
 #include "core/assert.h"
+#include "views/findings.h"
 
 namespace starling::app {
 namespace {
@@ -28,6 +29,14 @@ constexpr core::Duration old_addresses_wait = 3s;
 // which the catch-up gives up.
 constexpr core::Duration stale_dns_wait = 40s;
 constexpr core::Duration seed_pause_stale_dns = 2s;
+// A join ends in a restart. This long after it, the seeds should have heard of the new member.
+constexpr core::Duration join_news_wait = 20s;
+
+// If no seed has the token in its settings, a node stays unconfirmed for good. Pauses that double
+// limit its cost to about 20 rounds in the first month.
+core::Duration confirmation_pause(const node::Status& status) {
+  return std::max(status.uptime, old_addresses_wait);
+}
 
 bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
@@ -91,7 +100,8 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
   if (!is_in_contact(status) || lacks_source(status)) return Need::contact;
-  return absentees_ > 0 ? Need::absentees : Need::none;
+  if (absentees_ > 0) return Need::absentees;
+  return parts_.peers.is_confirmed() ? Need::none : Need::confirmation;
 }
 
 bool SeedService::lacks_source(const node::Status& status) const {
@@ -148,7 +158,9 @@ void SeedService::on_status(const node::Status& status) {
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
   pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
   if (phase_ != Phase::resting) return;
-  next_round_.arm(parts_.loop.now().instant + (may_be_dialled ? old_addresses_wait : 0s));
+  auto wait = may_be_dialled ? old_addresses_wait : 0s;
+  if (need == Need::confirmation) wait = confirmation_pause(status);
+  next_round_.arm(parts_.loop.now().instant + wait);
 }
 
 void SeedService::stop() {
@@ -200,8 +212,10 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (awaits_dns_) most = seed_pause_stale_dns;
   const bool is_founding = need_ == Need::cluster || lacks_source(status);
   pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
+  if (need_ == Need::confirmation) pause_ = confirmation_pause(status);
+  if (need_ != Need::cluster && !parts_.peers.is_confirmed()) seek_confirmation(answers, status);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
-  if (need_ == Need::none || !can_act) return rest(obstacle_);
+  if (need_ == Need::none || need_ == Need::confirmation || !can_act) return rest(obstacle_);
   if (membership::takes_over_founding(report_for({}), answers)) {
     return found({core::Severity::warning, "founding",
                   "the first founder lost its disk before any other node was ready, so this node "
@@ -250,7 +264,7 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
   // A stranger that is refused each time must not keep this node from dialling its members.
   const bool skips_strangers = std::exchange(has_tried_stranger_, false);
   for (const auto& answer : answers) {
-    const auto& [address, kind, report, error] = answer;
+    const auto& [address, kind, report, error, is_signed] = answer;
     if (kind == SeedAnswer::Kind::refused) {
       if (unlinked.empty()) unlinked = address;  // A member needs no valid token to link.
       if (need_ == Need::readmission) obstacle = "seed " + address + ": " + error;
@@ -292,6 +306,24 @@ void SeedService::seek_absentees(SeedRound::Answers answers, const node::Status&
     return is_of_group;
   });
   seek_members(answers);
+}
+
+// Only a confirmed member signs, so its roster is that of the real cluster.
+void SeedService::seek_confirmation(const SeedRound::Answers& answers, const node::Status& status) {
+  std::string denying;
+  for (const auto& answer : answers) {
+    const auto& report = answer.report;
+    if (!answer.is_signed || !report.is_member()) continue;
+    if (report.counts_asker && report.cluster == parts_.peers.cluster()) {
+      denying_seed_.clear();
+      return parts_.peers.confirm();
+    }
+    if (!report.removal) denying = answer.address;
+  }
+  if (denying.empty() || status.uptime < join_news_wait) return;
+  if (!std::exchange(denying_seed_, denying).empty()) return;
+  parts_.notice({core::Severity::warning, "seeds",
+                 "this node " + views::impostor_text(denying) + "; " + views::impostor_advice});
 }
 
 // After a refusal the node dials the member. Either it gets a link after all, or it learns that it

@@ -44,15 +44,18 @@ class SeedService {
 
   // See node::Status::join_obstacle.
   const std::string& obstacle() const { return obstacle_; }
+  // See node::Status::denying_seed.
+  const std::string& denying_seed() const { return denying_seed_; }
 
  private:
   enum class Phase : std::uint8_t { resting, asking, acting, stopped };
   enum class Need : std::uint8_t {
     none,
-    cluster,     // The node has never had one.
-    contact,     // It reaches no majority, or nobody. The members may have new addresses.
-    absentees,   // A member is missing, and may be in a separate group.
-    readmission  // A member has forgotten it.
+    cluster,      // The node has never had one.
+    contact,      // It reaches no majority, or nobody. The members may have new addresses.
+    absentees,    // A member is missing, and may be in a separate group.
+    readmission,  // A member has forgotten it.
+    confirmation  // Its inviter did not prove the token. See app::Admission.
   };
 
   Need need_of(const node::Status& status) const;
@@ -64,6 +67,7 @@ class SeedService {
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
   void seek_absentees(SeedRound::Answers answers, const node::Status& status);
+  void seek_confirmation(const SeedRound::Answers& answers, const node::Status& status);
   void found(core::Notice notice);
   void rejoin(const membership::SeedAnswer& member);
   void dial(const std::string& address, std::string obstacle);
@@ -78,6 +82,7 @@ class SeedService {
   bool awaits_dns_ = false;  // Soon after the start, the last round may have used stale addresses.
   bool has_tried_stranger_ = false;  // In the last round.
   std::string obstacle_;
+  std::string denying_seed_;
   core::Duration pause_{};
   // On a spoke, the seeds that have responded as hubs of its own group since the last absence
   // began. A hub behind NAT announces a different address, and handshakes are expensive on a

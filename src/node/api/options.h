@@ -46,6 +46,8 @@ struct NodeOptions : replica::Options {
   core::Duration forget_after{};                      // Zero: never. See node/inspect/roll_calls.h.
   PairOptions pairs{};
   core::Duration call_time_per_turn = limits::call_time_per_turn;
+  // For the marks of expulsions. Nothing that a peer sees may be derived from it.
+  std::uint64_t mark_seed = 0;
   bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
 

@@ -290,6 +290,9 @@ struct Status {
   std::vector<RefusedPeer> refused_peers;
   // Why the node cannot join or rejoin with its token, as a clause. Set by the driver.
   std::string join_obstacle{};
+  // The address of a member that proves the token and does not know this node, whose own inviter
+  // did not prove it. Empty: none. Set by the driver.
+  std::string denying_seed{};
   core::NodeId forgotten_by{};  // The member that says that this node was forgotten; zero: none.
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;

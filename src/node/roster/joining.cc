@@ -316,13 +316,18 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   }
   const auto hash_before = rosters_.newest().hash();
   if (other->has_value()) {
-    if (auto fine = forget_invitees(**other); !fine) return fine;
+    // The peer takes our key from the link, so nobody would remove one that was planted under our
+    // id. It could then sign vouchers here.
+    const bool has_foreign_key = rosters_.newest().find(options_.id)->key != rosters_.own_key();
+    if (has_foreign_key && membership::has_missed_expulsion(rosters_.newest(), **other)) {
+      on_newer_key_known();
+      return {};
+    }
+    if (auto fine = forget_unvouched(peer, **other); !fine) return fine;
   }
-  const bool has_expelled = rosters_.newest().hash() != hash_before;
+  const bool has_forgotten = rosters_.newest().hash() != hash_before;
   auto merged = merge_roster(theirs, *other, effects);
-  // Not earlier: a roster with these expulsions, but without the peer's members, would make others
-  // expel those members, too.
-  if (has_expelled) commit();
+  if (has_forgotten) commit();
   return merged;
 }
 
@@ -446,34 +451,31 @@ void Joining::log_vouched_for(const membership::Roster& next) {
 
 // Both sides do this before they unite their rosters, because the union no longer shows who knew
 // what. The side that was unaware would otherwise feed the invitees until it hears of the other.
-core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
+core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership::Roster& theirs) {
   if (!core::holds(core::Guard::expelled_invitees)) return {};
-  auto invitees = membership::invitees_of_expelled(rosters_.newest(), theirs);
-  const auto ours = membership::invitees_of_expelled(theirs, rosters_.newest());
-  if (!std::ranges::contains(ours, options_.id)) {
-    invitees.insert(invitees.end(), ours.begin(), ours.end());
+  auto& ours = rosters_.newest();
+  std::set<core::NodeId> unvouched;
+  for (const auto id : membership::unvouched_members(ours, theirs)) unvouched.insert(id);
+  for (const auto id : membership::unvouched_members(theirs, ours)) unvouched.insert(id);
+  // Each end of the link has proved its key to the other, so neither depends on a roster's word.
+  unvouched.erase(options_.id);
+  unvouched.erase(peer);
+  if (unvouched.empty()) return {};
+
+  const auto text = unvouched_text(unvouched, ours, theirs);
+  // They are not expelled, because that would revoke the next token, which they have never seen.
+  auto history = ours.membership_history();
+  for (const auto id : unvouched) {
+    // If one side has never heard of it, no horizon has passed a record of its own.
+    const bool is_known_to_both = ours.contains(id) && theirs.contains(id);
+    history.forget(id, is_known_to_both ? storage_.stability.known_to_all() : core::Hlc{});
   }
-  if (invitees.empty()) return {};
-  const auto* const there = theirs.find(invitees.front());
-  auto whom =
-      membership::called(there != nullptr ? *there : *rosters_.newest().find(invitees.front()));
-  if (invitees.size() > 1) whom += " and " + std::to_string(invitees.size() - 1) + " more";
-  const auto revoked = revoked_tokens_text(rosters_.newest());
-  auto membership_history = rosters_.newest().membership_history();
-  // One side has never heard of them, so no horizon has passed a record of theirs.
-  for (const auto id : invitees)
-    membership_history.forget(id, {}, stability::RemovalReason::expelled);
-  if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine) return fine;
-  for (const auto id : invitees) {
-    rosters_.newest().add_removal({id, options_.id});
+  if (auto fine = ours.follow(std::move(history)); !fine) return fine;
+  for (const auto id : unvouched) {
+    ours.add_removal({id, options_.id});
     drop_member(id);
   }
-  out_.notice(
-      core::Severity::warning, "roster",
-      "this node is forgetting " + whom +
-          ", which joined with the key, invitation or token of an expelled node. If such a host is "
-          "yours, run starling invite here, then starling join --keep-data INVITATION there" +
-          revoked);
+  out_.notice(core::Severity::warning, "roster", text);
   return {};
 }
 
@@ -487,6 +489,7 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   const auto& before = rosters_.newest().membership_history();
   const bool may_wait = met.horizon == tracker_.horizon_to_be() &&
                         (!next || next->tokens() == rosters_.newest().tokens()) &&
+                        (!next || next->expulsions() == rosters_.newest().expulsions()) &&
                         *before.find(id) == *met.membership_history.find(id) &&
                         before.forgotten() == met.membership_history.forgotten();
   if (next) take_members(*std::move(next));

@@ -138,8 +138,8 @@ class Joining {
   bool may_be_alive(core::NodeId id) const;
   void log_vouched_for(const membership::Roster& next);
 
-  // Forgets the invitees of an expelled node, if only one of the two rosters knew of the expulsion.
-  core::Result<void> forget_invitees(const membership::Roster& theirs);
+  // Forgets the membership::unvouched_members of both rosters. `peer` has sent `theirs`.
+  core::Result<void> forget_unvouched(core::NodeId peer, const membership::Roster& theirs);
   // `other`: the result of roster_of().
   core::Result<void> merge_roster(const membership::Introduction& theirs,
                                   const std::optional<membership::Roster>& other,

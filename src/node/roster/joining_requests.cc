@@ -113,7 +113,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
 
   // Every check has passed. From here on nothing can fail.
   if (reason == RemovalReason::expelled) {
-    const auto seed = core::mix(options_.run_seed ^ options_.id.value);
+    const auto seed = core::mix(options_.mark_seed ^ options_.id.value);
     const auto mark = core::mix(seed) ^ core::mix(seed ^ clock_.hlc().value);
     for (const auto id : ids) rosters_.newest().add_expulsion({id, options_.id, mark});
   }
@@ -148,11 +148,12 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   }
   if (auto fine = remove_members(ids, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
-  const auto text =
-      core::to_text(id) + " was already forgotten and is now expelled" + successors +
-      ". Its invitation is revoked as soon as its inviter learns of this. Other hosts that joined "
-      "in the meantime remain members; check them with starling members" +
-      revoked;
+  const auto text = core::to_text(id) + " was already forgotten and is now expelled" + successors +
+                    ". Its invitation is revoked as soon as its inviter learns of this. Other "
+                    "hosts that this node "
+                    "lists remain members, and any that it has not heard of are forgotten; check "
+                    "with starling members" +
+                    revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
 }
@@ -213,7 +214,10 @@ void Joining::on_forget(const LocalForget& request) {
             ") remain in the cluster; starling members shows who invited each one, so expel any "
             "that are not yours";
   }
-  if (request.is_expulsion) text += invitation_text(contact, rosters_.newest()) + revoked;
+  if (request.is_expulsion) {
+    text += ". Any host that has joined without this node hearing of it is forgotten, too" +
+            invitation_text(contact, rosters_.newest()) + revoked;
+  }
   out_.notice(core::Severity::info, "roster", text);
   reply(request.reply_to, true, text);
 }

@@ -1,8 +1,14 @@
 #include "node/roster/removal_texts.h"
 
+#include <ranges>
 #include <utility>
 
 namespace starling::node {
+namespace {
+
+constexpr std::size_t named_max = 20;  // Hosts in one message.
+
+}
 
 std::string removal_text(const membership::Contact& member, const membership::Roster& roster) {
   const auto by = roster.forgotten_by(member.id);
@@ -25,8 +31,21 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
   std::unreachable();
 }
 
+std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,
+                           const membership::Roster& theirs) {
+  std::string names;
+  for (const auto id : ids | std::views::take(named_max)) {
+    const auto* const member = ours.contains(id) ? ours.find(id) : theirs.find(id);
+    names += (names.empty() ? "" : ", ") + membership::called(*member);
+  }
+  if (ids.size() > named_max) names += " and " + std::to_string(ids.size() - named_max) + " more";
+  return "this node is forgetting " + names +
+         ", whose key was known only to members that had not heard of an expulsion. The expelled "
+         "host may have planted it. If such a host is yours, run starling invite here, then "
+         "starling join --keep-data INVITATION there";
+}
+
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster) {
-  constexpr std::size_t named_max = 20;
   if (expelled.invitation == 0 || roster.tokens().find(expelled.invitation) != nullptr) return {};
   std::string names;
   std::size_t count = 0;
@@ -69,8 +88,8 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
   return text +
          "Use an invitation from a member that is up to date. If there is none, run starling "
          "cluster forget ID on the inviting member for each lost host. Add --expel there only if "
-         "the host was stolen, because that also removes any hosts it invited that the member does "
-         "not know. ";
+         "the host was stolen, because that also removes all hosts that the member does not "
+         "know. ";
 }
 
 std::string revoked_tokens_text(const membership::Roster& before) {

@@ -1,6 +1,7 @@
 #pragma once
 // Operator messages about forgotten members.
 
+#include <set>
 #include <string>
 
 #include "membership/roster.h"
@@ -9,6 +10,9 @@ namespace starling::node {
 
 // Says who forgot `member`. `roster` is the roster after the removal.
 std::string removal_text(const membership::Contact& member, const membership::Roster& roster);
+// Says why these members of either roster are forgotten: see membership::unvouched_members.
+std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,
+                           const membership::Roster& theirs);
 // Says that an expelled member's invitation is revoked, and lists who else used it. Begins with ".
 // ", or is empty if the member did not use an invitation.
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster);

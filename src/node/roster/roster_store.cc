@@ -48,6 +48,7 @@ void RosterStore::commit() {
   }
   drop_old_keys();
   if (newest_ == persisted_) return;
+  if (newest_.expulsions() != persisted_.expulsions()) drop_unlisted_peers();
   persisted_ = newest_;
   persisted_at_ = shared_.clock.instant();
   const bool is_void = stability::starts_from_nothing(options_.id, committed_.membership_history(),
@@ -102,6 +103,15 @@ void RosterStore::drop_old_keys() {
   // Without a link, datagrams may still come from a copy.
   for (const auto& [id, former] : committed_.contacts()) {
     if (shared_.links.keys_of(id).empty()) drop_if_old(id, former.key);
+  }
+}
+
+// Their vouchers were accepted before the expulsion was known, and the next introduction would show
+// them its mark. An honest one connects again, and is judged anew.
+void RosterStore::drop_unlisted_peers() {
+  for (const auto id : shared_.links.up()) {
+    if (newest_.membership_history().find(id) == nullptr)
+      shared_.out.at_once(DropLink{id, "a host was expelled before it had joined", true});
   }
 }
 

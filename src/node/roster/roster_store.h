@@ -65,6 +65,7 @@ class RosterStore {
 
  private:
   void set_committed(membership::Roster roster);
+  void drop_unlisted_peers();
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;

@@ -73,8 +73,9 @@ struct Host {
                             [](node::Event) {}};
   const std::string address = links.listen(any_port())->to_text();
 
-  explicit Host(node::Persisted persisted = {}, std::size_t key = 0)
-      : credentials{key_of(key).id(), key_of(key), core::Bytes(32, 's'), {}},
+  explicit Host(node::Persisted persisted = {}, std::size_t key = 0,
+                Admission admission = Admission::confirmed)
+      : credentials{key_of(key).id(), key_of(key), core::Bytes(32, 's'), {}, 0, {}, admission},
         node{options_of(credentials), std::move(persisted), store, core::Prng{2}} {
     peers->follow(node, [](const core::Notice&) {});
     peers->use_token(token);
@@ -149,14 +150,14 @@ struct FalseSeed {
       net::Listener::on_tcp(host.loop, any_port(), {.queue_bytes_max = 1 << 20},
                             [this](auto stream) { talker.accept(std::move(stream)); })
           .value();
-  std::optional<core::Result<core::Bytes>> outcome{};
+  std::optional<core::Result<SecurePeers::Probed>> outcome{};
   std::unique_ptr<transport::Enrolment> probe =
       host.peers->probe(listener->address().to_text(), {host.credentials.id}, core::Prng{4},
                         [this](auto report) { outcome = std::move(report); });
   const core::Bytes proof =
       wire::decode_hello(host.frame(talker, 0), host.peers->cluster())->token_proof;
 
-  core::Result<core::Bytes> answer(const wire::Welcome& welcome) {
+  core::Result<SecurePeers::Probed> answer(const wire::Welcome& welcome) {
     REQUIRE(talker.stream->write(transport::make_frame(wire::encode_welcome(welcome))));
     REQUIRE(run_until(host.loop, [&] { return outcome.has_value(); }));
     return *outcome;
@@ -242,7 +243,8 @@ TEST_CASE("the voucher of an unknown token counts, unless a full table may have 
   }
 }
 
-TEST_CASE("the unused voucher of an invited host ends with the next expulsion") {
+TEST_CASE(
+    "the unused voucher of a host that release 0.4 has invited ends with the next expulsion") {
   const auto key = key_of(0);
   membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
   roster.add_expulsion({{7}, key.id(), 1});
@@ -251,7 +253,7 @@ TEST_CASE("the unused voucher of an invited host ends with the next expulsion") 
   for (const auto expulsions : {0U, 1U, 2U}) {
     Host member{persisted};
     const auto voucher = identity::make_voucher(
-        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), expulsions});
+        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), {.count = expulsions}});
     CHECK(member.links_with(*voucher) == (expulsions > 0));
   }
 }
@@ -277,20 +279,66 @@ TEST_CASE("a returning host recognises an unknown inviter only by its signature 
   CHECK(inviter.peers->recognises_inviter(by_roster));  // Its roster has that key.
 }
 
-TEST_CASE("after an expulsion, a token that is only in the settings proves no inviter") {
-  Host thief;
-  REQUIRE(thief.change(Act::add));
-  const auto key = key_of(host_key);
-  membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
-  roster.add_expulsion({{7}, key.id(), 1});
-  node::Persisted persisted;
-  persisted.roster = roster.encode();
-  Host host{persisted, host_key};
-  const SecurePeers::Joined joined{key.hash(), thief.answer_to(host_key, proof_of(host.token)),
-                                   thief.address, key_of(0).hash()};
-  CHECK_FALSE(host.peers->recognises_inviter(joined));
+TEST_CASE("a member whose own inviter did not prove the token signs nothing with it") {
+  Host inviter{{}, 0, Admission::unconfirmed};
+  const Host host{{}, host_key};
+  REQUIRE(inviter.change(Act::add));
+  const auto join = [&] {
+    return SecurePeers::Joined{key_of(host_key).hash(),
+                               inviter.answer_to(host_key, proof_of(host.token)), inviter.address,
+                               key_of(0).hash()};
+  };
+  const auto before = join();
+  REQUIRE(before.welcome.refusal.empty());
+  CHECK(before.welcome.is_unconfirmed);
+  CHECK_FALSE(host.peers->recognises_inviter(before));
+
+  inviter.peers->confirm();
+  REQUIRE(run_until(inviter.loop, [&] { return inviter.peers->is_confirmed(); }));
+  CHECK(host.peers->recognises_inviter(join()));
+}
+
+TEST_CASE("a probe brings a signature only if the host needs one and the seed can make it") {
+  Host host;
   REQUIRE(host.change(Act::add));
-  CHECK(host.peers->recognises_inviter(joined));
+  const auto is_signed = [&] {
+    std::optional<core::Result<SecurePeers::Probed>> outcome;
+    const auto probe = host.peers->probe(host.address, {host.credentials.id}, core::Prng{4},
+                                         [&](auto probed) { outcome = std::move(probed); });
+    REQUIRE(run_until(host.loop, [&] { return outcome.has_value(); }));
+    CHECK(outcome->value().report == "the report");
+    return outcome->value().is_signed;
+  };
+  CHECK_FALSE(is_signed());
+  host.peers->set_belonging(SecurePeers::Belonging::waiting);
+  CHECK(is_signed());
+
+  FalseSeed seed{host};
+  const auto binding = seed.talker.stream->tls()->binding();
+  const auto answer =
+      seed.answer({.token_proof = identity::token_answer(host.token.answer_key(), binding),
+                   .report = "join me",
+                   .token_signature = host.token.prove(binding).value()});
+  CHECK_FALSE(answer.value().is_signed);
+}
+
+TEST_CASE("the voucher of a member that has missed an expulsion opens no link") {
+  const auto key = key_of(0);
+  const membership::Roster before{membership::Contact{.id = key.id(), .key = key.hash()}};
+  auto aware = before;
+  aware.add_expulsion({{7}, key.id(), 1});
+  auto deceived = before;  // By the expelled host, to raise the count.
+  for (const auto mark : {2U, 3U}) deceived.add_expulsion({{7}, key.id(), mark});
+  node::Persisted persisted;
+  persisted.roster = aware.encode();
+  for (const auto kind : {VoucherKind::invitation, VoucherKind::token}) {
+    for (const auto& signers : {before, deceived, aware}) {
+      Host member{persisted};
+      const auto voucher = identity::make_voucher(
+          key, {kind, key.id(), key_of(host_key).hash(), expulsions_in(signers), 99});
+      CHECK(member.links_with(*voucher) == (signers == aware));
+    }
+  }
 }
 
 TEST_CASE("an expulsion ends unused vouchers although forged ones have filled the list") {
@@ -306,7 +354,7 @@ TEST_CASE("an expulsion ends unused vouchers although forged ones have filled th
   for (const auto count : {full, full + 1}) {
     Host member{persisted};
     const auto voucher = identity::make_voucher(
-        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), count});
+        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), {.count = count}});
     CHECK(member.links_with(*voucher) == (count > full));
   }
 }

@@ -205,13 +205,14 @@ TEST_CASE("a pass ends when one of its hosts is expelled") {
 
 TEST_CASE("a voucher is valid for one key, and none of its terms can be changed") {
   const auto key = key_b().hash();
-  const auto bytes = make_voucher(key_a(), {VoucherKind::token, key_a().id(), key, 5, 7}).value();
+  const auto bytes =
+      make_voucher(key_a(), {VoucherKind::token, key_a().id(), key, {.digest = 5}, 7}).value();
   const auto voucher = first_voucher(bytes, key);
   REQUIRE(voucher);
   CHECK(voucher->kind == VoucherKind::token);
   CHECK(voucher->signer == key_a().id());
   CHECK(voucher->signer_key == key_a().hash());
-  CHECK(voucher->expulsions == 5);
+  CHECK(voucher->expulsions.digest == 5);
   CHECK(voucher->token == 7);
   CHECK_FALSE(first_voucher(bytes, key_a().hash()));
   CHECK_FALSE(first_voucher(bytes.substr(1), key));
@@ -227,7 +228,7 @@ TEST_CASE("the verdict on each kind of voucher") {
   using enum VoucherVerdict;
   const auto key = sha256("key");
   const core::NodeId host = id_of_key(key), member{1}, third{2};
-  const VoucherFacts usual{.is_signer_member = true, .expulsions = 3};
+  const VoucherFacts usual{.is_signer_member = true, .expulsions = {3, 33}};
   struct Row {
     std::string name;
     core::NodeId signer;
@@ -238,11 +239,16 @@ TEST_CASE("the verdict on each kind of voucher") {
   // The verdicts are for key_change, new_id, invitation and token. A missing one is `refused`.
   const std::vector<Row> rows{
       {"a new host", member, {host}, usual, {refused, admits, admits, admits}},
-      {"an older roster", member, {host}, {true, 2}, {refused, admits, admits, admits}},
-      {"a later expulsion", member, {host}, {true, 4}, {refused, admits, refused, admits}},
-      {"a revoked token", member, {host}, {true, 3, true}, {refused, admits, admits, refused}},
+      {"no expulsion", member, {host}, {true}, {refused, admits, admits, admits}},
+      {"a count that may be forged", member, {host}, {true, {2, 22}}, {refused, admits}},
+      {"a later expulsion", member, {host}, {true, {4, 44}}, {refused, admits}},
+      {"a revoked token",
+       member,
+       {host},
+       {true, {3, 33}, true},
+       {refused, admits, admits, refused}},
       {"the signer's id", member, {member, true}, usual, {changes_key}},
-      {"the signer's id, much later", member, {member, true}, {true, 4, true}, {changes_key}},
+      {"the signer's id, much later", member, {member, true}, {true, {4, 44}, true}, {changes_key}},
       {"a missed key", member, {member, true}, {}, {needs_earlier}},
       {"a missed admission", member, {member}, {}, {needs_earlier}},
       {"its own inviter", host, {host}, usual, {changes_key}},
@@ -258,7 +264,7 @@ TEST_CASE("the verdict on each kind of voucher") {
     for (std::size_t kind = 0; kind <= 4; ++kind) {  // 4 is an unknown kind.
       CAPTURE(row.name);
       CAPTURE(kind);
-      const VoucherTerms terms{static_cast<VoucherKind>(kind), row.signer, key, 3, 7};
+      const VoucherTerms terms{static_cast<VoucherKind>(kind), row.signer, key, {3, 33}, 7};
       CHECK(judge(terms, row.bearer, row.facts) ==
             (kind < row.verdicts.size() ? row.verdicts[kind] : refused));
     }

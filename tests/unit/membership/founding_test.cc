@@ -273,6 +273,17 @@ TEST_CASE("founding: a restart between two rounds needs a third, and a member ru
   CHECK(std::holds_alternative<Founding::Wait>(founding.on_round(all)));
 }
 
+TEST_CASE("founding: a node prefers a member that has signed with the token") {
+  auto office = from("b", Stage::open);
+  office.is_signed = true;
+  const auto other = from("c", Stage::open);
+  const auto chosen = [](const Answers& answers) { return outcome("shop", answers); };
+  CHECK(chosen({other, office}) == "join b:1");
+  CHECK(chosen({office, other}) == "join b:1");
+  office.report.stage = Stage::unready;
+  CHECK(chosen({office, other}) == "join c:1");
+}
+
 TEST_CASE("founding: a node does not choose between two clusters") {
   auto other = from("b", Stage::open);
   other.report.cluster = {2};

@@ -68,7 +68,7 @@ TEST_CASE("a member does not link to a copy of a host that its operator has remo
     CHECK(may_link_to_inviter({office.id, own_changes, both, theirs, copy.key}));
     for (const auto reason : {absent, left, forgotten, expelled}) {
       const auto ours = minus(both, shop, reason);
-      CHECK(may_link_to_inviter({office.id, own_changes, ours, theirs, copy.key}) ==
+      CHECK(may_link_to_inviter({office.id, own_changes, ours, theirs, copy.key}).has_value() ==
             (reason == absent));
     }
   }
@@ -83,6 +83,33 @@ TEST_CASE("a copy without a voucher shares the removal of its former id") {
   REQUIRE(theirs.follow(history));
   const auto ours = minus(both, shop, forgotten);
   CHECK_FALSE(may_link_to_inviter({office.id, own_changes, ours, theirs, copy.key}));
+}
+
+TEST_CASE("a node that may have joined an impostor cannot rejoin by naming a removed inviter") {
+  const auto both = plus(Roster{office}, shop);
+  const auto ours = plus(both, till);
+  auto theirs = minus(both, shop, absent);
+  Rejoin rejoin{till.id, own_changes, ours, theirs, office.key};
+  REQUIRE(may_rejoin(rejoin));
+  SUBCASE("its inviter did not prove the token") { rejoin.is_confirmed = false; }
+  SUBCASE("it has missed an expulsion") { theirs.add_expulsion({{9}, office.id, 77}); }
+  CHECK_FALSE(may_rejoin(rejoin));
+  rejoin.self = shop.id;  // The cluster itself knows this id.
+  CHECK(may_rejoin(rejoin));
+}
+
+TEST_CASE("an inviter must show the mark of every expulsion that the returning node knows") {
+  const auto both = plus(Roster{office}, shop);
+  auto ours = both;
+  ours.add_expulsion({{9}, shop.id, 77});
+  for (const std::uint64_t mark : {77U, 78U}) {
+    auto theirs = both;
+    theirs.add_expulsion({{9}, shop.id, mark});
+    CHECK(may_link_to_inviter({shop.id, own_changes, ours, theirs, office.key}).has_value() ==
+          (mark == 77));
+    theirs = minus(theirs, shop, absent);
+    CHECK(may_rejoin({shop.id, own_changes, ours, theirs, office.key}).has_value() == (mark == 77));
+  }
 }
 
 TEST_CASE("a node does not rejoin through a host that its operator has removed") {

@@ -149,20 +149,46 @@ TEST_CASE("newer keys of members are taken from the other roster") {
   CHECK_FALSE(roster.set_contact({{1}, "a", "", first}));
 }
 
-TEST_CASE("a host that joined with the invitation of an expelled node counts as its invitee") {
-  const auto host = [](std::uint64_t id, std::uint64_t inviter, std::uint64_t invitation) {
-    return Contact{.id = {id}, .inviter = {inviter}, .invitation = invitation};
-  };
-  auto aware = make_roster({host(1, 0, 0), host(2, 1, 77), host(3, 1, 77)});
-  // 5 has another invitation, and 6 is a new id of 3.
-  auto unaware = aware.with(make_roster({host(4, 1, 77), host(5, 1, 88), host(6, 3, 77)}));
-  auto history = aware.membership_history();
-  history.forget({2}, {50}, stability::RemovalReason::expelled);
-  REQUIRE(aware.follow(history));
-  aware.add_removal({{2}, {3}});
-  CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{4}});
+Roster expelling(Roster roster, const Expulsion& expulsion) {
+  auto history = roster.membership_history();
+  history.forget(expulsion.id, {50}, stability::RemovalReason::expelled);
+  REQUIRE(roster.follow(history));
+  roster.add_expulsion(expulsion);
+  roster.add_removal({expulsion.id, expulsion.by});
+  return roster;
+}
+
+TEST_CASE("a roster that has missed an expulsion vouches for nobody, whoever it names as inviter") {
+  const auto before = make_roster({{{1}}, {{2}}, {{3}}});
+  const auto aware = expelling(before, {{3}, {1}, 77});
+  auto unaware = before.with(make_roster({{.id = {4}, .inviter = {3}},
+                                          {.id = {5}, .inviter = {1}, .invitation = 88},
+                                          {.id = {6}, .inviter = {99}},
+                                          {.id = {7}}}));
+  const std::vector<core::NodeId> all{{4}, {5}, {6}, {7}};
+  CHECK(unvouched_members(aware, unaware) == all);
+  CHECK(unvouched_members(unaware, aware).empty());
+  CHECK(unvouched_members(before, unaware).empty());
+  // The thief can forge all of an expulsion but its mark.
+  CHECK(unvouched_members(aware, expelling(unaware, {{3}, {1}, 78})) == all);
+  CHECK(unvouched_members(aware, expelling(unaware, {{3}, {1}, 77})).empty());
   CHECK(Roster::decode(aware.encode()).value() == aware);
-  CHECK(unaware.with(aware).forgotten_by({2}) == core::NodeId{3});
+  CHECK(unaware.with(aware).forgotten_by({3}) == core::NodeId{1});
+}
+
+TEST_CASE("a roster that has missed an expulsion cannot give a member another key") {
+  const auto with_keys = [](char key, std::vector<KeyChange> changes) {
+    return make_roster({{.id = {2}, .key = core::Bytes(32, key), .key_changes = changes}});
+  };
+  const KeyChange real{.key = 20, .seen = {9}};
+  const KeyChange forged{.key = 21, .seen = {1}};
+  const auto aware = expelling(with_keys('b', {real}), {{3}, {1}, 77});
+  const std::vector<core::NodeId> member{{2}};
+  CHECK(unvouched_members(aware, with_keys('b', {real})).empty());
+  CHECK(unvouched_members(aware, with_keys('a', {})).empty());  // It is only out of date.
+  CHECK(unvouched_members(aware, with_keys('x', {real, forged})) == member);
+  CHECK(unvouched_members(aware, with_keys('x', {forged})) == member);
+  CHECK(unvouched_members(aware, with_keys('x', {real})) == member);
 }
 
 TEST_CASE("the ids of one store are traced in both directions, even around a forged cycle") {

@@ -90,25 +90,6 @@ TEST_CASE("to repeat an expulsion is not to have heard of it") {
   CHECK(valid_after_merge(adding(first, 11), adding(second, 11)) == Ids{11});
 }
 
-TEST_CASE("a repeated expulsion protects new hosts only if a known member has repeated it") {
-  const auto aware = marking(removing(cluster(), {3}), 77);
-  const auto other =
-      removing(cluster().with(make_roster({{.id = {4}, .inviter = {2}, .invitation = 10}})), {3});
-  CHECK(invitees_of_expelled(aware, marking(other, 88, {4})) == std::vector{core::NodeId{4}});
-  CHECK(invitees_of_expelled(aware, marking(other, 88, {2})).empty());
-  CHECK(invitees_of_expelled(aware, marking(other, 88, {4}).with(aware)).empty());
-}
-
-TEST_CASE("a thief cannot hide a host behind an inviter that has left") {
-  const auto joiners = make_roster({{.id = {4}, .inviter = {2}, .invitation = 10},
-                                    {.id = {5}, .inviter = {4}, .invitation = 99},
-                                    {.id = {6}, .inviter = {4}, .invitation = 11}});
-  const auto unaware = removing(cluster().with(joiners), {4}, stability::RemovalReason::left);
-  const auto aware = adding(removing(cluster(), {3}), 11);
-  CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{5}});
-  CHECK(invitees_of_expelled(cluster(), unaware).empty());
-}
-
 TEST_CASE("an answer key that was withheld spreads later") {
   auto withheld = cluster();
   withheld.set_tokens(*TokenTable::from(std::vector{TokenEntry{10, token(10).key}}));
@@ -116,18 +97,6 @@ TEST_CASE("an answer key that was withheld spreads later") {
   CHECK(withheld.hash_of_keys() != cluster().hash_of_keys());
   CHECK(withheld.with(cluster()) == cluster());
   CHECK(cluster().with(withheld) == cluster());
-}
-
-TEST_CASE("hosts that an unaware member has admitted share the fate of their token") {
-  const auto joiners = make_roster({{.id = {4}, .inviter = {2}, .invitation = 10},
-                                    {.id = {5}, .inviter = {4}},
-                                    {.id = {6}, .inviter = {2}, .invitation = 11},
-                                    {.id = {7}, .inviter = {2}, .invitation = 12},
-                                    {.id = {8}, .inviter = {2}, .invitation = 99}});
-  const auto unaware = adding(adding(cluster(), 11), 12).with(joiners);
-  CHECK(invitees_of_expelled(adding(removing(cluster(), {3}), 11), unaware) ==
-        std::vector<core::NodeId>{{4}, {5}, {7}});
-  CHECK(invitees_of_expelled(revoking(cluster(), 10), unaware).empty());
 }
 
 TEST_CASE("a returning node brings its revocations, and none of its valid tokens") {

@@ -181,16 +181,16 @@ std::vector<core::NodeId> stored_members(const FakeHost& host) {
 
 using Ids = std::vector<core::NodeId>;
 
-TEST_CASE("hosts that an expelled node has let in are forgotten, unless they were known before") {
+TEST_CASE("an expulsion removes the hosts that were not known before, whoever has invited them") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3)})};
   host.start();
   CHECK(said(host, "n3").contains("joined with its key (1) remain"));
   const std::vector theirs{entry(1),      entry(2),      entry(3),     invitee(4, 3),
                            invitee(5, 6), invitee(6, 3), invitee(7, 4)};
   hear(host, introduction(2, {theirs}, moved));
-  CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {7}});
+  CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
   CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
-    return notice.text.contains("is forgetting n5 (0000000000000005) and 1 more");
+    return notice.text.contains("is forgetting n5 (0000000000000005), n6 (0000000000000006), n7");
   }));
 }
 
@@ -208,8 +208,17 @@ TEST_CASE("a node that hears of an expulsion forgets the invitees that the other
     CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {5}});
   }
   theirs.forgotten.front().reason = stability::RemovalReason::expelled;
+  theirs.expulsions = {{{3}, {2}, 77}};
   hear(host, introduction(2, theirs, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
+}
+
+TEST_CASE("a peer that has not introduced itself loses its link before it can read a mark") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+  host.start();
+  host.deliver(LinkUp{.peer = {9}, .address = "host-9:1", .name = "n9", .inviter = {2}});
+  said(host, "n3");
+  CHECK(std::ranges::contains(host.dropped, core::NodeId{9}, &DropLink::peer));
 }
 
 TEST_CASE("a returning node, which takes the members of its inviter, tells of no expulsion") {

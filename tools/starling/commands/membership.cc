@@ -204,8 +204,8 @@ meantime, run starling invite here, and starling join --keep-data INVITATION on 
   auto& options = command.runs<Forget>(run);
   command.add("NODE", options.member, "The member's name, id or peer address");
   command.add("--expel", options.is_expulsion,
-              "Remove the member even if it is alive, and revoke all join tokens. Hosts that it "
-              "invites afterwards are also removed");
+              "Remove the member even if it is alive, and revoke all join tokens. Hosts that this "
+              "node has not heard of are also removed, so use a member that is up to date");
   command.add_yes(options.is_sure);
   return command;
 }
