@@ -116,6 +116,11 @@ bool put_pop_databases(const Written& value, Settings& to) {
   return value.items.empty() || put_databases(value, databases);
 }
 
+constexpr Setting secret(Setting setting) {
+  setting.is_secret = true;
+  return setting;
+}
+
 // Each row states the bounds twice: as text for users, and in code. Keep both equal.
 constexpr std::array table{
     Setting{"", "name", Shape::text, "", "a name of 1 to 64 bytes",
@@ -366,24 +371,26 @@ constexpr std::array table{
               to.peers.advertise = value.text;
               return value.text.empty() || is_reachable(value.text);
             }},
-    Setting{"peers", "join", Shape::text, "", "an invitation printed by starling invite",
-            "Invitation that this node uses to join a cluster the first time it starts",
-            [](const Written& value, Settings& to) {
-              to.peers.join = value.text;
-              return value.text.empty() || identity::parse_invitation(value.text).has_value();
-            }},
+    secret(Setting{"peers", "join", Shape::text, "", "an invitation printed by starling invite",
+                   "Invitation that this node uses to join a cluster the first time it starts",
+                   [](const Written& value, Settings& to) {
+                     to.peers.join = value.text;
+                     return value.text.empty() ||
+                            identity::parse_invitation(value.text).has_value();
+                   }}),
     Setting{
         "peers", "await_join", Shape::boolean, "false", "true or false",
         "If the data directory is empty, refuse data commands until this node has joined a cluster "
         "and caught up",
         [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
-    Setting{"peers", "token", Shape::text, "", "a random string of at least 32 characters",
-            "The cluster's join token, as printed by starling cluster token create. Use token_file "
-            "instead where possible",
-            [](const Written& value, Settings& to) {
-              to.peers.token = value.text;
-              return true;
-            }},
+    secret(Setting{
+        "peers", "token", Shape::text, "", "a random string of at least 32 characters",
+        "The cluster's join token, as printed by starling cluster token create. Use token_file "
+        "instead where possible",
+        [](const Written& value, Settings& to) {
+          to.peers.token = value.text;
+          return true;
+        }}),
     Setting{"peers", "token_file", Shape::text, "", "a path, or \"\" for none",
             "File containing the join token. Changes to its contents take effect without a restart",
             [](const Written& value, Settings& to) {
@@ -403,12 +410,13 @@ constexpr std::array table{
             [](const Written& value, Settings& to) {
               return put_set(value, membership::founders_max, is_name, to.peers.founders);
             }},
-    Setting{"peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
-            "HTTP proxy for connections to peers. Defaults to the https_proxy environment variable",
-            [](const Written& value, Settings& to) {
-              to.peers.proxy = net::Proxy::parse(value.text);
-              return value.text.empty() || to.peers.proxy.has_value();
-            }},
+    secret(Setting{
+        "peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
+        "HTTP proxy for connections to peers. Defaults to the https_proxy environment variable",
+        [](const Written& value, Settings& to) {
+          to.peers.proxy = net::Proxy::parse(value.text);
+          return value.text.empty() || to.peers.proxy.has_value();
+        }}),
     Setting{"peers", "use_proxy", Shape::text, "fallback", "\"fallback\", \"always\" or \"never\"",
             "When to use the proxy. \"fallback\" uses it only if a direct connection fails",
             [](const Written& value, Settings& to) {

@@ -21,6 +21,9 @@ struct Setting {
   // Stores a value, which must have the right shape. Returns false if the value is not allowed.
   bool (*take)(const Written& value, Settings& settings);
   bool can_reload = false;  // Whether SIGHUP applies a new value. Others need a restart.
+  // No error and no output shows the value, and white space around it is ignored. The manual and
+  // tests/e2e/test_secrets.py read this mark, and the test holds the Helm chart to it.
+  bool is_secret = false;
 
   // A setting without help text is accepted, but left out of --help, the sample file and the
   // settings reference.

@@ -41,7 +41,13 @@ core::Error unknown(const std::string& argument) {
                                  "--print-config", "--help",  "--version"};
   for (const auto& setting : catalogue()) known.push_back(flag_of(setting));
   const auto name = argument.substr(0, argument.find('='));
-  return {Errc::bad_setting, name + ": no such flag" + suggestion(name, known)};
+  const auto nearest = suggestion(name, known);
+  // It may be a secret that has lost its flag, or the rest of one that contains a space.
+  if (!name.starts_with("--") && nearest.empty()) {
+    return {Errc::bad_setting,
+            "an argument is neither a flag nor the value of one; see starlingd --help"};
+  }
+  return {Errc::bad_setting, name + ": no such flag" + nearest};
 }
 
 std::string first_line(std::string text) { return text.substr(0, text.find('\n')); }

@@ -12,6 +12,7 @@
 #include "config/nearest.h"
 #include "config/text_file.h"
 #include "config/validation.h"
+#include "config/values.h"
 #include "identity/join_token.h"
 
 namespace starling::config {
@@ -96,39 +97,58 @@ core::Result<void> overlay(std::vector<Assignment>& effective, std::vector<Assig
     const bool is_empty_section = assignment.key.empty() && is_section(assignment.section);
     if (is_empty_section) continue;
     if (setting == nullptr) return unknown(assignment);
+    // A secret that was pasted or read from a file often ends with a newline.
+    if (setting->is_secret) assignment.value.text = std::string{trimmed(assignment.value.text)};
     effective[static_cast<std::size_t>(setting - catalogue().data())] = std::move(assignment);
   }
   return {};
 }
 
-// The value for errors and --print-config, without a token or the credentials of a proxy.
+bool holds_secret(const Assignment& assignment) {
+  const auto& setting = *find_setting(assignment.section, assignment.key);
+  return setting.is_secret && assignment.value != from_words(setting.shape, "");
+}
+
+// The value for errors and --print-config.
 std::string redacted(const Assignment& assignment) {
-  const auto& value = assignment.value;
-  if (value == from_words(Shape::text, "")) return to_toml(value);
-  if (assignment.key == "token") return "\"***\"";
-  if (assignment.key != "proxy") return to_toml(value);
-  const auto proxy = net::Proxy::parse(value.text);
-  if (!proxy) return "the value";
-  return proxy->credentials.empty() ? to_toml(value) : "\"http://***@" + proxy->address + '"';
+  return holds_secret(assignment) ? "\"***\"" : to_toml(assignment.value);
+}
+
+bool is_absolute_path(const std::string& word) {
+  return word.starts_with('/') && access(word.substr(0, word.find('/', 1)).c_str(), F_OK) == 0;
+}
+
+// An invitation and the URL of a proxy both have their secret before the last @.
+std::string without_login(const std::string& word) {
+  const auto at = word.rfind('@');
+  if (at == word.npos || is_absolute_path(word)) return word;
+  if (word.contains("[USER:PASSWORD@]")) return word;  // Our own description of a URL.
+  return "***" + word.substr(at);
 }
 
 // Names of settings have no digits, and host names and most file names have a dot.
-bool may_be_token(const std::string& word) {
-  const bool is_path =
-      word.starts_with('/') && access(word.substr(0, word.find('/', 1)).c_str(), F_OK) == 0;
-  return !is_path && !word.contains('.') && word.find_first_of("0123456789") != word.npos &&
-         identity::JoinToken::parse(word).has_value();
+std::string without_token(const std::string& word) {
+  if (is_absolute_path(word) || word.contains('.')) return word;
+  if (word.find_first_of("0123456789") == word.npos) return word;
+  return identity::JoinToken::parse(word) ? "***" : word;
 }
 
-// An error quotes what is wrong, and that may be a token in the wrong place.
-std::string without_tokens(std::string_view error) {
-  std::string text;
-  while (!error.empty()) {
-    const std::string word{error.substr(0, std::max(error.find_first_of(" \"'`\\[]=:;,"), 1UZ))};
-    text += may_be_token(word) ? "***" : word;
-    error.remove_prefix(word.size());
+std::string with_words_replaced(std::string_view text, std::string_view separators,
+                                std::string (*replace)(const std::string& word)) {
+  std::string replaced;
+  while (!text.empty()) {
+    const std::string word{text.substr(0, std::max(text.find_first_of(separators), 1UZ))};
+    replaced += replace(word);
+    text.remove_prefix(word.size());
   }
-  return text;
+  return replaced;
+}
+
+// An error quotes what is wrong. That may be a secret in the wrong place, where no mark protects
+// it, so it can be recognised only by its form.
+std::string without_misplaced_secrets(std::string_view error) {
+  const auto without_logins = with_words_replaced(error, " \"", without_login);
+  return with_words_replaced(without_logins, " \"'`\\[]=:;,@", without_token);
 }
 
 core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
@@ -163,7 +183,7 @@ core::Result<std::vector<Assignment>> gather(const Flags& flags, const Environme
 }
 
 // The output of --print-config: an equivalent configuration file, with the origin of each value in
-// a comment. It names the files that hold secrets, but never shows their contents.
+// a comment. It shows neither secret settings nor the contents of the files that hold secrets.
 std::string printed(std::span<const Assignment> assignments) {
   constexpr std::size_t comment_column = 40;
   std::string text;
@@ -205,11 +225,12 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   if (!settings) return std::unexpected(settings.error());
   auto warnings = validate(*settings, *effective, surroundings.environment);
   if (!warnings) return std::unexpected(warnings.error());
-  const auto& token = *std::ranges::find(*effective, "token", &Assignment::key);
-  if (token.source == Source::file && !settings->peers.token.empty() &&
-      is_open_to_others(*flags->config_file)) {
-    warnings->push_back(token.place +
-                        ": [peers] token: the file is accessible to all users; run chmod o= " +
+  for (const auto& assignment : *effective) {
+    if (assignment.source != Source::file || !holds_secret(assignment)) continue;
+    if (!is_open_to_others(*flags->config_file)) continue;
+    warnings->push_back(assignment.place + ": " + title_of(assignment.section, assignment.key) +
+                        ": the file is accessible to all users; make sure that it belongs to the "
+                        "daemon's user or group, then run chmod o= " +
                         *flags->config_file);
   }
 
@@ -242,7 +263,7 @@ core::Result<StartOptions> load(const Surroundings& surroundings) {
   // An error may quote a path, a flag or a variable.
   auto& error = loaded.error().detail;
   std::ranges::replace(error, '\n', ' ');
-  error = without_tokens(error);
+  error = without_misplaced_secrets(error);
   return loaded;
 }
 

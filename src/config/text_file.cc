@@ -26,7 +26,9 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
   const net::Descriptor file{open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
   struct stat status{};
   if (!file || fstat(file.number(), &status) != 0) {
-    return fail(Errc::bad_setting, because("cannot read " + path));
+    // The secret itself may have been given in place of its file.
+    const bool may_be_secret = privacy == Privacy::closed_to_others && !path.starts_with('/');
+    return fail(Errc::bad_setting, because("cannot read " + (may_be_secret ? "the file" : path)));
   }
   if (!S_ISREG(status.st_mode)) return fail(Errc::bad_setting, path + " is not a file");
   if (privacy == Privacy::closed_to_others && (status.st_mode & S_IRWXO) != 0) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "config/values.h"
+
 namespace starling::config {
 namespace {
 
@@ -10,12 +12,6 @@ bool is_whole_number(std::string_view words) {
   if (words.starts_with('-')) words.remove_prefix(1);
   return !words.empty() &&
          std::ranges::all_of(words, [](unsigned char byte) { return std::isdigit(byte) != 0; });
-}
-
-std::string_view trimmed(std::string_view words) {
-  while (words.starts_with(' ')) words.remove_prefix(1);
-  while (words.ends_with(' ')) words.remove_suffix(1);
-  return words;
 }
 
 std::vector<std::string> items_of(std::string_view words) {

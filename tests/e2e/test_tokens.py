@@ -90,7 +90,7 @@ def lifecycle(a, b, c, d):
         daemon("check-config", f"--config={exposed}")
         exposed.write_text(f'[peers]\ntoken = "{first}"')
         exposed.chmod(0o644)
-        advice = daemon("check-config", f"--config={exposed}").partition("accessible to all users; run ")[2]
+        advice = daemon("check-config", f"--config={exposed}").partition(", then run ")[2]
         subprocess.run(advice.split(), check=True)
         assert "warning" not in daemon("check-config", f"--config={exposed}")
     with checks.case("a host joins through a member that has no token in its settings"):

@@ -40,6 +40,7 @@ void check_settings(const config::Surroundings& surroundings, std::string_view t
   const auto printed = loaded->to_print.value_or("");
   // Flags and variables may have bytes that are no UTF-8, which TOML cannot express.
   if (!printed.starts_with("name") || std::ranges::min(printed) < 0) return;
+  if (printed.contains(" = \"***\"")) return;  // A secret is left out.
   const auto again = load_with_file({}, printed);
   const auto value = &config::Assignment::value;
   expect(again && std::ranges::equal(again->assignments, loaded->assignments, {}, value, value),

@@ -86,6 +86,8 @@ class Node:
                          "admin.listen": f"{self.client_address}:{self.http_port}", "peers.listen": self.peer_address}
         settings |= self.cluster.settings | self.settings | {key.replace("__", "."): value for key, value in changes.items()}
         self.config_path.write_text(config_text(settings))
+        if "peers.join" in settings:
+            self.config_path.chmod(0o640)  # Otherwise the daemon warns that the invitation is exposed.
 
     # ---- starting and stopping ----------------------------------------------------------------
     def start(self, **changes):

@@ -22,6 +22,7 @@ from redis_compare import redis_server  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
 
 FOLDER = TOP / "deploy/manual/reference"
+CATALOGUE = "src/config/catalogue.cc"
 LITERAL = r'\s*("(?:\\.|[^"\\])*")'
 PER_NODE = re.compile(r"Decided on this node alone:.*")  # resp::per_node_note
 NEVER_QUEUED = ("quit", "reset")  # They run at once after MULTI, as in Redis.
@@ -64,6 +65,9 @@ settings follow this pattern. `deploy/starling.toml` is a sample file.
 `starlingd --print-config` shows each value and where it came from, and `starlingd check-config` validates the configuration.
 `systemctl reload starlingd` applies the settings marked *reload*, except that removing the password requires a restart.
 The daemon also reloads automatically when a symbolic link in the path of `password_file`, `acl_file`, `tls_certificate` or `tls_key` changes its target, as happens when Kubernetes updates a Secret or certbot renews a certificate.
+
+Errors, logs and `--print-config` show `***` in place of the settings marked *secret*. White space around their values is ignored.
+Avoid passing them as flags, which every account on the host can see.
 """
 METRICS = """\
 Prometheus metrics are served at `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
@@ -73,6 +77,7 @@ any metric whose value is unknown. See also [monitoring](../operations/monitorin
 """
 
 Command = collections.namedtuple("Command", "group summary flags")
+Setting = collections.namedtuple("Setting", "section key default allowed meaning can_reload is_secret")
 
 
 def page(title, source, *parts):
@@ -174,20 +179,32 @@ def cli_page(program):
     return page("The command line client", "the help texts in tools/starling", *parts)
 
 
-def settings_page(daemon):
-    path = "src/config/catalogue.cc"
-    sections, flags = collections.defaultdict(list), {"--config", "--print-config", "--help", "--version"}
-    source = source_of(path)
+def settings():
+    """The rows of the table of settings. A hidden setting has no meaning."""
+    source = source_of(CATALOGUE)
     for name, literal in re.findall(rf"constexpr std::string_view (\w+) ={LITERAL};", source):
         source = source.replace(f" {name},", f" {literal},")
-    for row in source.split("Setting{")[1:]:
+    parts = re.split(r"(secret\(\s*)?Setting{", source)
+    for mark, row in zip(parts[1::2], parts[2::2]):
         fields = re.match(rf"{LITERAL},{LITERAL},\s*Shape::\w+,{LITERAL},{LITERAL},{LITERAL}", row)
-        section, key, default, allowed, meaning = map(json.loads, fields.groups())
-        if not meaning:  # A hidden setting.
+        yield Setting(*map(json.loads, fields.groups()), can_reload=bool(re.search(r",\s*true}\)?,", row)), is_secret=bool(mark))
+
+
+def flag_of(setting):
+    return "--" + f"{setting.section}_{setting.key}".strip("_").replace("_", "-")
+
+
+def settings_page(daemon):
+    path = CATALOGUE
+    sections, flags = collections.defaultdict(list), {"--config", "--print-config", "--help", "--version"}
+    for setting in settings():
+        if not setting.meaning:
             continue
-        applied_by = "reload" if re.search(r",\s*true},", row) else "restart"
-        sections[section].append([f"`{key}`", f"`{default}`" if default else "", meaning + ".", allowed, applied_by])
-        flags.add("--" + f"{section}_{key}".strip("_").replace("_", "-"))
+        sections[setting.section].append([
+            f"`{setting.key}`", f"`{setting.default}`" if setting.default else "",
+            setting.meaning + (". *Secret*." if setting.is_secret else "."), setting.allowed,
+            "reload" if setting.can_reload else "restart"])
+        flags.add(flag_of(setting))
     assert flags == set(options_in(help_of(daemon))), f"the rows read from {path} differ from starlingd --help"
     return page("Settings", path, SETTINGS, *(
         f"## {f'`[{section}]`' if section else 'Top level'}\n\n" + table(["setting", "default", "meaning", "values", "applied by"], rows)

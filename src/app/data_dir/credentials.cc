@@ -397,6 +397,8 @@ core::Result<resp::Users> read_users(const config::RespOptions& options) {
   core::Result<resp::Users> users = resp::Users{options.password};
   if (const auto& path = options.acl_file; !path.empty()) {
     const auto text = config::read_file(path, resp::limits::users_bytes_max, config::Privacy::any);
+    // The users and their passwords may have been given in place of their file.
+    if (!text && !path.starts_with('/')) return refuse("must name a readable file");
     if (!text) return refuse(text.error().detail);
     users = resp::Users::parse(*text, options.password);
     if (!users) return refuse(path + ", " + users.error().detail);

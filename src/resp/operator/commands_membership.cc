@@ -289,7 +289,9 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
 
 std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
   const auto& address = request.arguments[2];
-  if (address.size() > core::limits::address_bytes_max || !address.contains(':')) {
+  // An invitation also ends in HOST:PORT. As an address, it would be logged and sent to DNS.
+  const bool is_address = address.contains(':') && !address.contains('@');
+  if (address.size() > core::limits::address_bytes_max || !is_address) {
     return refuse(
         reply,
         "ERR invalid address: expected the HOST:PORT on which the other node listens for peers");

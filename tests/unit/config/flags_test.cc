@@ -75,7 +75,8 @@ TEST_CASE("an error on the command line is reported in one line") {
   CHECK(error_of({"--resp-acks", "fast"}) == "--resp-acks: no such flag; did you mean --resp-ack?");
   CHECK(error_of({"--resp-acks=fast"}) == "--resp-acks: no such flag; did you mean --resp-ack?");
   CHECK(error_of({"chek-config"}) == "chek-config: no such flag; did you mean check-config?");
-  CHECK(error_of({"check-config", "frobnicate"}) == "frobnicate: no such flag");
+  CHECK(error_of({"check-config", "frobnicate"}) ==
+        "an argument is neither a flag nor the value of one; see starlingd --help");
   CHECK_FALSE(error_of({"--config"}).empty());
   CHECK(error_of({"--config"}).find('\n') == std::string::npos);
 }

@@ -63,9 +63,11 @@ TEST_CASE("the proxy comes from the setting, or else from https_proxy") {
 
 TEST_CASE("the password of a proxy is in no error, warning or printed configuration") {
   const auto printed = load_with(named, {"--print-config", "--peers-proxy", "a:sesame@b:1"});
-  CHECK(printed.value().to_print.value().contains("proxy = \"http://***@b:1\""));
+  CHECK(printed.value().to_print.value().contains("proxy = \"***\""));
   for (const std::string value : {"'socks5://a:sesame@b:1'", "'a:sesame'", "['a:sesame@b:1']"}) {
-    CHECK(error_of(named + "[peers]\nproxy = " + value + "\n").contains("proxy: the value is not"));
+    CHECK(
+        error_of(named + "[peers]\nproxy = " + value + "\n")
+            .contains("proxy: \"***\" is not a URL of the form http://[USER:PASSWORD@]HOST:PORT"));
   }
   const auto foreign = load_with(named, {}, {{"https_proxy", "socks5://a:sesame@b:1"}});
   CHECK(warns_of(foreign, "https_proxy is ignored"));
@@ -212,13 +214,16 @@ TEST_CASE("serving the admin pages beyond loopback causes a warning") {
   CHECK(warns_of(load_with(named + "[admin]\nlisten = \"0.0.0.0:7380\"\n"), "[admin] listen"));
 }
 
-TEST_CASE("an invitation is checked") {
+TEST_CASE("an invitation is checked, and white space around it is dropped") {
   const auto line = identity::to_line({.cluster = {7},
                                        .key = std::string(32, 'k'),
                                        .pass = std::string(32, 'p'),
                                        .addresses = {"host:1"}});
   const auto join = "join = \"" + line + "\"\n";
   CHECK(load_with("name = \"a\"\n[peers]\n" + join)->settings.peers.join == line);
+  // The store remembers the hash of this text, so white space must not make it a new invitation.
+  CHECK(load_with(named, {"--peers-join", " " + line + "\r\n"}).value().settings.peers.join ==
+        line);
   CHECK(error_of("name = \"a\"\n[peers]\njoin = \"s1x@host:1\"\n")
             .contains("an invitation printed by starling invite"));
 }

@@ -26,6 +26,11 @@ TEST_CASE("a password is one line, without the line end") {
   CHECK_FALSE(read_password(TemporaryFile{"\n"}.path()));
 }
 
+TEST_CASE("a password in place of its file is not repeated") {
+  CHECK(read_password("sesame").error().detail ==
+        "cannot read the file: No such file or directory");
+}
+
 TEST_CASE("an error names the path that is missing or not a file") {
   CHECK(read_password("/nonexistent/secret").error().detail ==
         "cannot read /nonexistent/secret: No such file or directory");

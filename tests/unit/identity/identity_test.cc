@@ -164,6 +164,8 @@ TEST_CASE("an invitation is one line, and every damaged line is refused") {
                               .addresses = {"10.0.0.1:7381", "[::1]:7381"}};
   const auto line = to_line(invitation);
   CHECK(parse_invitation(line).value() == invitation);
+  CHECK(parse_invitation(" \t" + line + " \r\n").value() == invitation);
+  CHECK_FALSE(parse_invitation(" \n"));
   for (std::size_t at = 0; at < line.size(); ++at) {
     CAPTURE(at);
     auto other = line;

@@ -216,7 +216,9 @@ Outcome<Exit> run(const Join& command, Context context) {
   if (context.access.address.socket == standard_address && geteuid() == 0 && is_unconfigured()) {
     const auto checked = run_program(
         {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
-    if (checked.exit_code != 0 || command.invitation.empty()) {
+    // To the daemon, a blank invitation is a valid setting.
+    const bool is_blank = command.invitation.find_first_not_of(" \t\r\n") == std::string::npos;
+    if (checked.exit_code != 0 || is_blank) {
       return failure("the invitation is incomplete or invalid; nothing was changed",
                      "starling invite on a member, and copy the whole line");
     }

@@ -59,7 +59,9 @@ std::string without_misplaced_secret(std::string message, std::string_view argum
     mask_secret(message, argument, "-a***");
   }
   // An invitation ends in @ADDRESS. Paths, addresses and most keys stay readable.
-  const auto word = argument.substr(0, argument.find('@'));
+  auto word = argument.substr(0, argument.find('@'));
+  while (word.starts_with(' ')) word.remove_prefix(1);
+  while (word.ends_with(' ')) word.remove_suffix(1);
   if (word.size() >= token_length_min && !word.starts_with('/') &&
       word.find_first_of(" .:") == word.npos) {
     mask_secret(message, word, "***");
