@@ -52,6 +52,34 @@ def refused_values(space):
 
 
 @scenario
+def secret_values(space):
+    """The chart refuses values that would show a secret in a pod, and takes the proxy from a Secret."""
+    url, invitation = "http://shop:MARKER@proxy:3128", f"s1{'MARKER' * 17}@office:7381"
+    application = {"name": "shop", "image": "shop", "env": [{"name": "STARLING_PEERS_TOKEN", "value": "MARKER"}]}
+    for values, advice in (
+            ({"settings": {"peers": {"proxy": url}}}, "peers.proxySecret"),
+            ({"settings": {"peers": {"join": "MARKER"}}}, "token.existingSecret"),
+            ({"settings": {"peers": {"token": "MARKER"}}}, "token.existingSecret"),
+            ({"settings": {"token": "MARKER"}}, "token.existingSecret"),
+            ({"settings": {"peers.token": ["MARKER"]}}, "token.existingSecret"),
+            ({"settings": {"peers": {"proxi": url}}}, "peers.proxySecret"),
+            ({"settings": {"peers": {"seeds": [invitation]}}}, "token.existingSecret"),
+            ({"peers": {"proxySecret": url}}, "peers.proxySecret"),
+            ({"podAnnotations": {"note": invitation}}, "token.existingSecret"),
+            ({"podAnnotations": {"starling/settings": "token = 'MARKER'"}}, "set the value settings"),
+            ({"application": {"containers": [application]}}, "token.existingSecret")):
+        error = error_of(render, space, values)
+        contains(error, advice)
+        assert "MARKER" not in error, error
+    render(space, {"settings": {"peers": {"proxy": None, "token": "", "use_proxy": "always", "token_file": "/token"}}})
+
+    # With "always", a node starts only if it has a proxy.
+    space.kubectl("create", "secret", "generic", "proxy", "--from-file=proxy=/dev/stdin", input=url + "\n")
+    shop = space.install("shop", {"replicas": 1, "peers": {"proxySecret": "proxy"}, "settings": {"peers": {"use_proxy": "always"}}})
+    assert "MARKER" not in json.dumps(space.get("pods")) + shop[0].log()
+
+
+@scenario
 def reinstall(space):
     """Failed installs can be repeated or completed, and an install with kept volumes continues their cluster."""
     shop = space.release("shop")

@@ -31,6 +31,7 @@ token:
 
 # The contents of starling.toml, such as {keep_deletes: 7d, resp: {ack: durable}}.
 # peers.forget_after defaults to 3d, or to 30d if the peer port is exposed.
+# Anyone who may list pods can read these, so the chart refuses secret settings here.
 settings: {}
 
 # If you list containers here, Starling runs as their sidecar and only accepts clients on 127.0.0.1:7379.
@@ -53,6 +54,7 @@ peers:
     nodePort: 0
     annotations: {}
   advertise: ""        # HOST:PORT at which all members reach one pod. May contain $(POD_NAME) and $(HOST_IP).
+  proxySecret: ""      # Key: proxy. The URL of an HTTP proxy through which the pods reach those members.
 
 monitoring:
   podMonitor: false    # podMonitor and alerts require the Prometheus Operator.

@@ -24,6 +24,9 @@
       value: {{ join "," $hosts | quote }}
     - name: STARLING_PEERS_FOUNDERS
       valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}{{ if kindIs "string" .Values.founders }}-founding{{ end }}, key: founders, optional: true}}
+    {{- with .Values.peers.proxySecret }}
+    - {name: STARLING_PEERS_PROXY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy}}}
+    {{- end }}
   ports:
     {{- if not .Values.application.containers }}
     - {name: redis, containerPort: 7379}

@@ -2,7 +2,8 @@
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,51}$" .Release.Name) }}
 {{- fail "the release name must begin with a letter, contain no dots, and be at most 52 characters long" }}
 {{- end }}
-{{- range $setting, $value := dict "memory" "memory" "peers.founders" "founders" "peers.advertise" "peers.advertise" "peers.token" "token.existingSecret" "admin.hosts" "monitoring.hosts" }}
+{{- include "starling.refuseSecrets" . }}
+{{- range $setting, $value := dict "memory" "memory" "peers.founders" "founders" "peers.advertise" "peers.advertise" "admin.hosts" "monitoring.hosts" }}
 {{- $found := $.Values.settings }}
 {{- range splitList "." $setting }}{{ $found = get ($found | default dict) . }}{{ end }}
 {{- if $found }}{{ fail (printf "the chart manages settings.%s: set the value %s instead" $setting $value) }}{{ end }}
