@@ -46,6 +46,7 @@
     block: |
       token_file = "/etc/starling/token"
       seeds = {{ starling_seeds | to_json }}
+  diff: false  # The file may contain secret settings.
 
 - name: Configure the founders if there is no cluster yet
   ansible.builtin.lineinfile:
@@ -58,6 +59,7 @@
     - groups['starling'] | difference(ansible_play_batch) | length == 0
     - ansible_play_batch | map('extract', hostvars, 'starling_is_member') | map('bool') | select | list | length == 0
   register: starling_founding
+  diff: false  # The file may contain secret settings.
 
 # Do not wait here, because no founder becomes ready until the others have started.
 - name: Start the node
@@ -80,3 +82,4 @@
     path: /etc/starling/starling.toml
     regexp: '^founders ='
     state: absent
+  diff: false  # The file may contain secret settings.
