@@ -438,7 +438,7 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& comp
     service_.denials.note(
         {*denial, session_.user->name, transaction ? "multi" : "toplevel", session_.peer_address},
         service_.world.now().wall);
-  } else if (command->has(flag_operator) && !is_operator()) {
+  } else if (command->has(flag_operator) && !is_operator(session_, service_.settings)) {
     complaint = texts::not_operator;
   } else if (session_.transaction && command->has(flag_no_multi) && !command->has(flag_at_once)) {
     complaint = texts::not_in_transaction;
@@ -464,12 +464,6 @@ void Connection::refuse_unresolved(const Command* command, const Arguments& argu
     service_.note_unsupported(arguments);
   }
   reject(command, complaint);
-}
-
-// A TCP client without a password may be any process of this host.
-bool Connection::is_operator() const {
-  return session_.via == Via::unix_socket || session_.user->needs_password ||
-         service_.settings.trusts_clients;
 }
 
 void Connection::reject(const Command* command, core::BytesView complaint) {

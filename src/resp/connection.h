@@ -158,7 +158,6 @@ class Connection {
   void execute(Arguments arguments);
   const Command* resolve(const Arguments& arguments, std::string& complaint);
   void refuse_unresolved(const Command* command, const Arguments& arguments, std::string complaint);
-  bool is_operator() const;
   void reject(const Command* command, core::BytesView complaint);
   // `bytes`: the memory that the command needs from now until it has run.
   void queue(Request request, std::size_t bytes);

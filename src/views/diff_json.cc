@@ -26,13 +26,13 @@ Json roomy_object() {
   return json;
 }
 
-Json state_object(const diff::State& state, const MemberNames& names) {
+Json state_object(const diff::State& state, const MemberNames& names, Values values) {
   auto json = roomy_object();
   json["type"] = types::name_of(state.type);
   if (state.elements > 0) json["elements"] = state.elements;
   if (state.bytes > 0) json["bytes"] = state.bytes;
   if (state.expiry_ms > 0) json["expiry"] = state.expiry_ms;
-  if (!state.value.empty()) put_bytes(json, "value", state.value);
+  if (values == Values::shown && !state.value.empty()) put_bytes(json, "value", state.value);
   if (state.changed.origin) {
     json["hlc"] = text_of(state.changed.hlc);
     json["origin"] = name_in(names, state.changed.origin);
@@ -42,7 +42,8 @@ Json state_object(const diff::State& state, const MemberNames& names) {
 
 }
 
-std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now) {
+std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now,
+                            Values values) {
   auto json = roomy_object();
   json["type"] = "key";
   json["db"] = core::space_of(entry.key);
@@ -50,16 +51,17 @@ std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, 
   json["kind"] = diff_kinds[std::to_underlying(entry.kind)];
   json["winner"] = diff_winners[std::to_underlying(entry.winner)];
   json["age_ms"] = ms_since(entry.changed, now);
-  json["a"] = state_object(entry.a, names);
-  json["b"] = state_object(entry.b, names);
+  json["a"] = state_object(entry.a, names, values);
+  json["b"] = state_object(entry.b, names, values);
   if (entry.elements_differ > 0) json["elements_differ"] = entry.elements_differ;
+  if (values == Values::hidden) return dump(json);
   for (auto [name, a, b] : entry.elements) {
     const auto type = std::max(a.type, b.type);
     for (auto* side : {&a, &b}) side->value = payload_text(type, name, side->value);
     auto element = roomy_object();
     put_bytes(element, "element", element_label(type, name, names));
-    element["a"] = state_object(a, names);
-    element["b"] = state_object(b, names);
+    element["a"] = state_object(a, names, values);
+    element["b"] = state_object(b, names, values);
     json["elements"].push_back(std::move(element));
   }
   return dump(json);

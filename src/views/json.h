@@ -32,8 +32,14 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
 using MemberNames = std::map<core::NodeId, std::string>;
 MemberNames names_of(const node::Status& status);
 
+// Whether a report may reveal stored data. A losing write, an expired record or a peer's copy can
+// hold a value that clients can no longer read. The names of elements count as values, because the
+// members of a set are its value. So do unkeyed hashes, from which a short value can be computed.
+enum class Values : std::uint8_t { hidden, shown };
+
 // One key that differs between `a` (this node, or the one named in FROM) and `b` (the peer).
-std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now);
+std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now,
+                            Values values);
 // The summary if this is the last page, or otherwise a progress report.
 std::string diff_page_json(const diff::Page& page, core::Hlc now);
 
@@ -46,7 +52,8 @@ std::string adopted_json(const node::Adopted& adopted);
 
 // A row for every member of the roster: which version wins the merge, by which rule, and whether
 // the member has it. Ages and expiry are those at `now`.
-std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now);
+std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now,
+                     Values values);
 
 struct ConflictSummary {
   std::uint64_t shown = 0;

@@ -69,6 +69,11 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
         names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
 }
 
+void hide_element(Json& json) {
+  json.erase("element");
+  json.erase("element_b64");
+}
+
 core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key)) return record.value;
   const auto element = core::split_element(key);

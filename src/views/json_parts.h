@@ -34,6 +34,8 @@ void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
 // core::limits::short_name_bytes_max.
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
+// Removes the name of the element that put_key() has added. See Values.
+void hide_element(Json& json);
 // A record's value as users see it. For a share, this is the amount that it adds.
 core::Bytes readable_value(core::BytesView key, const core::Record& record);
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL

@@ -62,7 +62,8 @@ void RescueSummary::count(Outcome outcome) {
   }
 }
 
-std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now) {
+std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now,
+                          Values values) {
   const auto& [key, loser, winner, found, value_bytes, mark] = conflict;
   auto json = kept_object("conflict", key, names, loser.value);
   // An element may have lost against the base record of its key, or against a key of another type.
@@ -76,6 +77,10 @@ std::string conflict_json(const ports::Kept& conflict, const MemberNames& names,
   json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
   json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
   json["found_age_ms"] = now.ms() - std::min(now.ms(), found.ms());
+  if (values == Values::hidden) {
+    hide_element(json);
+    return dump(json);
+  }
   if (!loser.is_bare && !loser.head.tombstone) {
     put_bytes(json, "value", readable_value(key, loser));
   }

@@ -26,7 +26,8 @@ struct RescueSummary {
 };
 
 // A write that lost, with its value if `conflict` has it. Ages are those at `now`.
-std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now);
+std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now,
+                          Values values);
 // Ages are those at `now`.
 std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames& names,
                               core::Hlc now);

@@ -176,9 +176,7 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
   for (const auto& conflict : sights.conflicts) {
     Json row = Json::object();
     put_key(row, conflict.key, names);
-    // The page needs no password, and the members of a set are its value.
-    row.erase("element");
-    row.erase("element_b64");
+    hide_element(row);  // The page needs no password.
     row["found_ms"] = conflict.found.ms();
     row["lost_origin"] = name_in(names, conflict.record.head.stamp.origin);
     row["won_origin"] = name_in(names, conflict.winner.head.stamp.origin);

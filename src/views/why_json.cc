@@ -224,9 +224,15 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
   return json;
 }
 
+// `elements_hash` stays, because it is keyed with the cluster's secret.
+void hide_values(Json& row) {
+  for (const auto* const name : {"hash", "reads_hash", "sum"}) row.erase(name);
 }
 
-std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now) {
+}
+
+std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now,
+                     Values values) {
   const Judgement judgement{report};
   Json json{{"type", "why"}};
   put_key(json, report.key, names);
@@ -248,6 +254,7 @@ std::string why_json(const node::WhyReport& report, const MemberNames& names, co
   for (const auto& row : report.rows) {
     json["members"].push_back(row_object(report.key, row, judgement, names, now));
     if (is_ruled) put_rule_verdict(json["members"].back(), row);
+    if (values == Values::hidden) hide_values(json["members"].back());
   }
   if (!kind.empty() && !is_partial) json["kind"] = kind;
   return dump(json);

@@ -10,7 +10,7 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from resp import ReplyError  # noqa: E402
+from resp import Connection, ReplyError  # noqa: E402
 
 FAILS_AFTER_7_MB = """
     cjson.encode_max_depth(100)
@@ -28,8 +28,8 @@ def processor_seconds(node):
 
 def cost_of_precedent(node, value):
     before = processor_seconds(node)
-    with contextlib.suppress(ReplyError):
-        node.redis("STARLING", "CONFLICTS", "TEST", json.dumps(value), timeout=120)
+    with contextlib.suppress(ReplyError), Connection(node.socket_path, 120) as operator:
+        operator.command("STARLING", "CONFLICTS", "TEST", json.dumps(value))
     return processor_seconds(node) - before
 
 

@@ -144,7 +144,7 @@ enum Flag : Flags {
   flag_heads = 1 << 11,      // Looks at no stored value (exception: see want_of).
   flag_slices = 1 << 12,     // Many keys run in slices: each sees one state, or is one batch.
   flag_moves = 1 << 13,      // Its key counts in two databases: the last argument names the other.
-  flag_operator = 1 << 14,   // Changes the node or the cluster: not for everyone who can connect.
+  flag_operator = 1 << 14,   // Changes the node or the cluster, or reveals deleted values.
   flag_rewrites = 1 << 15,   // Writes the present value again, which also takes room on the disk.
   flag_script = 1 << 16,     // Learns only while it runs which records it needs.
   flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "core/hybrid_clock.h"
+#include "resp/dispatch/rights.h"
 
 namespace starling::resp {
 namespace {
@@ -41,6 +42,11 @@ std::string AskingOperation::failure_of(const node::LocalReply& answer) const {
 Operation::Step AskingOperation::fail(Reply& reply, core::BytesView text) {
   reply.error(text);
   return Step::done;
+}
+
+views::Values values_for(Caller caller) {
+  return can_read_history(caller.session, caller.service.settings) ? views::Values::shown
+                                                                   : views::Values::hidden;
 }
 
 std::nullptr_t refuse(Reply& reply, core::BytesView text) {

@@ -40,6 +40,9 @@ class AskingOperation : public Operation {
   std::optional<std::uint64_t> clock_lead_ms_;  // Cached after the first query.
 };
 
+// For a command that is open to clients, but looks at records that may no longer be live.
+views::Values values_for(Caller caller);
+
 // Writes an error reply and returns null, for use in an OperationMaker.
 std::nullptr_t refuse(Reply& reply, core::BytesView text);
 

@@ -285,6 +285,18 @@ Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings,
   return found;
 }
 
+// A TCP client without a password may be any process of this host.
+bool is_operator(const Session& session, const RespSettings& settings) {
+  return session.via == Via::unix_socket || session.user->needs_password || settings.trusts_clients;
+}
+
+bool can_read_history(const Session& session, const RespSettings& settings) {
+  if (!is_operator(session, settings)) return false;
+  const core::Bytes words[] = {"starling", "past", "0", "at", "0"};
+  const auto found = look_up(words, settings, session.user.get(), session.database);
+  return found.has_arity && !found.denial;
+}
+
 void DenialLog::note(Entry entry, core::WallTime now) {
   const auto earlier = std::ranges::find_if(entries_, [&](const Entry& one) {
     return one.denial == entry.denial && one.user == entry.user && one.context == entry.context;

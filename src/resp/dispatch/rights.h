@@ -21,6 +21,7 @@ namespace starling::resp {
 
 struct Command;
 struct RespSettings;
+struct Session;
 
 // The categories of Redis, and "starling". Names are in lower case, and have no @.
 std::span<const std::string_view> all_categories();
@@ -49,6 +50,12 @@ struct Lookup {
 // the search if it is the right one.
 Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings, const User* user,
                core::Space database, const Command* guess = nullptr);
+
+// Whether an authenticated client may run those commands with flag_operator that its rules allow.
+bool is_operator(const Session& session, const RespSettings& settings);
+// Whether an authenticated client may run STARLING PAST. That decides whether it may see deleted,
+// overwritten and expired values in the replies to other commands, too.
+bool can_read_history(const Session& session, const RespSettings& settings);
 
 // The latest denials, for ACL LOG. Repetitions share an entry.
 class DenialLog {

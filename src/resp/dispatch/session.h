@@ -114,6 +114,8 @@ struct Session : Choices {
   // Shared with bodies of WATCH that have not run yet; they fill it in.
   std::shared_ptr<WatchedKeys> watched;
   std::optional<Verification> verification;
+  // Where STARLING CONFLICTS LIST continues, if the client may not see that position.
+  core::Bytes conflicts_position;
 
   std::size_t subscriptions = 0;  // To channels and patterns.
   std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.

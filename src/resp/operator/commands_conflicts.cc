@@ -8,6 +8,8 @@
 // A key stands for its elements, too. A precedent is written as views::precedent_text gives it.
 // The reply is an array: JSON texts, the summary, and the cursor after which the journal continues,
 // which is empty at its end.
+//
+// A client that may not read the history can only LIST, and sees no names of elements.
 
 #include <algorithm>
 #include <array>
@@ -30,6 +32,11 @@
 namespace starling::resp::commands {
 namespace {
 
+// A position in the journal contains the name of an element, and a client that could choose
+// positions could search for such names. So if values are hidden, the position stays in the
+// session, and this cursor stands for it.
+constexpr core::BytesView session_cursor = "next";
+
 struct ConflictOptions {
   core::Range range = core::all_keys();
   std::optional<core::Bytes> element;  // Only the element with this name or label.
@@ -37,6 +44,7 @@ struct ConflictOptions {
   core::Bytes after;
   std::size_t shown_max = limits::diff_entries_default;
   ports::Want want = ports::Want::heads;
+  views::Values values = views::Values::hidden;
   bool restores = false;
   std::optional<core::Bytes> value;              // Written instead of the lost one.
   std::optional<policy::Precedent> precedent{};  // To be tested.
@@ -141,6 +149,7 @@ class ConflictsOperation final : public AskingOperation {
  public:
   ConflictsOperation(Caller caller, ConflictOptions options)
       : AskingOperation{caller},
+        session_position_{caller.session.conflicts_position},
         ack_{caller.session.ack},
         options_{std::move(options)},
         names_{views::names_of(service_.world.status())},
@@ -179,7 +188,7 @@ class ConflictsOperation final : public AskingOperation {
     for (auto& conflict : listing->records) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
-      lines_.push_back(views::conflict_json(conflict, names_, now()));
+      lines_.push_back(views::conflict_json(conflict, names_, now(), options_.values));
       bytes_ += lines_.back().size();
       if (bytes_ > service_.settings.reply_bytes_max()) {
         return fail(reply, texts::reply_too_large);
@@ -295,10 +304,16 @@ class ConflictsOperation final : public AskingOperation {
     reply.array(lines_.size() + 2);
     for (const auto& line : lines_) reply.bulk(line);
     reply.bulk(views::conflict_summary_json(summary_));
-    reply.bulk(from_);
+    if (options_.values == views::Values::hidden) {
+      session_position_ = from_;
+      reply.bulk(from_.empty() ? core::BytesView{} : session_cursor);
+    } else {
+      reply.bulk(from_);
+    }
     return Step::done;
   }
 
+  core::Bytes& session_position_;
   const node::Ack ack_;
   const ConflictOptions options_;
   const views::MemberNames names_;
@@ -378,6 +393,7 @@ std::string_view read_key(const Request& request, ConflictOptions& options) {
 std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
   ConflictOptions options;
+  options.values = values_for(caller);
   std::string_view wrong = texts::syntax;
   if (words.size() > 3 && core::equals_ignoring_case(words[2], "test")) {
     wrong = read_precedent(request, options);
@@ -390,6 +406,15 @@ std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, R
     wrong = read_key(request, options);
   }
   if (!wrong.empty()) return refuse(reply, wrong);
+  if (options.values == views::Values::hidden) {
+    if (options.want == ports::Want::values) return refuse(reply, texts::values_for_operators);
+    if (!options.after.empty()) {
+      const auto& position = caller.session.conflicts_position;
+      if (options.after != session_cursor || position.empty())
+        return refuse(reply, texts::invalid_cursor);
+      options.after = position;
+    }
+  }
   return std::make_unique<ConflictsOperation>(caller, std::move(options));
 }
 
@@ -397,7 +422,8 @@ Rows conflicts_rows() {
   return {
       {"starling|conflicts", -3, flag_admin | flags_steps, no_keys, "starling", "0.1.0",
        "Inspects and restores writes that lost a conflict: LIST [PREFIX p] [SINCE ms] [COUNT n] "
-       "[AFTER c], SHOW key [ELEMENT e], RESTORE key [ELEMENT e] [VALUE v], TEST rule.",
+       "[AFTER c], SHOW key [ELEMENT e], RESTORE key [ELEMENT e] [VALUE v], TEST rule. "
+       "All but LIST are for operators.",
        starling_conflicts},
   };
 }

@@ -46,7 +46,8 @@ class CompareOperation final : public AskingOperation {
   CompareOperation(Caller caller, node::LocalCompare call)
       : AskingOperation{caller},
         call_{std::move(call)},
-        names_{views::names_of(service_.world.status())} {}
+        names_{views::names_of(service_.world.status())},
+        values_{values_for(caller)} {}
 
   void ask() override { service_.world.submit(call_); }
 
@@ -59,7 +60,7 @@ class CompareOperation final : public AskingOperation {
     const bool is_whole = call_.pages == ComparedPages::all;
     for (const auto& entry : page->entries) {
       if (is_whole && is_too_large()) break;
-      kept_.push_back(views::diff_entry_json(entry, names_, at));
+      kept_.push_back(views::diff_entry_json(entry, names_, at, values_));
       bytes_ += kept_.back().size() + sizeof(std::string);
     }
     if (is_whole && !page->summary) return Step::wait;
@@ -75,6 +76,7 @@ class CompareOperation final : public AskingOperation {
 
   node::LocalCompare call_;
   views::MemberNames names_;
+  const views::Values values_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // Of these.
 };
@@ -248,6 +250,9 @@ std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply&
   node::LocalCompare call{.reply_to = caller.reply_to()};
   const auto error = parse_compare(request.arguments, call);
   if (!error.empty()) return refuse(reply, error);
+  // A peer may still hold a value that was deleted or overwritten here.
+  if (call.query.has_values && values_for(caller) == views::Values::hidden)
+    return refuse(reply, texts::values_for_operators);
   caller.session.needs_cancel = true;
   return std::make_unique<CompareOperation>(caller, std::move(call));
 }

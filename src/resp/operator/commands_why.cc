@@ -69,6 +69,9 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   if (key.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
   const auto& words = request.arguments;
   if (words.size() == 3) return std::make_unique<WhyOperation>(caller, request.key(2));
+  // The reply would tell whether a deleted member was in the set.
+  if (values_for(caller) == views::Values::hidden)
+    return refuse(reply, texts::values_for_operators);
   for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset, types::Type::list,
                           types::Type::stream}) {
     if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;

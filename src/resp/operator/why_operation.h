@@ -10,7 +10,8 @@ namespace starling::resp::commands {
 
 class WhyOperation final : public AskingOperation {
  public:
-  WhyOperation(Caller caller, core::Bytes key) : AskingOperation{caller}, key_{std::move(key)} {}
+  WhyOperation(Caller caller, core::Bytes key)
+      : AskingOperation{caller}, key_{std::move(key)}, values_{values_for(caller)} {}
 
   void ask() override { service_.world.submit(node::LocalWhy{reply_to_, key_}); }
 
@@ -19,12 +20,13 @@ class WhyOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::WhyReport>(&answer);
     if (report == nullptr) return fail(reply, failure_of(answer));
-    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), now()));
+    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), now(), values_));
     return Step::done;
   }
 
  private:
   const core::Bytes key_;  // Encoded.
+  const views::Values values_;
 };
 
 }

@@ -32,6 +32,9 @@ inline constexpr std::string_view offset = "ERR offset is out of range";
 inline constexpr std::string_view not_operator =
     "NOPERM this command is for operators; connect through the unix socket, as the starling CLI "
     "does, or set [resp] password_file or acl_file and authenticate with a password";
+inline constexpr std::string_view values_for_operators =
+    "NOPERM this request can reveal deleted values, so it is for operators; connect through the "
+    "unix socket, or authenticate with a password as a user that may run STARLING PAST";
 inline constexpr std::string_view noauth = "NOAUTH Authentication required.";
 inline constexpr std::string_view wrongpass =
     "WRONGPASS invalid username-password pair or user is disabled.";

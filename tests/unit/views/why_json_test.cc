@@ -36,7 +36,8 @@ node::WhyRow lost(std::uint64_t id, Contact contact) {
 
 Json json_of(std::vector<node::WhyRow> rows, core::Hlc horizon = {}) {
   const node::WhyReport report{core::encode_key("k"), horizon, std::move(rows)};
-  return Json::parse(why_json(report, {{{1}, "edge-a"}}, core::Hlc::from_ms(noon_ms)));
+  return Json::parse(
+      why_json(report, {{{1}, "edge-a"}}, core::Hlc::from_ms(noon_ms), Values::shown));
 }
 
 // The verdicts of all rows, such as "wins loses/hlc missing".

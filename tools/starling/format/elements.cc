@@ -93,7 +93,8 @@ std::string ElementName::text() const {
   const auto part = !share_of.empty() ? "increments of " + escaped(share_of)
                     : ttl_of.empty()  ? ""
                                       : "TTL";
-  if (!name) return part;
+  // Only operators are told the name.
+  if (!name) return part.empty() ? "an element" : part;
   if (type == list_type.name) return "item " + escaped(*name);
   if (type == stream_type.name) return escaped(*name);
   const auto shown = shortened(*name, key_columns_max);

@@ -65,10 +65,12 @@ std::string kind_text(const std::string& kind) {
 
 // "reads 5f1c09ab… (max of 2 writes)"
 std::string fate_under_rule(const Holder& holder) {
-  if (holder.reads_hash.empty()) return "reads as absent";
+  if (holder.reads_hash.empty() && holder.type.empty()) return "reads as absent";
+  const auto value = holder.reads_hash.empty()
+                         ? "a value"
+                         : escaped(holder.reads_hash.substr(0, hash_digits_shown)) + "…";
   const std::uint64_t writes = holder.siblings + (holder.hlc.empty() ? 0U : 1U);
-  return "reads " + escaped(holder.reads_hash.substr(0, hash_digits_shown)) + "… (" +
-         escaped(holder.conflict_rule) + " of " + grouped(writes) +
+  return "reads " + value + " (" + escaped(holder.conflict_rule) + " of " + grouped(writes) +
          (writes == 1 ? " write)" : " writes)");
 }
 
@@ -112,6 +114,10 @@ std::vector<const Holder*> those(const KeyReport& key_report, Predicate is_meant
   return meant;
 }
 
+bool is_counter(const Holder& holder) {
+  return !holder.sum.empty() || (holder.type == "string" && holder.elements > 0);
+}
+
 bool must_take(const Holder& holder) {
   return holder.verdict == "loses" || holder.verdict == "missing" || holder.verdict == "corrupt";
 }
@@ -142,7 +148,7 @@ std::string headline(const KeyReport& key_report) {
   }
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
     if (winner != nullptr) return "rule: the latest delete wins and removes all older elements.";
-    return those(key_report, [](const Holder& one) { return !one.sum.empty(); }).empty()
+    return those(key_report, is_counter).empty()
                ? "rule: a collection combines the elements written on all members."
                : "rule: a counter is the sum of the increments made on all members.";
   }
@@ -234,7 +240,7 @@ std::vector<std::string> row_of(const Holder& holder) {
           has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
           has_record ? shortened(holder.origin, origin_columns_max) : "–",
           has_record ? bytes : "–",
-          has_record && !holder.is_tombstone
+          has_record && !holder.is_tombstone && !holder.hash.empty()
               ? escaped(holder.hash.substr(0, hash_digits_shown)) + "…"
               : "–",
           fate_with_state(holder)};
@@ -255,9 +261,8 @@ std::vector<std::string> plain_row(const Holder& holder) {
 
 std::string elements_cell(const Holder& holder) {
   if (holder.elements == 0) return "–";
-  const auto content = !holder.sum.empty() ? "sum " + holder.sum
-                                           : (holder.type.empty() ? "" : holder.type + " of ") +
-                                                 grouped(holder.elements);
+  auto content = (holder.type.empty() ? "" : holder.type + " of ") + grouped(holder.elements);
+  if (is_counter(holder)) content = holder.sum.empty() ? "a counter" : "sum " + holder.sum;
   return escaped(content) + ", checksum " +
          escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
 }

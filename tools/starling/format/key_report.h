@@ -20,7 +20,7 @@ struct Holder {
   std::string because;  // Why its record loses: as KeyReport::rule.
   std::string hlc;      // "<milliseconds>+<logical>"; empty: no record.
   std::string origin;
-  std::string hash;
+  std::string hash;  // Only for operators, like `sum` and `reads_hash`.
   std::uint64_t age_ms = 0;
   std::optional<std::uint64_t> bytes{};  // None: the member does not know the size.
   std::uint64_t expiry_ms = 0;
