@@ -41,13 +41,17 @@ core::Bytes from_lines(std::string lines) {
   return bytes;
 }
 
+std::string lines_of(const std::string& file) {
+  std::ifstream in{path_of(file)};
+  return {std::istreambuf_iterator<char>{in}, {}};
+}
+
 std::string frozen(const std::string& file, const core::Bytes& encoded) {
   if (std::getenv("STARLING_FREEZE") != nullptr) {
     std::filesystem::create_directories(path_of(file).parent_path());
     std::ofstream{path_of(file)} << to_lines(encoded);
   }
-  std::ifstream in{path_of(file)};
-  return {std::istreambuf_iterator<char>{in}, {}};
+  return lines_of(file);
 }
 
 }
@@ -102,8 +106,14 @@ TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
 TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") {
   auto message = welcome();
   message.decision = "decision";
+  // Release 0.4 sends these bytes. The struct has grown by one word since, so they are only read.
+  const auto released = wire::decode_welcome(from_lines(lines_of("node/welcome")));
+  REQUIRE(released);
+  CHECK(*released == message);
+
+  message.is_unconfirmed = true;
   const auto encoded = wire::encode_welcome(message);
-  const auto bytes = frozen("node/welcome", encoded);
+  const auto bytes = frozen("node/welcome_of_unconfirmed", encoded);
   CHECK(to_lines(encoded) == bytes);
   const auto decoded = wire::decode_welcome(from_lines(bytes));
   REQUIRE(decoded);
