@@ -128,7 +128,7 @@ def interruptions():
         for _ in range(3):
             backups.append(start("backup", "-", bufsize=0))
             first = backups[-1].stdout.read(1)
-            equal(os.listdir(node.folder / "data/backup-for-client"), [])
+            wait_until(lambda: not os.listdir(node.folder / "data/backup-for-client"), 10, "the removal")
         slow, stalled, vanished = backups
         stalled.send_signal(signal.SIGALRM)
         contains(finish(stalled, TROUBLE)[1], "not read for 10 minutes")

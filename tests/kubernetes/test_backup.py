@@ -64,7 +64,7 @@ def large_backup(space):
     with start_in(shop[0], "starling", "backup", "create", "-") as lost:
         assert lost.stdout.read(1)
         lost.kill()
-    equal(shop[0].exec("ls", f"{DATA_DIR}/backup-for-client").stdout, "")
+    wait_for(lambda: not shop[0].exec("ls", f"{DATA_DIR}/backup-for-client").stdout, 30, "the removal of the snapshot")
     with within_memory(shop[0], "backup"):
         done = shell("kubectl exec shop-0 -c starling -- starling backup create - > backup.tar")
     contains(done.stderr, f"{archive.stat().st_size} bytes")

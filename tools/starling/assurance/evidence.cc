@@ -69,6 +69,7 @@ void show_evidence_summary(const Json& summary, Output& output) {
 }
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
+  restrict_output_file();
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};

@@ -47,6 +47,7 @@ Outcome<Exit> verify_report_file(const Report& command, Context context) {
 }
 
 Outcome<Exit> show_report_file(const Report& command, Context context) {
+  restrict_output_file();
   const auto file = read_whole(command.file, file_bytes_max);
   if (!file) return std::unexpected(file.error());
   const auto report = find_report(*file);
@@ -60,6 +61,7 @@ Outcome<Exit> show_report_file(const Report& command, Context context) {
 }
 
 Outcome<Exit> create_report(const Report& command, Context context) {
+  restrict_output_file();
   const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
   // The node signs the result of the verification that ran on the same connection.
   auto client = Client::connect(context.access);

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 #include <functional>
 
@@ -29,17 +28,6 @@ struct Restore {
 
 constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 
-// The daemon names the folder, so root removes it only with the rights of the daemon's user. If
-// that fails, the node removes it a moment later.
-void remove_as(const struct stat& daemon, const std::string& folder) {
-  const auto user = geteuid();
-  const auto group = getegid();
-  std::error_code ignored;
-  if (user != 0 || (setegid(daemon.st_gid) == 0 && seteuid(daemon.st_uid) == 0))
-    std::filesystem::remove_all(folder, ignored);
-  if (seteuid(user) != 0 || setegid(group) != 0) std::abort();
-}
-
 // The daemon may write to its own directories only, and may see another /tmp. So it makes the
 // backup there, and `take` reads it with the rights of this program's user. Then it is removed.
 Outcome<void> take_backup(const Backup& command, const Access& access,
@@ -62,7 +50,6 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
         "directory is not mounted here",
         "the same command again, on the host where starlingd runs");
   }
-  if (has_socket) remove_as(daemon, made->text);
   return taken;
 }
 
@@ -75,6 +62,7 @@ Outcome<Exit> stream_backup(const Backup& command, const Access& access, const O
     return failure("a backup to standard output needs the node's unix socket",
                    "starling --addr SOCKET backup create -   (on the host where starlingd runs)");
   }
+  restrict_output_file();
   BackupArchive archive;
   const auto opened =
       take_backup(command, access, [&](const std::string& made) { return archive.open(made); });

@@ -23,6 +23,7 @@
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -302,7 +303,9 @@ Outcome<Exit> run(const Export& command, Context context) {
   if (!client) return std::unexpected(client.error());
   warn_of_lead(*client, output);
   NewFile file{command.file};
-  if (!is_to_stdout) {
+  if (is_to_stdout) {
+    restrict_output_file();
+  } else {
     if (auto created = file.create(); !created) return std::unexpected(created.error());
   }
   const auto write = [&](std::string_view bytes) -> Outcome<void> {

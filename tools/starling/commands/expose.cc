@@ -100,8 +100,7 @@ std::vector<std::string> with_address(std::vector<std::string> listened,
 }
 
 // Only the owner of the data directory, who runs the daemon, can read it.
-Outcome<void> make_password(const Expose& command, const fs::path& path,
-                            const std::string& data_dir) {
+Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
   std::string secret(24, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(secret.data()),
                  static_cast<int>(secret.size())) != 1) {
@@ -109,13 +108,10 @@ Outcome<void> make_password(const Expose& command, const fs::path& path,
   }
   auto password = to_base64(secret);
   std::erase_if(password, [](char byte) { return byte == '+' || byte == '/'; });  // For URLs.
-  if (auto written = write_new(path, password + "\n", 0600); !written) return written;
   struct stat data{};
-  if (stat(data_dir.c_str(), &data) != 0 || data.st_uid == geteuid() ||
-      chown(path.c_str(), data.st_uid, data.st_gid) == 0)
-    return {};
-  return failure("cannot change the owner of " + path.string() + " to match " + data_dir,
-                 "sudo " + expose_hint(command.address, command.config));
+  const bool is_for_other = stat(data_dir.c_str(), &data) == 0 && data.st_uid != geteuid();
+  if (!is_for_other) return write_new(path, password + "\n", 0600);
+  return write_new(path, password + "\n", 0600, FileOwner{data.st_uid, data.st_gid});
 }
 
 // Changes nothing unless the daemon accepts the text.
@@ -124,14 +120,13 @@ Outcome<void> replace_config(const Expose& command, const std::string& text) {
   std::error_code error;
   const auto path = fs::weakly_canonical(config, error);
   const auto draft = path.string() + "." + std::to_string(getpid());
-  if (auto written = write_new(draft, text, 0600); !written) return written;
-  const auto checked = run_program({daemon_program(), "--config", draft, "check-config"});
   struct stat former{};
-  if (checked.exit_code == 0 && stat(path.c_str(), &former) == 0 &&
-      chown(draft.c_str(), former.st_uid, former.st_gid) == 0 &&
-      chmod(draft.c_str(), former.st_mode) == 0 && std::rename(draft.c_str(), path.c_str()) == 0) {
-    return {};
-  }
+  if (stat(path.c_str(), &former) != 0) return failure("cannot find " + config);
+  const auto written =
+      write_new(draft, text, former.st_mode & ACCESSPERMS, FileOwner{former.st_uid, former.st_gid});
+  if (!written) return written;
+  const auto checked = run_program({daemon_program(), "--config", draft, "check-config"});
+  if (checked.exit_code == 0 && std::rename(draft.c_str(), path.c_str()) == 0) return {};
   fs::remove(draft, error);
   if (checked.exit_code == 0)
     return failure("cannot replace " + config,
@@ -188,7 +183,7 @@ Outcome<Exit> run(const Expose& command, Context context) {
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
     if (access(password.c_str(), F_OK) != 0) {
-      if (auto made = make_password(command, password, present["data_dir"]); !made)
+      if (auto made = make_password(password, present["data_dir"]); !made)
         return std::unexpected(made.error());
     }
     const auto runs = put_in_force(

@@ -77,8 +77,11 @@ std::string configuration(const Init& command, const Places& places) {
 }
 
 Outcome<void> write_all(const Init& command, const Places& places) {
+  // The service must reach its configuration, and applications the socket. Nobody else may write.
+  const auto inherited = umask(S_IWGRP | S_IWOTH);
   std::error_code error;
   fs::create_directories(places.folder, error);
+  umask(inherited);
   if (error) return failure("cannot create " + places.folder.string() + ": " + error.message());
   if (!places.is_service && mkdir(places.data.c_str(), 0700) != 0) {
     return failure("cannot create " + places.data.string() + ": " + std::strerror(errno));

@@ -14,6 +14,7 @@
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -190,6 +191,7 @@ Outcome<Exit> list_invitations(Context context) {
 }
 
 Outcome<Exit> run(const Invite& command, Context context) {
+  restrict_output_file();
   if (command.lists) return list_invitations(context);
   if (command.revoked) {
     return carry_out(context, {"STARLING", "INVITE", "REVOKE", *command.revoked}, "revoke",

@@ -14,6 +14,7 @@ namespace starling::cli {
 namespace {
 
 Outcome<Exit> create_token(Context context) {
+  restrict_output_file();
   std::array<unsigned char, 32> random{};
   if (RAND_bytes(random.data(), random.size()) != 1)
     return failure("could not generate a random token");

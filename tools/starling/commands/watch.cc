@@ -15,7 +15,6 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -508,7 +507,7 @@ class Watcher {
   Outcome<void> claim_state_file() const {
     if (command_.state_file.empty()) return {};
     const auto path = command_.state_file + ".lock";
-    const int file = open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
+    const int file = open(path.c_str(), O_CREAT | O_RDWR | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (file < 0) return failure("cannot write " + path + ": " + std::strerror(errno));
     // Held until this process ends.
     if (flock(file, LOCK_EX | LOCK_NB) == 0) return {};
@@ -536,14 +535,14 @@ class Watcher {
     const std::pair state{watched_.version(), watched_.has_changes()};
     if (command_.state_file.empty() || saved_ == state) return;
     const auto partial = command_.state_file + ".new";
-    std::ofstream file{partial, std::ios::binary | std::ios::trunc};
-    std::error_code error;
-    // Short values can be guessed from their fingerprints.
-    std::filesystem::permissions(partial, std::filesystem::perms{0600}, error);
-    file << watched_.to_text();
-    file.close();
-    if (file) std::filesystem::rename(partial, command_.state_file, error);
-    if (!file || error) {
+    unlink(partial.c_str());
+    // Private, because short values can be guessed from their fingerprints.
+    const int file = open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    const auto text = watched_.to_text();
+    const bool is_written = file >= 0 && write(file, text.data(), text.size()) == std::ssize(text);
+    const bool is_closed = file >= 0 && close(file) == 0;
+    if (!is_written || !is_closed ||
+        std::rename(partial.c_str(), command_.state_file.c_str()) != 0) {
       output_.note(
           "cannot write " + command_.state_file +
           "; after a restart, the command will run again for changes that it already handled");

@@ -35,11 +35,21 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);
 Outcome<std::string> read_value_from_stdin();
 
 // Copies a directory with everything in it to `to`, which must not exist, and syncs the copy. The
-// entry named `last` is copied last. A failed copy is removed.
+// entry named `last` is copied last. The copy is private, and is removed if it fails.
 Outcome<void> copy_directory(const std::filesystem::path& from, const std::filesystem::path& to,
                              const std::string& last);
 
-// Creates a file and syncs it. Fails if it exists.
-Outcome<void> write_new(const std::filesystem::path& path, std::string_view text, unsigned mode);
+struct FileOwner {
+  unsigned user;
+  unsigned group;
+};
+
+// Creates a file with this mode, whatever the umask, and syncs it. Fails if it exists.
+Outcome<void> write_new(const std::filesystem::path& path, std::string_view text, unsigned mode,
+                        std::optional<FileOwner> owner = {});
+
+// If standard output is a new file, closes it to all users, as `chmod o=` does. Its group stays,
+// because the daemon may read a token through it.
+void restrict_output_file();
 
 }
