@@ -76,8 +76,8 @@ bounded_model(tests/model)
 mutants(tests/support/mutants.py tests/model/one_key*.cc tests/sim/guards_test.cc tests/sim/queues_test.cc)
 real_processes(tests/e2e
   QUICK backup_stream capture cli clocks compatibility concurrent_writes damaged_store deleted_values deletes_stay_deleted diff
-    expulsion first_sync kill leave manual messages purge redis_setups rotten_value secrets startup tutorial typed_tools upgrade
-    users wait
+    expulsion first_sync kill leave manual messages permissions purge redis_setups rotten_value secrets startup tutorial
+    typed_tools upgrade users wait
   BUSY against_redis demonstration healthy_load hostile memory memory_by_command power_loss strangers)
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
 slow(sim.sim model.model sim.profiles sim.fleet sim.exemptions sim.star)

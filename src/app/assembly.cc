@@ -1,5 +1,7 @@
 #include "app/assembly.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
@@ -561,6 +563,8 @@ views::Measurements Assembly::Impl::measure() const {
   auto& daemon = measured.daemon;
   daemon.version = version;
   daemon.data_dir = settings.data_dir;
+  daemon.is_data_dir_exposed = data_dir.is_exposed();
+  daemon.user = geteuid();
   daemon.is_restored = secure_peers->credentials().restored_from.has_value();
   const auto& served = clients->statistics();
   daemon.clients = clients->clients();

@@ -4,7 +4,9 @@
 #include "app/data_dir/host_check.h"
 #include "app/data_dir/identity.h"
 #include "app/data_dir/identity_copy.h"
+#include "app/data_dir/permissions.h"
 #include "app/runtime/process.h"
+#include "config/text_file.h"
 #include "store/takeover.h"
 
 namespace starling::app {
@@ -16,6 +18,7 @@ constexpr core::Duration identity_copy_interval = std::chrono::seconds{60};
 }
 
 core::Result<void> DataDirectory::open(const store::RocksOptions& options, const Reader& read) {
+  was_exposed_ = !restrict_data_dir(settings_.data_dir, settings_.resp.socket);
   if (auto whole = check_whole(settings_.data_dir); !whole) return whole;
   remove_backup_for_client(settings_.data_dir);
   auto opened = open_once(options, read);
@@ -27,6 +30,10 @@ core::Result<void> DataDirectory::open(const store::RocksOptions& options, const
   }
   if (opened) files_in_quarantine_ = store::files_in_quarantine(settings_.data_dir);
   return opened;
+}
+
+bool DataDirectory::is_exposed() const {
+  return was_exposed_ && config::is_open_to_others(settings_.data_dir);
 }
 
 core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,

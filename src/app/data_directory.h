@@ -26,6 +26,8 @@ class DataDirectory {
   core::Result<void> open(const store::RocksOptions& options, const Reader& read);
   store::RocksStore& store() const { return *store_; }
   std::size_t files_in_quarantine() const { return files_in_quarantine_; }
+  // Whether all users can read or replace files, and only the directory's owner can change that.
+  bool is_exposed() const;
 
   // Blocks. Lets the next start repair the store. False: a restart would not help with this error.
   bool schedule_repair(const core::Error& error);
@@ -43,7 +45,8 @@ class DataDirectory {
   const config::Settings& settings_;
   observe::Log& log_;
   std::unique_ptr<store::RocksStore> store_;
-  bool is_mended_ = false;  // This start has repaired the store.
+  bool was_exposed_ = false;  // At the start.
+  bool is_mended_ = false;    // This start has repaired the store.
   std::size_t files_in_quarantine_ = 0;
   std::pair<std::uint64_t, std::uint32_t> roster_seen_;  // Its two hashes, at the last copy.
   core::Instant copy_due_at_{};

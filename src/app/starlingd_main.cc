@@ -5,6 +5,7 @@
 //       or its store has another format or is damaged beyond repair
 
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -25,6 +26,7 @@
 #include "app/backup_reader.h"
 #include "app/data_dir/backup.h"
 #include "app/data_dir/credentials.h"
+#include "app/data_dir/permissions.h"
 #include "app/runtime/process.h"
 #include "config/load.h"
 
@@ -94,6 +96,7 @@ int restore(int argc, char** argv) {
     }
     data_dir = start_options->settings.data_dir;
   }
+  app::raise_descriptor_limit();  // All files of a backup are open at the same time.
   const auto restored =
       is_archive ? app::restore_archive(STDIN_FILENO, data_dir) : app::restore(argv[2], data_dir);
   if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
@@ -132,6 +135,9 @@ int read_backup(const std::string& folder) {
   std::signal(SIGHUP, SIG_IGN);
   std::signal(SIGPIPE, SIG_IGN);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
+  // The store will contain links to these files, which their owner can replace.
+  if (const auto owned = starling::app::become_owner_of(folder + "/store"); !owned)
+    return complain(owned.error().detail, exit_failed);
   std::error_code error;
   auto scratch = (std::filesystem::temp_directory_path(error) / "starling-XXXXXX").string();
   if (error || mkdtemp(scratch.data()) == nullptr) {
@@ -144,6 +150,20 @@ int read_backup(const std::string& folder) {
   std::filesystem::rename(scratch, scratch + ".old", error);
   std::filesystem::remove_all(error ? scratch : scratch + ".old", error);
   std::_Exit(code);
+}
+
+// Switches from root to the owner of `data_dir`. Returns the configuration as that user reads it,
+// because reloads and restarts will have to.
+starling::core::Result<starling::config::StartOptions> load_as_owner(
+    const starling::config::Surroundings& surroundings, const std::string& data_dir) {
+  namespace app = starling::app;
+  if (auto owned = app::become_owner_of_data(data_dir); !owned)
+    return std::unexpected(owned.error());
+  if (auto checked = app::check_owner_of_files(data_dir); !checked)
+    return std::unexpected(checked.error());
+  auto loaded = starling::config::load(surroundings);
+  if (!loaded) loaded.error().detail += " (the daemon runs as the owner of " + data_dir + ")";
+  return loaded;
 }
 
 // Returns the exit code, or does not return.
@@ -163,6 +183,8 @@ int run(int argc, char** argv) {
     std::fputs(start_options->to_print->c_str(), stdout);
     return 0;
   }
+  if (app::is_root()) start_options = load_as_owner(surroundings, start_options->settings.data_dir);
+  if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
   const auto& settings = start_options->settings;
   const auto format = settings.log.format == config::LogFormat::json ? observe::LogFormat::json
                                                                      : observe::LogFormat::logfmt;
@@ -189,6 +211,7 @@ int run(int argc, char** argv) {
 }
 
 int main(int argc, char** argv) {
+  umask(S_IRWXG | S_IRWXO);  // Every file is private. The socket gets its mode explicitly.
   starling::app::return_memory_when_idle();
   if (argc > 1 && std::string_view{argv[1]} == "restore") return restore(argc, argv);
   if (argc == 3 && std::string_view{argv[1]} == "read-backup") return read_backup(argv[2]);

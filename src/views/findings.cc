@@ -512,6 +512,14 @@ std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_di
   return HealthFinding{"disk", Level::ok, text};
 }
 
+std::optional<HealthFinding> data_permissions(const Measurements& from) {
+  if (!from.daemon.is_data_dir_exposed) return std::nullopt;
+  const auto& path = from.daemon.data_dir;
+  return HealthFinding{
+      "data", Level::failure, path + " is accessible to all users, and the node cannot restrict it",
+      "chown " + std::to_string(from.daemon.user) + " " + path + " && chmod o= " + path};
+}
+
 // Of the clients' connections.
 HealthFinding certificate(const Measurements& from, core::Now now) {
   constexpr std::int64_t day_ms = 24 * 60 * 60 * 1000;
@@ -794,7 +802,8 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   add_proxy_finding(from, findings);
   data(facts, sights, findings);
   refused(status, findings);
-  for (const auto& finding : {clock(facts), disk(facts, from.daemon.data_dir)}) {
+  for (const auto& finding :
+       {clock(facts), disk(facts, from.daemon.data_dir), data_permissions(from)}) {
     if (finding) findings.push_back(*finding);
   }
   for (auto& finding :

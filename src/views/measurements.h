@@ -73,7 +73,9 @@ struct QueueUse {
 struct Daemon {
   std::string version;
   std::string data_dir{};
-  bool is_restored = false;  // From a backup, and it has not joined its cluster yet.
+  bool is_data_dir_exposed = false;  // To all users of the host.
+  std::uint32_t user = 0;            // The id under which the daemon runs.
+  bool is_restored = false;          // From a backup, and it has not joined its cluster yet.
 
   std::uint64_t clients = 0;              // Gauge.
   std::uint64_t client_buffer_bytes = 0;  // Gauge.

@@ -6,7 +6,9 @@ cd "$STARLING_FOLDER"
 give_back() {
   case $STARLING_INSIDE:$STARLING_OWNER in
     native:* | *:0:*) ;;
-    *) find "$STARLING_TOP" -xdev -user 0 -exec chown -h "$STARLING_OWNER" {} + 2> /dev/null || true ;;
+    # The nodes of `up` run as root, and would not restart in a directory that has changed its owner.
+    *) find "$STARLING_TOP" -xdev -user 0 \( -type s -o ! -path '*/build/run/up/cluster/*' \) \
+      -exec chown -h "$STARLING_OWNER" {} + 2> /dev/null || true ;;
   esac
 }
 

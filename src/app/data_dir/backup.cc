@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,6 +19,7 @@
 
 #include "app/data_dir/credentials.h"
 #include "app/data_dir/identity.h"
+#include "app/data_dir/permissions.h"
 #include "app/data_dir/tar_reader.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
@@ -81,42 +81,6 @@ core::Result<std::vector<fs::path>> contents_of(const fs::path& data_dir) {
   return paths;
 }
 
-core::Result<void> copy_files(const fs::path& from, const fs::path& to) {
-  std::error_code error;
-  for (const auto& entry : fs::directory_iterator{from, error}) {
-    if (!entry.is_regular_file()) continue;
-    // Root would hand the target of a link to the daemon's user.
-    if (entry.is_symlink())
-      return core::fail(core::Errc::malformed,
-                        "the backup contains a symbolic link; use a copy without links");
-    if (!is_checkpoint_file(entry.path())) continue;
-    const auto target = to / entry.path().filename();
-    if (!fs::copy_file(entry.path(), target, fs::copy_options::overwrite_existing, error)) {
-      return failure(target, error);
-    }
-    if (auto durable = make_durable(target); !durable) return durable;
-  }
-  if (error) return failure(from, error);
-  return make_durable(to);
-}
-
-// Gives all files to the owner of `data_dir`: root may restore for a daemon that runs as another
-// user.
-core::Result<void> give_to_owner(const fs::path& data_dir) {
-  if (::geteuid() != 0) return {};
-  struct stat owner{};
-  if (::stat(data_dir.c_str(), &owner) != 0) return failure(data_dir, last_error());
-  std::error_code error;
-  for (const auto& entry : fs::recursive_directory_iterator{data_dir, error}) {
-    if (*entry.path().lexically_relative(data_dir).begin() == lost_and_found_name) continue;
-    if (::lchown(entry.path().c_str(), owner.st_uid, owner.st_gid) != 0) {
-      return failure(entry.path(), last_error());
-    }
-  }
-  if (error) return failure(data_dir, error);
-  return {};
-}
-
 // RocksDB takes a damaged log for one that a crash has cut off, and silently drops the rest of it.
 // `manifest` is its text with an empty checksum.
 core::Result<std::string> checksum_of(const std::string& manifest, const fs::path& folder) {
@@ -175,14 +139,17 @@ core::Result<Manifest> read_manifest(const fs::path& path) {
   return verify_backup(text, path / store_name);
 }
 
-core::Result<void> extract_file(TarReader& archive, const fs::path& target) {
-  const net::Descriptor file{::open(target.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640)};
+// Returns the next part of a file, which is empty at the end.
+using PartReader = std::function<core::Result<std::string>()>;
+
+core::Result<void> create_store_file(const fs::path& target, const PartReader& read) {
+  const net::Descriptor file{::open(target.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (!file && errno == EEXIST)
     return core::fail(core::Errc::malformed,
                       "it contains " + target.filename().string() + " twice");
   if (!file) return failure(target, last_error());
   for (std::size_t unsynced = 0;;) {
-    const auto part = archive.read();
+    const auto part = read();
     if (!part) return std::unexpected(part.error());
     for (std::string_view rest = *part; !rest.empty();) {
       const auto size = ::write(file.number(), rest.data(), rest.size());
@@ -197,6 +164,43 @@ core::Result<void> extract_file(TarReader& archive, const fs::path& target) {
     }
     if (part->empty()) return {};
   }
+}
+
+using OpenFiles = std::map<fs::path, net::Descriptor>;  // By name.
+
+core::Result<OpenFiles> open_store_files(const fs::path& store) {
+  const auto directory = open_directory(store);
+  if (!directory) return std::unexpected(directory.error());
+  OpenFiles files;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator{store, error}) {
+    const auto name = entry.path().filename();
+    if (!entry.is_regular_file() || !is_checkpoint_file(name)) continue;
+    // Root would hand the target of a link to the daemon's user.
+    net::Descriptor file{::openat(directory->number(), name.c_str(),
+                                  O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
+    if (!file && errno == ELOOP)
+      return core::fail(core::Errc::malformed,
+                        "the backup contains a symbolic link; use a copy without links");
+    if (!file) return failure(entry.path(), last_error());
+    files.emplace(name, std::move(file));
+  }
+  if (error) return failure(store, error);
+  return files;
+}
+
+core::Result<void> copy_files(OpenFiles files, const fs::path& to) {
+  std::string block(checksum_block_bytes, '\0');
+  for (const auto& [name, file] : files) {
+    const auto read = [&]() -> core::Result<std::string> {
+      const auto size = ::read(file.number(), block.data(), block.size());
+      if (size < 0) return failure(name, last_error());
+      return block.substr(0, static_cast<std::size_t>(size));
+    };
+    ::unlink((to / name).c_str());  // An interrupted restore in place has left it.
+    if (auto created = create_store_file(to / name, read); !created) return created;
+  }
+  return make_durable(to);
 }
 
 // Puts the files of the store into `data_dir`, and verifies them there.
@@ -216,7 +220,7 @@ core::Result<Manifest> extract_backup(TarReader& archive, const fs::path& data_d
       if (!text) return std::unexpected(text.error());
       manifest = *text;
     } else if (path == *root / store_name / name && is_checkpoint_file(name)) {
-      if (auto done = extract_file(archive, data_dir / name); !done)
+      if (auto done = create_store_file(data_dir / name, [&] { return archive.read(); }); !done)
         return std::unexpected(done.error());
     } else {
       return core::fail(core::Errc::malformed, path.string() + " does not belong to the backup");
@@ -284,9 +288,6 @@ core::Result<void> clear_for_restore(const fs::path& data_dir) {
 }
 
 core::Result<void> begin_restore(const fs::path& data_dir) {
-  // A volume may belong to root, and be writable for our group.
-  if (::chmod(data_dir.c_str(), S_IRWXU) != 0 && errno != EPERM)
-    return failure(data_dir, last_error());
   if (std::error_code error; fs::is_symlink(data_dir / mark_name, error))
     return core::fail(core::Errc::bad_setting, data_dir.string() + " contains a symbolic link");
   if (auto written =
@@ -326,7 +327,6 @@ core::Result<void> renew_restored_store(const std::string& data_dir, const Manif
 }
 
 core::Result<void> end_restore(const fs::path& data_dir) {
-  if (auto owned = give_to_owner(data_dir); !owned) return owned;
   if (auto durable = make_durable(data_dir); !durable) return durable;
   if (::unlink((data_dir / mark_name).c_str()) != 0) return failure(data_dir, last_error());
   return make_durable(data_dir);
@@ -349,6 +349,9 @@ core::Result<Manifest> fill_or_leave_empty(const BackupSource& source,
                                            const std::string& data_dir) {
   const auto lock = lock_for_restore(data_dir);
   if (!lock) return std::unexpected(lock.error());
+  if (auto empty = clear_for_restore(data_dir); !empty) return std::unexpected(empty.error());
+  restrict_data_dir(data_dir, "");
+  // Until now, its group may have been able to add a link.
   if (auto empty = clear_for_restore(data_dir); !empty) return std::unexpected(empty.error());
   auto manifest = fill_from(source, data_dir);
   if (!manifest && clear_for_restore(data_dir)) static_cast<void>(end_restore(data_dir));
@@ -456,10 +459,14 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
     return core::fail(manifest.error().code,
                       folder + " cannot be restored: " + manifest.error().detail);
   }
+  // The owner of `data_dir` may have no access to the backup.
+  auto files = open_store_files(path / store_name);
+  if (!files) return std::unexpected(files.error());
+  if (auto owned = become_owner_of_data(data_dir); !owned) return std::unexpected(owned.error());
   const bool is_in_place = folder == data_dir && !has_whole_store(data_dir);
   const auto copy = [&]() -> core::Result<Manifest> {
     if (is_in_place) remove_old_logs(data_dir);
-    if (auto copied = copy_files(path / store_name, data_dir); !copied)
+    if (auto copied = copy_files(*std::move(files), data_dir); !copied)
       return std::unexpected(copied.error());
     return manifest;
   };
@@ -467,6 +474,7 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
 }
 
 core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir) {
+  if (auto owned = become_owner_of_data(data_dir); !owned) return std::unexpected(owned.error());
   const auto extract = [&] {
     TarReader archive{descriptor};
     auto manifest = extract_backup(archive, data_dir);

@@ -57,9 +57,9 @@ void remove_backup_for_client(const std::string& data_dir);
 void remove_backup(const std::string& folder);
 
 // Blocks. Copies the backup into `data_dir`, which must be empty, missing, or the backup directory
-// itself, and returns its manifest. The node takes a new id when it next starts. All files get the
-// same owner as `data_dir`. A damaged backup is rejected before anything is written. Cleans up
-// after an earlier interrupted restore, and after its own failure.
+// itself, and returns its manifest. The node takes a new id when it next starts. A process of root
+// becomes the owner of `data_dir`. A damaged backup is rejected before anything is written. Cleans
+// up after an earlier interrupted restore, and after its own failure.
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir);
 // The same for a tar archive of a backup, which is verified after it has been written.
 core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir);

@@ -60,7 +60,7 @@ TEST_CASE("a restore follows no symbolic link, even if the checksum is right") {
   const auto restored = restore(home.file("backup"), home.file("new"));
   REQUIRE_FALSE(restored.has_value());
   CHECK(restored.error().detail.contains("symbolic link"));
-  CHECK(fs::is_empty(home.file("new")));
+  CHECK_FALSE(fs::exists(home.file("new")));
 }
 
 TEST_CASE("a restored store holds the records of the backup and gets a new node id") {
