@@ -98,7 +98,8 @@ core::Result<void> overlay(std::vector<Assignment>& effective, std::vector<Assig
     if (is_empty_section) continue;
     if (setting == nullptr) return unknown(assignment);
     // A secret that was pasted or read from a file often ends with a newline.
-    if (setting->is_secret) assignment.value.text = std::string{trimmed(assignment.value.text)};
+    if (setting->is_secret)
+      assignment.value.text = std::string{core::trimmed(assignment.value.text)};
     effective[static_cast<std::size_t>(setting - catalogue().data())] = std::move(assignment);
   }
   return {};

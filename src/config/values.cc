@@ -65,12 +65,6 @@ std::optional<unsigned> parse_mode(std::string_view text) {
   return mode && *mode <= 0777 ? mode : std::nullopt;
 }
 
-std::string_view trimmed(std::string_view text) {
-  constexpr auto spaces = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(spaces), text.size()));
-  return text.substr(0, text.find_last_not_of(spaces) + 1);
-}
-
 bool is_name(std::string_view text) {
   return !text.empty() && text.size() <= core::limits::node_name_bytes_max &&
          std::ranges::none_of(text, [](unsigned char byte) { return byte < 0x20 || byte == 0x7F; });

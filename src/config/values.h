@@ -29,7 +29,4 @@ bool is_name(std::string_view text);
 // 0.0.0.0 and [::], and a port above 0.
 bool is_reachable(std::string_view text);
 
-// Without the white space around it.
-std::string_view trimmed(std::string_view text);
-
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "config/values.h"
+#include "core/bytes.h"
 
 namespace starling::config {
 namespace {
@@ -16,9 +16,9 @@ bool is_whole_number(std::string_view words) {
 
 std::vector<std::string> items_of(std::string_view words) {
   std::vector<std::string> items;
-  while (!trimmed(words).empty()) {
+  while (!core::trimmed(words).empty()) {
     const auto comma = std::min(words.find(','), words.size());
-    items.emplace_back(trimmed(words.substr(0, comma)));
+    items.emplace_back(core::trimmed(words.substr(0, comma)));
     words.remove_prefix(std::min(comma + 1, words.size()));
   }
   return items;

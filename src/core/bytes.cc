@@ -22,6 +22,13 @@ std::vector<BytesView> split(BytesView text, char separator) {
   return parts;
 }
 
+BytesView trimmed(BytesView text) {
+  constexpr auto white_space = " \t\r\n";
+  const auto begin = text.find_first_not_of(white_space);
+  if (begin == text.npos) return {};
+  return text.substr(begin, text.find_last_not_of(white_space) - begin + 1);
+}
+
 std::string to_base64(BytesView bytes) {
   constexpr std::string_view letters =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

@@ -36,6 +36,9 @@ Bytes end_of_prefix(BytesView prefix);
 // The parts of "a/b" are "a" and "b", and also those of "a/b/". An empty text has none.
 std::vector<BytesView> split(BytesView text, char separator);
 
+// Without the spaces, tabs and line ends around it.
+BytesView trimmed(BytesView text);
+
 // With padding (RFC 4648, 4).
 std::string to_base64(BytesView bytes);
 

@@ -68,9 +68,7 @@ core::Result<Invitation> parse_invitation(std::string_view line) {
   const auto damaged = fail(
       Errc::malformed,
       "the invitation is incomplete or invalid; copy the whole line printed by starling invite");
-  constexpr auto spaces = " \t\r\n";
-  line.remove_prefix(std::min(line.find_first_not_of(spaces), line.size()));
-  line = line.substr(0, line.find_last_not_of(spaces) + 1);
+  line = core::trimmed(line);
   const auto at = line.find('@');
   if (line.size() > line_bytes_max || !line.starts_with(line_head) || at == line.npos) {
     return damaged;

@@ -19,9 +19,7 @@ std::unexpected<core::Error> bad_token(const std::string& rule) {
 }
 
 core::Result<JoinToken> JoinToken::parse(std::string_view text) {
-  constexpr auto spaces = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(spaces), text.size()));
-  text = text.substr(0, text.find_last_not_of(spaces) + 1);
+  text = core::trimmed(text);
   if (text.size() < limits::token_bytes_min || text.size() > limits::token_bytes_max) {
     return bad_token("have " + std::to_string(limits::token_bytes_min) + " to " +
                      std::to_string(limits::token_bytes_max) + " characters");

@@ -25,14 +25,8 @@ struct Quantity {
   std::vector<core::BytesView> groups{};
 };
 
-core::BytesView without_spaces(core::BytesView text) {
-  const auto begin = text.find_first_not_of(" \t\r\n");
-  if (begin == core::BytesView::npos) return {};
-  return text.substr(begin, text.find_last_not_of(" \t\r\n") - begin + 1);
-}
-
 std::optional<Quantity> number_of(core::BytesView text, bool& has_versions) {
-  text = without_spaces(text);
+  text = core::trimmed(text);
   Quantity number;
   const bool is_version = text.starts_with('v');
   if (is_version) {
