@@ -96,6 +96,10 @@ def private_files():
             made = folder / f"init{umask}"
             starling("init", made, "--name", "a", umask=umask)
             equal([mode(path) for path in (made, made / "starling.toml", made / "data")], ["0o755", "0o644", "0o700"])
+    with checks.case("root leaves init in another user's directory to that user"):
+        theirs = directory("theirs", 0o755, OWNER, OWNER)
+        starling("init", theirs, "--name", "a", code=2)
+        starling("init", theirs, "--name", "a", **account(OWNER))
 
 
 def shared_directories():

@@ -120,6 +120,13 @@ Outcome<bool> create(const Init& command, const Places& places) {
                        " already exists, and init never overwrites files",
                    "starling init ANOTHER_DIR --name " + command.name);
   }
+  // That user could replace a data directory of root, so the daemon would refuse to start.
+  if (struct stat folder{}; geteuid() == 0 && !places.is_service &&
+                            stat(places.folder.c_str(), &folder) == 0 && folder.st_uid != 0) {
+    return failure(
+        places.folder.string() + " belongs to another user, so root does not write there",
+        "the same command as that user");
+  }
   if (auto written = write_all(command, places); !written) return std::unexpected(written.error());
   return true;
 }
