@@ -79,8 +79,9 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
   const auto admits = [this](const SeedReport& report) {
     return report.stage == open || (report.stage == forming && report.founders.contains(name_));
   };
+  // An impostor can claim any stage, so this node rather waits for a member that has signed.
   const auto rank = [&](const SeedAnswer& answer) {
-    return std::pair{admits(answer.report), answer.is_signed};
+    return std::pair{answer.is_signed, admits(answer.report)};
   };
   const SeedAnswer* chosen = nullptr;
   for (const auto& answer : answers) {

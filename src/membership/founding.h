@@ -92,9 +92,9 @@ class Founding {
 
   Founding(std::string name, std::set<std::string> founders);
 
-  // `answers` excludes this process. Rounds must not overlap, and the node must be empty. The
-  // first suitable member that has signed is chosen, or else the first suitable one, so the order
-  // should vary.
+  // `answers` excludes this process. Rounds must not overlap, and the node must be empty. If any
+  // member has signed, only those count. The first suitable one is chosen, so the order should
+  // vary.
   Step on_round(std::span<const SeedAnswer> answers);
 
   State state() const { return state_; }

@@ -102,9 +102,9 @@ class Node {
   bool is_linked_to(core::BytesView key) const { return joining_.is_linked_to(key); }
   core::Result<void> may_rotate_key() const { return joining_.may_rotate_key(); }
   const membership::Roster& roster() const { return joining_.roster(); }
-  // The roster in its stored form, for a new member.
   // With the changes that are not durable yet.
   const membership::Roster& newest_roster() const { return joining_.newest_roster(); }
+  // The roster in its stored form, for a new member.
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
   std::size_t place_of(core::BytesView key, std::size_t parts) const;

@@ -32,10 +32,10 @@ constexpr core::Duration seed_pause_stale_dns = 2s;
 // A join ends in a restart. This long after it, the seeds should have heard of the new member.
 constexpr core::Duration join_news_wait = 20s;
 
-// If no seed has the token in its settings, a node stays unconfirmed for good. Pauses that double
-// limit its cost to about 20 rounds in the first month.
+// If no seed has the token in its settings, a node stays unconfirmed for good. Pauses that double,
+// up to a day, limit its cost to about 45 rounds in the first month.
 core::Duration confirmation_pause(const node::Status& status) {
-  return std::max(status.uptime, old_addresses_wait);
+  return std::clamp<core::Duration>(status.uptime, old_addresses_wait, 24h);
 }
 
 bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
@@ -184,13 +184,18 @@ void SeedService::ask() {
   // A founder must not overlook a member. Any other node needs to find just one.
   const bool asks_all = (need_ == Need::cluster || parts_.node.is_loading()) &&
                         peers.founders.contains(parts_.settings.name);
+  // Seeds of this node's own group cannot lead to absentees, but they can confirm it.
+  const bool seeks_confirmation =
+      !parts_.peers.is_confirmed() && status.uptime >= confirmation_due_;
+  if (seeks_confirmation) confirmation_due_ = status.uptime + confirmation_pause(status);
+  const bool skips_own_group = need_ == Need::absentees && !seeks_confirmation;
   phase_ = Phase::asking;
   round_ = std::make_unique<SeedRound>(
       parts_.loop, parts_.peers,
       SeedRound::Options{
           std::move(seeds), asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
           parts_.hello(), peers.proxy ? &*peers.proxy : nullptr,
-          need_ == Need::absentees ? with_linked(own_hubs_, status) : std::set<std::string>{}},
+          skips_own_group ? with_linked(own_hubs_, status) : std::set<std::string>{}},
       core::Prng{prng_.next()}, [this](const auto& answers) { on_round(answers); });
 }
 

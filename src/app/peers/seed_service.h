@@ -89,8 +89,9 @@ class SeedService {
   // metered link.
   std::set<std::string> own_hubs_;
   std::ptrdiff_t absentees_ = 0;
-  core::Duration absence_began_{};    // The uptime at which that number last rose.
-  std::unique_ptr<SeedRound> round_;  // While asking.
+  core::Duration absence_began_{};     // The uptime at which that number last rose.
+  core::Duration confirmation_due_{};  // The uptime from which a round must include all seeds.
+  std::unique_ptr<SeedRound> round_;   // While asking.
   net::Timer next_round_{parts_.loop, [this] { ask(); }};
 };
 

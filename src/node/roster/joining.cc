@@ -450,7 +450,7 @@ void Joining::log_vouched_for(const membership::Roster& next) {
 // ---- the roster ---------------------------------------------------------------------------------
 
 // Both sides do this before they unite their rosters, because the union no longer shows who knew
-// what. The side that was unaware would otherwise feed the invitees until it hears of the other.
+// what. The side that was unaware would otherwise feed those hosts until it hears of the other.
 core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership::Roster& theirs) {
   if (!core::holds(core::Guard::expelled_invitees)) return {};
   auto& ours = rosters_.newest();

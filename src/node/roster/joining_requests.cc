@@ -149,10 +149,9 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   if (auto fine = remove_members(ids, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
   const auto text = core::to_text(id) + " was already forgotten and is now expelled" + successors +
-                    ". Its invitation is revoked as soon as its inviter learns of this. Other "
-                    "hosts that this node "
-                    "lists remain members, and any that it has not heard of are forgotten; check "
-                    "with starling members" +
+                    ". Its invitation is revoked as soon as its inviter learns of this. Hosts that "
+                    "this node lists remain members, and any that it has not heard of are "
+                    "forgotten; check with starling members" +
                     revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);

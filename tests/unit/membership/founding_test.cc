@@ -281,7 +281,7 @@ TEST_CASE("founding: a node prefers a member that has signed with the token") {
   CHECK(chosen({other, office}) == "join b:1");
   CHECK(chosen({office, other}) == "join b:1");
   office.report.stage = Stage::unready;
-  CHECK(chosen({office, other}) == "join c:1");
+  CHECK(chosen({office, other}) == "the member b is not ready");
 }
 
 TEST_CASE("founding: a node does not choose between two clusters") {
