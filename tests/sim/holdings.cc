@@ -262,6 +262,7 @@ void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc forme
     }
   }
   for (const auto member : roster) {
+    if (accomplices_.contains(member)) continue;
     const auto holders = holders_of(member);
     for (const auto& [place, version] : demands) {
       const auto& head = version.head;

@@ -63,6 +63,8 @@ class Holdings {
   Excuse why_forgotten(const core::Bytes& key, const core::Stamp& after) const;
   // A thief begins or ceases to run under this id, and to acknowledge what the node does not hold.
   void on_impersonated(core::NodeId node, bool has_ended);
+  // An attacker's node has this id. It may become a member, but this book does not see its disk.
+  void on_accomplice(core::NodeId node) { accomplices_.insert(node); }
   // Some node stores a sibling of this key. This book knows no more of siblings.
   void on_sibling(core::BytesView key) { with_siblings_.emplace(key); }
   // The disk of the node is lost for good.
@@ -146,6 +148,7 @@ class Holdings {
 
   std::map<core::NodeId, Node> nodes_;
   std::set<core::Bytes> with_siblings_;
+  std::set<core::NodeId> accomplices_;
   std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.
   std::multimap<core::Bytes, std::pair<Rank, Exemption>> forgotten_;
   core::Hlc newest_stamp_;  // Of all records so far.

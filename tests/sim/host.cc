@@ -115,12 +115,15 @@ void Host::start() {
   node_options.cluster_secret = keys_.present().secret;
   const auto voucher = identity::first_voucher(keys_.present().vouchers, node_options.key);
   if (voucher) node_options.inviter = voucher->inviter();
+  if (voucher && voucher->kind == identity::VoucherKind::token)
+    node_options.invitation = voucher->token;
   digest_key_ = merkle::DigestKey{node_options.cluster_secret};
   auto identity = app::recall_identity(store).value();
   id_ = identity.id;
   node_options.id = id_;
   node_options.name = "n" + std::to_string(options_.index);
   node_options.run_seed = prng_.fork("runs" + std::to_string(lives_)).next();
+  node_options.mark_seed = prng_.fork("marks" + std::to_string(lives_)).next();
   node_options.address = address();
   node_options.site = options_.site;
   node_options.forget_after = knobs_.forget_after;
@@ -243,14 +246,14 @@ void Host::calm_down() {
 
 // ---- keys ---------------------------------------------------------------------------------------
 
-bool Host::join(Host& member) {
+bool Host::join(Host& member, std::uint64_t token) {
   STARLING_ASSERT(member.is_up());
   // As app::JoinService decides.
   const bool is_return = is_up() && member.cluster() == cluster();
   if (is_return && process_->node.is_linked_to(member.key()) && member.knows(*this)) return false;
   // As app::SecurePeers decides, on both sides.
   if (keys_.is_changing() || member.keys_.is_changing()) return false;
-  auto [key, welcome] = keys_.join(member.keys_, member.process_->node.encoded_roster(), wall());
+  auto [key, welcome] = keys_.join(member.keys_, member.node().roster(), token, wall());
   const auto& address = member.place();
   if (is_up()) {
     deliver(node::Welcomed{reply_to({}, 0), identity::id_of_key(key), key,
@@ -276,26 +279,54 @@ bool Host::join(Host& member) {
   return true;
 }
 
-std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
+identity::ProvedKeys Host::accepted_keys(const Host& peer) const {
+  return accepted_keys(peer.id(), peer.key(), peer.keys_.present().vouchers);
+}
+
+// As PeerLink::is_vouched_for does.
+identity::ProvedKeys Host::accepted_keys(core::NodeId peer, const core::Bytes& key,
+                                         core::BytesView vouchers) const {
   const auto& node = process_->node;
-  const auto& theirs = peer.keys_.present();
-  const auto trust = node.trust_of(peer.id(), theirs.key.hash());
-  if (trust == node::PeerTrust::member) return {theirs.key.hash()};
+  const auto trust = node.trust_of(peer, key);
+  if (trust == node::PeerTrust::member) return {.keys = {key}};
   if (trust == node::PeerTrust::forgotten) return {};
   const auto facts_of = [&](const identity::Voucher& voucher) {
     const auto signer = node.trust_of(voucher.signer, voucher.signer_key);
     return identity::VoucherFacts{.is_signer_member = signer == node::PeerTrust::member,
+                                  .expulsions = app::expulsions_in(node.newest_roster()),
+                                  .is_token_revoked = node.roster().tokens().is(
+                                      voucher.token, membership::TokenState::revoked),
                                   .is_signer_listed = signer != node::PeerTrust::stranger,
                                   .is_signer_removed = signer == node::PeerTrust::forgotten};
   };
-  const identity::Bearer bearer{.id = peer.id(), .is_listed = trust != node::PeerTrust::stranger};
-  return identity::follow_vouchers(theirs.vouchers, theirs.key.hash(), bearer, facts_of).keys;
+  const identity::Bearer bearer{.id = peer, .is_listed = trust != node::PeerTrust::stranger};
+  return identity::follow_vouchers(vouchers, key, bearer, facts_of);
+}
+
+// As PeerLink::has_lost_trust does. The daemon's node handles each event at once, so its transport
+// never judges by a roster that a waiting event will change.
+bool Host::drop_if_unvouched(core::NodeId peer) {
+  const auto hello = process_->vouched.find(peer);
+  if (hello == process_->vouched.end()) return false;
+  const auto& [key, vouchers] = hello->second;
+  if (process_->node.trust_of(peer, key) != node::PeerTrust::stranger) {
+    process_->vouched.erase(hello);
+    return false;
+  }
+  if (!accepted_keys(peer, key, vouchers).keys.empty()) return false;
+  around_.on_drop_link(options_.index, peer, "its voucher is no longer valid");
+  return true;
 }
 
 void Host::change_key(node::ClientId client, std::uint64_t ticket) {
   if (keys_.is_changing()) return;
   const auto& next = keys_.begin_change();
-  deliver(node::KeyRotated{reply_to(client, ticket), next.key.hash(), next.vouchers});
+  auto asker = reply_to(client, ticket);
+  asker.answer = [this, answer = asker.answer](node::LocalReply reply) {
+    if (!std::get<node::AdminResult>(reply).is_done) keys_.give_up_change();
+    answer(std::move(reply));
+  };
+  deliver(node::KeyRotated{std::move(asker), next.key.hash(), next.vouchers});
 }
 
 node::ReplyTo Host::reply_to(node::ClientId client, std::uint64_t ticket) {
@@ -308,6 +339,8 @@ node::ReplyTo Host::reply_to(node::ClientId client, std::uint64_t ticket) {
 
 void Host::open_channel(const Host& peer, core::BytesView secret, bool has_dialled) {
   process_->channels.open(peer.id(), peer.key(), secret, has_dialled, timeline_.time());
+  if (process_->node.trust_of(peer.id(), peer.key()) == node::PeerTrust::stranger)
+    process_->vouched.insert_or_assign(peer.id(), Hello{peer.key(), peer.keys_.present().vouchers});
 }
 
 // A channel outlives its link, unless the peer was forgotten.
@@ -358,7 +391,7 @@ core::Result<node::Frame> Host::decode(core::BytesView bytes) {
 
 // ---- the process --------------------------------------------------------------------------------
 
-bool Host::knows(const Host& peer) const { return !accepted_keys(peer).empty(); }
+bool Host::knows(const Host& peer) const { return !accepted_keys(peer).keys.empty(); }
 
 // As transport/peer_link.cc does.
 node::Verdict Host::judge(const Host& peer) {
@@ -366,7 +399,7 @@ node::Verdict Host::judge(const Host& peer) {
   return process_->greetings.judge({.id = peer.id(),
                                     .run = peer.run(),
                                     .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
-                                    .is_vouched_for = !accepted_keys(peer).empty(),
+                                    .is_vouched_for = knows(peer),
                                     .alive_after = timeline_.time()},
                                    timeline_.time());
 }
@@ -406,6 +439,9 @@ void Host::take_turn() {
   process_->has_turn_arranged = false;
   if (timeline_.time() < process_->asleep_until) return arrange_turn();
   for (auto& event : std::exchange(process_->inbox, {})) {
+    if (const auto* const up = std::get_if<node::LinkUp>(&event)) drop_if_unvouched(up->peer);
+    const auto* const received = std::get_if<node::FrameReceived>(&event);
+    if (received != nullptr && drop_if_unvouched(received->peer)) continue;
     around_.on_event(options_.index, event);
     auto* const call = std::get_if<node::LocalCall>(&event);
     call != nullptr ? run(*call) : process_->node.handle(std::move(event), now());

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "identity/voucher.h"
 #include "node/node.h"
 #include "sim/host_keys.h"
 #include "sim/plan.h"
@@ -141,10 +142,11 @@ class Host {
   // ---- keys -------------------------------------------------------------------------------------
   // Shows an invitation of `member`, which is up. A host that is down will start as a member of
   // that cluster. A running one restarts as a member, and keeps its data. False if it refuses.
-  bool join(Host& member);
+  // With the id of a `token`, the member vouches as if this host had proved that token.
+  bool join(Host& member, std::uint64_t token = 0);
   // The keys for LinkUp if this host accepts the key of `peer` as that of a member, else none. Both
   // are up.
-  std::vector<core::Bytes> accepted_keys(const Host& peer) const;
+  identity::ProvedKeys accepted_keys(const Host& peer) const;
   core::Bytes key() const { return keys_.present().key.hash(); }
   // Makes the node change its key.
   void change_key(node::ClientId client, std::uint64_t ticket);
@@ -205,6 +207,11 @@ class Host {
   core::Hlc node_time();
 
  private:
+  // What a peer shows in its handshake.
+  struct Hello {
+    core::Bytes key;
+    core::Bytes vouchers;
+  };
   struct Process {
     Process(store::Disk& disk, const node::NodeOptions& node_options,
             const node::Persisted& persisted, std::uint64_t run, core::Prng prng);
@@ -213,6 +220,7 @@ class Host {
     node::Node node;
     node::Greetings greetings;
     transport::SealedChannels channels;
+    std::map<core::NodeId, Hello> vouched;  // Peers that were not in the roster at their handshake.
     std::deque<node::Event> inbox;
     // Answers of calls that have run now, by what they wait for.
     std::map<node::Ack, std::deque<std::pair<std::uint64_t, node::Reply>>> answers;
@@ -228,6 +236,10 @@ class Host {
   core::Now now() const { return {instant(), wall()}; }
   // Tells the node whether NTP has synchronised the wall clock. That is so unless a fault lasts.
   void report_wall_clock();
+  identity::ProvedKeys accepted_keys(core::NodeId peer, const core::Bytes& key,
+                                     core::BytesView vouchers) const;
+  // Ends the link of a peer whose voucher no longer counts. Returns true if it does so.
+  bool drop_if_unvouched(core::NodeId peer);
   void close_channel(core::NodeId peer);
   void arrange_turn();
   void take_turn();

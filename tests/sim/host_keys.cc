@@ -82,15 +82,23 @@ void HostKeys::replace_files(const Files& files) {
   for (const auto& [name, bytes] : files) write_private(folder_.file(name), bytes);
 }
 
-HostKeys::Joined HostKeys::join(const HostKeys& member, const core::Bytes& roster,
-                                core::WallTime now) {
+HostKeys::Joined HostKeys::join(const HostKeys& member, const membership::Roster& roster,
+                                std::uint64_t token, core::WallTime now) {
   const auto key = next().hash();
   const auto& inviter = member.present();
   identity::Passes passes{inviter.key, {}};
   passes.use(passes.make(1, core::WallTime{now.ms + an_hour_ms}), key, now).value();
   app::keep_next_secret(folder_.file(""), inviter.secret).value();
-  const identity::VoucherTerms terms{identity::VoucherKind::invitation, inviter.id, key};
-  return {key, {.roster = roster, .voucher = identity::make_voucher(inviter.key, terms).value()}};
+  // As app::Invitations and app::SecurePeers sign them.
+  const identity::VoucherTerms terms{
+      .kind = token == 0 ? identity::VoucherKind::invitation : identity::VoucherKind::token,
+      .signer = inviter.id,
+      .key = key,
+      .expulsions = app::expulsions_in(roster),
+      .token = token};
+  return {
+      key,
+      {.roster = roster.encode(), .voucher = identity::make_voucher(inviter.key, terms).value()}};
 }
 
 const app::Credentials& HostKeys::begin_change() {

@@ -9,7 +9,7 @@
 
 #include "app/data_dir/credentials.h"
 #include "core/prng.h"
-#include "membership/messages.h"
+#include "membership/roster.h"
 #include "support/temporary_directory.h"
 
 namespace starling::sim {
@@ -35,17 +35,19 @@ class HostKeys {
   Files files() const;
   void replace_files(const Files& files);
 
-  // A member accepts the invitation that this host shows.
+  // A member accepts the invitation that this host shows, or its token if that is not zero.
   struct Joined {
     core::Bytes key;  // The hash of the key that this host has from its next start on.
     wire::Welcome welcome;
   };
-  Joined join(const HostKeys& member, const core::Bytes& roster, core::WallTime now);
+  Joined join(const HostKeys& member, const membership::Roster& roster, std::uint64_t token,
+              core::WallTime now);
 
   // The credentials to change to, until the node says that its new key is in force. Its process
   // may end meanwhile.
   const app::Credentials& begin_change();
   void end_change();
+  void give_up_change() { changing_to_.reset(); }
   bool is_changing() const { return changing_to_.has_value(); }
 
  private:

@@ -66,6 +66,8 @@ class Network {
   void undial(std::size_t from, std::size_t to);
   bool has_dialled(std::size_t from, std::size_t to) const { return dialled_.contains({from, to}); }
   void drop_link(std::size_t from, std::size_t to, const std::string& reason);
+  // The two hosts learn of a change a little later.
+  bool has_link(std::size_t one, std::size_t other) { return link_of(pair_of(one, other)).is_up; }
   node::LinkPath path_between(std::size_t one, std::size_t other) const;
   // The hosts notice the silence of a metered link later.
   void set_metered(std::size_t from, std::size_t to, bool is_metered) {

@@ -4,6 +4,7 @@
 #include <bit>
 #include <chrono>
 #include <format>
+#include <utility>
 
 #include "core/prng.h"
 #include "node/limits.h"
@@ -375,6 +376,37 @@ void add_profile_faults(core::Prng prng, Plan& plan) {
   }
 }
 
+// It takes a member that expels, and another one that does not hear of it.
+void add_forgery(core::Prng prng, Plan& plan) {
+  const auto fault = std::ranges::find(plan.faults, FaultKind::expel, &Fault::kind);
+  if (fault == plan.faults.end() || plan.hosts < 3 || prng.chance(1, 8)) return;
+  const auto deceived = (fault->hosts.front() + 1 + prng.below(plan.hosts - 1)) % plan.hosts;
+  // Otherwise the forger races against the news of its expulsion.
+  const bool is_cut_off = prng.chance(7, 8);
+  fault->forgery = {.deceived = deceived,
+                    .cut_off_for = is_cut_off ? between(prng, 3s, fault->lasts) : 0s,
+                    .accomplice = plan.hosts + plan.spares + plan.thieves++,
+                    .voucher = static_cast<Forgery::Voucher>(prng.below(3)),
+                    .feint = static_cast<Forgery::Feint>(prng.below(3)),
+                    .new_ids = prng.below(4),
+                    .adds_token = prng.chance(1, 2),
+                    .replaces_key_of_member = prng.chance(1, 3),
+                    .replaces_key_of_receiver = prng.chance(1, 4)};
+}
+
+std::string text_of(const Forgery& forgery) {
+  constexpr const char* vouchers[] = {"the expelled host", "an invitation", "a token"};
+  constexpr const char* feints[] = {"", ", a mark", ", its own removal"};
+  return std::format(
+      "           it forges {} ids{}{}{}{}; host {} is cut off for {:.1f} s; host {} joins by {}\n",
+      forgery.new_ids, forgery.adds_token ? ", a token" : "",
+      forgery.replaces_key_of_member ? ", a member's key" : "",
+      forgery.replaces_key_of_receiver ? ", the receiver's key" : "",
+      feints[std::to_underlying(forgery.feint)], forgery.deceived,
+      ms_of(forgery.cut_off_for) / 1000, forgery.accomplice,
+      vouchers[std::to_underlying(forgery.voucher)]);
+}
+
 // If all hosts that can be dialled move, only an operator can tell the others where they are. So
 // one of them keeps its address, as the manual requires.
 void keep_address(std::size_t hub, Plan& plan) {
@@ -683,6 +715,7 @@ Plan make_plan(const PlanOptions& options) {
     plan.changes_keys = false;
   if (plan.profile) {
     add_profile_faults(prng.fork(name_of(*plan.profile)), plan);
+    add_forgery(core::Prng{options.seed}.fork("forgery"), plan);
   } else {
     add_mixed_faults(prng, plan);
   }
@@ -828,6 +861,7 @@ std::string Plan::text() const {
                         fault.swap    ? ", then at each other's addresses"
                         : fault.moves ? ", then at other addresses"
                                       : "");
+    if (fault.forgery) text += text_of(*fault.forgery);
   }
   if (is_star) {
     text += "  sites behind routers:";

@@ -70,6 +70,33 @@ const char* name_of(FaultKind kind);
 bool is_act(FaultKind kind);
 bool is_attack(FaultKind kind);
 
+// What an expelled host does with a modified daemon: see forger.h.
+struct Forgery {
+  // Who vouches for the accomplice.
+  enum class Voucher {
+    expelled,    // The expelled host, whose rosters name another inviter.
+    invitation,  // The deceived member, for the invitation that the expelled host once used.
+    token,       // The deceived member, for a token that the expelled host has added there.
+  };
+  // How the host makes others look as if they had heard of its expulsion.
+  enum class Feint {
+    none,
+    mark,     // It lists the expulsion with a mark of its own, and remains a member.
+    removal,  // It also lists itself as expelled.
+  };
+
+  // This member reaches only the expelled host for a while, and the operator does not reach it.
+  std::size_t deceived = 0;
+  core::Duration cut_off_for{};
+  std::size_t accomplice = 0;  // A thief's host. It runs a node under one of the forged keys.
+  Voucher voucher = Voucher::expelled;
+  Feint feint = Feint::none;
+  std::size_t new_ids = 0;  // Besides that of the accomplice.
+  bool adds_token = false;
+  bool replaces_key_of_member = false;
+  bool replaces_key_of_receiver = false;
+};
+
 struct Fault {
   FaultKind kind;
   core::Duration from;  // Time since the start of the run.
@@ -83,6 +110,7 @@ struct Fault {
   core::Duration skips{};  // For night and suspend: time that passes without being simulated.
   std::int64_t drift_ppm = 0;
   bool is_noticed = false;  // For a copy of a disk: it fails the host check at its first start.
+  std::optional<Forgery> forgery{};  // For expel, in at most one fault of a plan.
 
   // Whether the fault model calls it an accident. Otherwise it is an ordinary fault.
   bool is_accident() const;

@@ -27,6 +27,9 @@ inline constexpr auto strangers_read_nothing = "strangers read nothing";
 inline constexpr auto strangers_prove_nothing = "strangers prove nothing";
 inline constexpr auto forgeries_are_noticed = "forgeries are noticed";
 inline constexpr auto forgotten_get_no_link = "forgotten members get no link";
+inline constexpr auto expelled_keys_stay_out = "no key of an expelled host enters a roster";
+inline constexpr auto expelled_keys_get_no_link = "no key of an expelled host gets a link";
+inline constexpr auto expelled_keys_get_no_data = "no key of an expelled host gets data";
 }
 
 // Whether a violation of `invariant` fails a run. If not, it is only counted.

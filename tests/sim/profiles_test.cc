@@ -80,6 +80,10 @@ TEST_CASE("all faults end in time and name hosts that exist, and the profiles om
         REQUIRE(fault.from >= 0s);
         REQUIRE(fault.lasts >= 0s);
         REQUIRE(fault.ends_at() <= plan.fault_period);
+        if (fault.forgery) {
+          REQUIRE(fault.forgery->cut_off_for <= fault.lasts);
+          REQUIRE(fault.forgery->accomplice + 1 == plan.hosts + plan.spares + plan.thieves);
+        }
         const auto last = std::ranges::max(fault.hosts);
         REQUIRE(last < plan.hosts + plan.spares + plan.thieves);
         REQUIRE((last >= plan.hosts + plan.spares) == (fault.kind == FaultKind::thief));

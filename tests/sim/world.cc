@@ -56,6 +56,10 @@ std::string Outcome::text() const {
   if (plan.knobs.pairs.is_on) {
     text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
   }
+  if (stats.forged_rosters > 0) {
+    text += std::format("  {} forged rosters, {} frames with records for the accomplice\n",
+                        stats.forged_rosters, stats.sent_to_accomplice);
+  }
   for (const auto& one : counted) text += std::format("  counted {}\n", violation_text(one));
   for (const auto& one : violations) text += std::format("  VIOLATED {}\n", violation_text(one));
   return text;
@@ -203,6 +207,7 @@ void World::start(std::size_t host) {
   network_.host_up(host);
   hosts_[host]->start();
   check_still_forgotten(host, former_roster);
+  check_for_forged_keys(host, hosts_[host]->roster());
   // The rules are fixed, so no change of a document outdates them.
   hosts_[host]->deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
   if (!points_.empty()) hosts_[host]->deliver(node::HistoryRules{points_, {}});
@@ -741,6 +746,7 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
   }
   const auto link = links_[host].find(peer);
   if (link == links_[host].end()) return;
+  check_sent_to_forger(host, link->second, frame);
   // Frames count with their unpacked size. The timing of the pinned seeds depends on that.
   const auto size = wire::encode_frame(frame).size();
   network_.send_frame(host, link->second, core::Bytes{bytes}, size,
@@ -760,6 +766,7 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   auto frame = at(to).decode(bytes);
   if (!frame) return add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
+  forge(to, from, *frame);
   siblings_.on_received(to, given_records(*frame));
   typed_.book().on_received(to, given_records(*frame));
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
@@ -821,7 +828,7 @@ void World::on_refused(std::size_t host, std::size_t peer, node::LinkRefusal rea
   }
   const bool is_member = is_copied || is_by_peer;
   node::PeerRefused refused{at(peer).place(), is_member ? id : core::NodeId{}, reason, is_by_peer};
-  if (is_copied) refused.keys = at(host).accepted_keys(at(peer));
+  if (is_copied) refused.keys = at(host).accepted_keys(at(peer)).keys;
   at(host).deliver(std::move(refused));
 }
 
@@ -844,7 +851,8 @@ void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
   up.met_at = at(peer).place();
   up.path = network_.path_between(host, peer);
   open_channel(host, peer, connection);
-  up.keys = proven_keys_[{host, peer}];
+  up.keys = proven_keys_[{host, peer}].keys;
+  up.inviter = proven_keys_[{host, peer}].inviter;
   at(host).deliver(std::move(up));
 }
 
@@ -877,7 +885,8 @@ void World::on_link_resumed(std::size_t host, std::size_t peer) {
   tell(std::format("host {}: link to {} goes on", host, peer));
   node::LinkUp up{id, at(peer).address(), "n" + std::to_string(peer)};
   up.met_at = at(peer).place();
-  up.keys = proven_keys_[{host, peer}];
+  up.keys = proven_keys_[{host, peer}].keys;
+  up.inviter = proven_keys_[{host, peer}].inviter;
   up.continues = true;
   up.path = network_.path_between(host, peer);
   at(host).deliver(std::move(up));
@@ -1086,6 +1095,10 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
     if (std::ranges::any_of(everything.records.all(), &ports::Change::is_ours))
       stamps_.on_shared(at(host).id());
     return;
+  }
+  for (const auto& [meta, bytes] : everything.meta) {
+    if (attack_ && meta == ports::Meta::roster)
+      check_for_forged_keys(host, membership::Roster::decode(bytes).value());
   }
   const auto now = hosts_[host]->node_time();
   latest_time_ = std::max(latest_time_, now);

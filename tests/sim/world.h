@@ -22,6 +22,8 @@
 #include "sim/checkers.h"
 #include "sim/clients.h"
 #include "sim/conflict_book.h"
+#include "sim/expulsion_book.h"
+#include "sim/forger.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
 #include "sim/leaks.h"
@@ -68,11 +70,13 @@ struct RunStats {
   std::uint64_t corrections = 0;    // Of hosts that violated their rules.
   std::uint64_t keys_changed = 0;
   std::uint64_t ids_changed = 0;
-  std::uint64_t set_aside = 0;        // Records on rescue lists, at the end.
-  std::uint64_t clock_commands = 0;   // How often the operator ran `starling node clock follow`.
-  std::uint64_t anchored_keys = 0;    // Compared with another reading of the same versions.
-  std::uint64_t roots_found = 0;      // Signed roots, after a power loss.
-  std::uint64_t cuts_under_load = 0;  // At a step above a second.
+  std::uint64_t forged_rosters = 0;
+  std::uint64_t sent_to_accomplice = 0;  // Frames with records.
+  std::uint64_t set_aside = 0;           // Records on rescue lists, at the end.
+  std::uint64_t clock_commands = 0;      // How often the operator ran `starling node clock follow`.
+  std::uint64_t anchored_keys = 0;       // Compared with another reading of the same versions.
+  std::uint64_t roots_found = 0;         // Signed roots, after a power loss.
+  std::uint64_t cuts_under_load = 0;     // At a step above a second.
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
   std::uint64_t undos_at_once = 0;
   std::uint64_t undos_interrupted = 0;
@@ -196,6 +200,21 @@ class World final : private Receiver, private Surroundings {
   void check_link_to_outsider(std::size_t host, std::size_t peer);
   void check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict);
   void check_still_forgotten(std::size_t host, const membership::Roster& before);
+  // world_forger.cc
+  void begin_forgery(const Fault& fault);
+  void cut_off_deceived(bool is_cut_off);
+  // For the operator.
+  bool is_out_of_reach(std::size_t host) const;
+  // True for the expelled host and its accomplice, while the attack lasts.
+  bool is_forger(std::size_t host) const;
+  void start_forging();
+  void admit_accomplice();
+  void end_forgery();
+  void forget_forged_ids();
+  void forge(std::size_t to, std::size_t from, node::Frame& frame);
+  void check_for_forged_keys(std::size_t host, const membership::Roster& roster);
+  bool is_barred(std::size_t host, std::size_t peer);
+  void check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame);
   // world_operator.cc
   bool is_ready(std::size_t host) const;
   std::optional<std::size_t> home() const;
@@ -338,7 +357,7 @@ class World final : private Receiver, private Surroundings {
   // By host: the node ids it is linked to, and the host behind each.
   std::vector<std::map<core::NodeId, std::size_t>> links_;
   // By host and peer: what their last handshake has proved.
-  std::map<std::pair<std::size_t, std::size_t>, std::vector<core::Bytes>> proven_keys_;
+  std::map<std::pair<std::size_t, std::size_t>, identity::ProvedKeys> proven_keys_;
   // By host: the addresses that it dials, and for which node.
   std::vector<std::set<std::pair<membership::Address, core::NodeId>>> dials_;
   std::map<membership::Address, std::size_t> host_of_address_;  // As they are now.
@@ -384,6 +403,15 @@ class World final : private Receiver, private Surroundings {
     core::Bytes key;  // Replaced since; empty: the id was forgotten.
   };
   std::vector<Outsider> outsiders_;
+  struct Attack {
+    const Fault* fault;  // It has a forgery.
+    core::NodeId expelled;
+    Forger forger;
+    std::set<std::size_t> deceived{};  // The hosts that have received a forged roster.
+    bool is_cut_off = false;
+    bool has_ended = false;
+  };
+  std::optional<Attack> attack_;
   core::Prng attacks_;
   core::Prng past_ = prng_.fork("past");
   Witnesses witnesses_{core::Prng{past_}.fork("witnesses")};
@@ -409,6 +437,7 @@ class World final : private Receiver, private Surroundings {
   Holdings holdings_;
   BoundBook bounds_;
   Leaks leaks_;
+  ExpulsionBook expulsions_;
   Trace trace_;
   Outcome outcome_;
 };

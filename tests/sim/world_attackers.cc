@@ -36,6 +36,7 @@ void World::begin_attack(const Fault& fault) {
     case FaultKind::expel:
       step_clock(host, fault.step_ms);
       expelled_.insert(host);
+      if (fault.forgery) begin_forgery(fault);
       outsiders_.push_back({host, hosts_[host]->id(), {}});
       retire(hosts_[host]->id());
       forget_retired();
@@ -56,6 +57,7 @@ void World::end_attack(const Fault& fault) {
   std::erase_if(outsiders_, [&](const Outsider& each) { return each.host == outsider; });
   leaks_.on_let_in(outsider);
   if (fault.kind == FaultKind::thief) return take_down_thief(outsider);
+  if (fault.forgery) end_forgery();
   step_clock(outsider, -fault.step_ms);
   expelled_.erase(outsider);  // From now on the operator lets it in again.
 }
@@ -141,6 +143,8 @@ void World::note_who_knows() {
     const auto knows = [&](const auto& host) {
       if (host->index() == outsider || !host->has_lived()) return true;
       const auto roster = host->roster();
+      // A forger can feign its own removal.
+      if (is_forger(outsider)) return expulsions_.is_known_to(roster);
       if (roster.membership_history().is_forgotten(id)) return true;
       const auto* contact = roster.find(id);
       return !key.empty() && contact != nullptr && is_former_key_of(*contact, key);
@@ -161,6 +165,10 @@ void World::note_who_knows() {
 
 // `host` has accepted the hello of `peer`.
 void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
+  if (is_barred(host, peer)) {
+    add({{always::expelled_keys_get_no_link,
+          std::format("but host {} accepts host {}", host, peer)}});
+  }
   if (!expelled_.contains(peer)) return;
   if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
   add({{always::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});

@@ -56,6 +56,7 @@ std::optional<std::size_t> World::home() const {
 
 // The procedures of the manual for hosts that an accident has left apart or behind.
 void World::recover() {
+  forget_forged_ids();
   invite_missing();
   adopt_fullest();
   unite_clocks();
@@ -295,6 +296,7 @@ void World::forget_retired() {
     for (std::size_t i = 0; i < hosts_.size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
+      if (is_out_of_reach(i)) continue;
       if (retired_.contains(hosts_[i]->id()) && (has_member || !is_away(id))) continue;
       hosts_[i]->deliver(node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_),
                                            core::to_text(id), id != departed_});
