@@ -27,6 +27,15 @@ constexpr core::Duration save_places_after = 5s;
 // A joiner first tries its neighbours, or a thousand new hosts would all link to their inviter.
 constexpr core::Duration dial_inviter_after = 2s;
 
+// Whether a merge with `theirs` would give the member another key.
+bool replaces_key_of(const membership::Contact& member, const membership::Roster& theirs) {
+  const auto* const there = theirs.find(member.id);
+  if (there == nullptr || member.key.empty()) return false;
+  auto merged = member;
+  membership::combine_keys(merged, *there);
+  return merged.key != member.key;
+}
+
 }
 
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
@@ -314,10 +323,14 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
         "its store is an older copy (peers hold writes from this node that the store is missing)");
     return {};
   }
+  // A member that knew such a key would have refused the link, so the roster is forged. With that
+  // key in its own entry, this node could not link with any host that it invites.
+  if (other->has_value() && replaces_key_of(*rosters_.newest().find(options_.id), **other))
+    return core::fail(core::Errc::refused, "its roster has another key for this node");
   const auto hash_before = rosters_.newest().hash();
   if (other->has_value()) {
     // The peer takes our key from the link, so nobody would remove one that was planted under our
-    // id. It could then sign vouchers here.
+    // id while this node ran release 0.4. It could then sign vouchers here.
     const bool has_foreign_key = rosters_.newest().find(options_.id)->key != rosters_.own_key();
     if (has_foreign_key && membership::has_missed_expulsion(rosters_.newest(), **other)) {
       on_newer_key_known();
