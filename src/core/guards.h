@@ -49,7 +49,7 @@ enum class Guard : std::uint8_t {
   other_key_refused,     // A node that greets with another key than that of its id gets no link.
   forgotten_refused,     // Nor does a forgotten node.
   forgotten_unheard,     // Its datagrams and its clock do not count either.
-  expelled_invitees,     // A roster that has missed an expulsion vouches for no new key.
+  unvouched_members,     // A roster that has missed an expulsion vouches for no new key.
   overlap_is_copy,       // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.

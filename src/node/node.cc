@@ -364,6 +364,7 @@ void Node::on(FrameReceived&& event) {
 core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& theirs) {
   membership::Effects effects;
   auto result = joining_.on_introduction(peer, theirs, effects);
+  rumours_.on_introduction();
   perform(std::move(effects));
   return result;
 }

@@ -30,7 +30,7 @@ const std::set<Guard> not_told{
     Guard::joiner_is_behind, Guard::forgotten_stay, Guard::newest_key, Guard::other_key_refused,
     Guard::forgotten_refused, Guard::overlap_is_copy, Guard::horizon_roster,
     Guard::forgotten_unheard, Guard::own_key_is_copy, Guard::only_overlap_is_copy,
-    Guard::horizon_settles, Guard::expelled_invitees, Guard::replacement_last,
+    Guard::horizon_settles, Guard::unvouched_members, Guard::replacement_last,
     Guard::replacement_no_gap, Guard::replacement_held,
     // The model commits a roster in one step. See tests/unit/stability/stability_test.cc.
     Guard::wait_for_others,

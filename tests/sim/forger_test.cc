@@ -70,7 +70,7 @@ TEST_CASE("a member keeps its key and its id if a roster has another key for it"
 }
 
 TEST_CASE("if a roster that has missed an expulsion is believed, forged keys get in and read") {
-  core::left_out = core::Guard::expelled_invitees;
+  core::left_out = core::Guard::unvouched_members;
   const auto outcome = World{plan_with({.new_ids = 1}), false}.run();
   core::left_out = core::Guard::none;
   CHECK(is_broken(outcome, always::expelled_keys_stay_out));

@@ -242,7 +242,7 @@ Plan with_unheard_expulsion(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, with_unheard_expulsion, 10) != "");
+  CHECK(found_without(core::Guard::unvouched_members, with_unheard_expulsion, 10) != "");
 }
 
 // The two copies never meet, so only other members can notice them. Without the guard, one of them

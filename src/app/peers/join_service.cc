@@ -215,10 +215,10 @@ void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
   move_to(State::entering);
   auto watched = request_.reply_to;
   watched.answer = [this](node::LocalReply reply) { on_entered(std::move(reply)); };
-  parts_.driver.deliver(node::Welcomed{watched, identity::id_of_key(joined->key), joined->key,
-                                       std::move(welcome.voucher), std::move(welcome.roster),
-                                       joined->address, is_return(), joined->inviter_key,
-                                       request_.options.is_forced, request_.options.keeps_data});
+  parts_.driver.deliver(node::Welcomed{
+      watched, identity::id_of_key(joined->key), joined->key, std::move(welcome.voucher),
+      std::move(welcome.roster), joined->address, is_return(), joined->inviter_key,
+      request_.options.is_forced, request_.options.keeps_data, parts_.peers.is_confirmed()});
 }
 
 void JoinService::on_entered(node::LocalReply reply) {

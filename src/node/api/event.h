@@ -138,7 +138,8 @@ struct Welcomed {
   bool is_return = false;       // This node returns to the cluster that has forgotten it.
   core::Bytes inviter_key{};    // Its hash.
   bool is_forced = false;
-  bool keeps_data = true;  // If not, its tombstones and expired keys are discarded.
+  bool keeps_data = true;     // If not, its tombstones and expired keys are discarded.
+  bool was_confirmed = true;  // Its present membership: see identity/README.md.
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,

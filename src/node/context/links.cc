@@ -26,6 +26,7 @@ void Links::give_up(core::NodeId id) {
 }
 
 void Links::forget(core::NodeId id) {
+  if (!is_up(id)) expulsions_shown_.erase(id);
   give_up(id);
   if (!is_up(id)) places_.erase(id);
 }
@@ -100,12 +101,19 @@ bool Links::is_up_at(const Address& address) const {
 
 void Links::on_up(const LinkUp& link) {
   up_[link.peer] = {link.protection, link.keys, link.inviter, link.version};
+  if (!link.continues) expulsions_shown_.erase(link.peer);  // It may have an older disk now.
   const auto& there = link.met_at.empty() ? link.address : link.met_at;
   if (!membership::has_host(there)) return;
   recall(link.peer, there);
   if (auto& place = places_.at(link.peer); !place.is_kept && membership::has_host(link.address)) {
     place.told = link.address;
   }
+}
+
+bool Links::knows_expulsions(core::NodeId peer) const {
+  if (expulsion_count_ == 0) return true;
+  const auto shown = expulsions_shown_.find(peer);
+  return shown != expulsions_shown_.end() && shown->second == expulsion_count_;
 }
 
 void Links::on_down(core::NodeId peer) {

@@ -7,6 +7,7 @@
 // this class therefore tries both the announced address and the one where the node was last reached
 // ("met").
 
+#include <cstddef>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -82,6 +83,14 @@ class Links {
   // The ids of the nodes to which there is a link now.
   auto up() const { return std::views::keys(up_); }
 
+  // ---- expulsions -------------------------------------------------------------------------------
+  // See membership::Roster::expulsion_count.
+  void set_expulsion_count(std::size_t count) { expulsion_count_ = count; }
+  // The peer's roster has all of this node's expulsions.
+  void on_expulsions_shown(core::NodeId peer) { expulsions_shown_[peer] = expulsion_count_; }
+  // If not, the peer may still pass on what it receives to an expelled host.
+  bool knows_expulsions(core::NodeId peer) const;
+
  private:
   struct Up {
     LinkProtection protection;
@@ -108,6 +117,8 @@ class Links {
   core::IdMap<Place> places_;
   std::multiset<Address> looked_at_;
   core::IdMap<Up> up_;
+  std::size_t expulsion_count_ = 0;
+  core::IdMap<std::size_t> expulsions_shown_;  // Also for links that may resume.
 };
 
 }

@@ -22,7 +22,8 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   if (comparison == gossip::RootVerdict::unrelated) {
     ++shared_.counters.heartbeats_foreign;
     if (heartbeat.roster_hash != storage_.stability.roster_hash()) joining_.on_other_roster(peer);
-  } else if (heartbeat.keys_hash != joining_.hash_of_keys()) {
+  } else if (heartbeat.keys_hash != joining_.hash_of_keys() ||
+             !shared_.links.knows_expulsions(peer)) {
     joining_.on_other_roster(peer);
   }
   if (heartbeat.roster_hash == storage_.stability.roster_hash() && !heartbeat.frozen) {

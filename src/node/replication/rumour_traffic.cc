@@ -607,6 +607,8 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
 }
 
 std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
+  // An expelled host may prevent that peer from ever merging our roster, to go on reading there.
+  if (!shared_.links.knows_expulsions(peer)) return std::nullopt;
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
   if (link.window.is_coalescing(now) || is_left_to_repair(peer))

@@ -52,6 +52,8 @@ class RumourTraffic {
   void on_link_paused(core::NodeId peer);
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
   void on_link_down(core::NodeId peer);
+  // A peer has sent its roster, so its rumours may no longer have to wait.
+  void on_introduction() { may_push_ = true; }
   // The link's queue was full, and has room again.
   void on_frames_dropped(core::NodeId peer);
   // The latest change that only a repair with this peer can transfer, even if this node is low on

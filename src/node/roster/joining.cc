@@ -84,7 +84,8 @@ void Joining::on_link_up(const LinkUp& link) {
     meet_with(link.peer);
   }
   // The peer has our introduction. The next heartbeats show whether a roster has changed since.
-  if (!link.continues) introduce_to(link.peer, true);
+  // An expulsion cannot wait for them, because rumours wait for it.
+  if (!link.continues || !links_.knows_expulsions(link.peer)) introduce_to(link.peer, true);
 }
 
 void Joining::on_link_down(core::NodeId peer) {
@@ -247,7 +248,12 @@ membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   if (storage_.is_renewing()) return;
   if (wants_answer) asked_.insert_or_assign(peer, clock_.instant());
-  const auto parts = parts_to_send(peer);
+  out_.at_once(
+      SendFrame{peer, {clock_.hlc(), introduction_for(peer, parts_to_send(peer), wants_answer)}});
+}
+
+Introduction Joining::introduction_for(core::NodeId peer, membership::PartSet parts,
+                                       bool wants_answer) const {
   Introduction ours{.self = members_.self(),
                     .horizon = storage_.stability.horizon(),
                     .reach = tracker_.reach(),
@@ -259,7 +265,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
     ours.parts = rosters_.parts();
     ours.parts_sent = parts;
   }
-  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(ours)}});
+  return ours;
 }
 
 void Joining::on_other_roster(core::NodeId peer) {
@@ -314,6 +320,33 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (!has_all_parts(peer, theirs)) return {};
   const auto other = roster_of(peer, theirs);
   if (!other) return std::unexpected(other.error());
+  const auto& roster = other->has_value() ? **other : rosters_.committed();
+  // The parts that were not sent are copied from our own roster. An expelled host can plant an
+  // entry there and cancel it out of the hash, so that the peer would seem to vouch for it.
+  const bool is_whole = theirs.parts.empty() || theirs.parts_sent == membership::all_parts;
+  if (!is_whole && membership::has_missed_expulsion(rosters_.newest(), roster)) {
+    request_whole_roster(peer, theirs.parts);
+    return {};
+  }
+  auto merged = check_and_merge(theirs, *other, effects);
+  if (merged && !membership::has_missed_expulsion(roster, rosters_.newest()))
+    links_.on_expulsions_shown(peer);
+  return merged;
+}
+
+// A peer sends the parts in which its hashes differ from ours, so these differ in all.
+void Joining::request_whole_roster(core::NodeId peer, membership::PartHashes theirs) {
+  if (storage_.is_renewing()) return;
+  auto request = introduction_for(peer, 0, true);
+  for (auto& hash : theirs) ++hash;
+  request.parts = std::move(theirs);
+  request.parts_sent = 0;
+  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(request)}});
+}
+
+core::Result<void> Joining::check_and_merge(const Introduction& theirs,
+                                            const std::optional<membership::Roster>& other,
+                                            membership::Effects& effects) {
   // A horizon in the future would drop recent records. Ignored without an error, since our clock
   // may be the wrong one.
   if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
@@ -323,23 +356,24 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
         "its store is an older copy (peers hold writes from this node that the store is missing)");
     return {};
   }
+  if (!other) return merge_roster(theirs, other, effects);
+
+  const auto& roster = *other;
+  const auto& us = *rosters_.newest().find(options_.id);
   // A member that knew such a key would have refused the link, so the roster is forged. With that
   // key in its own entry, this node could not link with any host that it invites.
-  if (other->has_value() && replaces_key_of(*rosters_.newest().find(options_.id), **other))
+  if (replaces_key_of(us, roster))
     return core::fail(core::Errc::refused, "its roster has another key for this node");
-  const auto hash_before = rosters_.newest().hash();
-  if (other->has_value()) {
-    // The peer takes our key from the link, so nobody would remove one that was planted under our
-    // id while this node ran release 0.4. It could then sign vouchers here.
-    const bool has_foreign_key = rosters_.newest().find(options_.id)->key != rosters_.own_key();
-    if (has_foreign_key && membership::has_missed_expulsion(rosters_.newest(), **other)) {
-      on_newer_key_known();
-      return {};
-    }
-    if (auto fine = forget_unvouched(peer, **other); !fine) return fine;
+  // The peer takes our key from the link, so nobody would remove one that was planted under our id
+  // while this node ran release 0.4. It could then sign vouchers here.
+  if (us.key != rosters_.own_key() && membership::has_missed_expulsion(rosters_.newest(), roster)) {
+    on_newer_key_known();
+    return {};
   }
+  const auto hash_before = rosters_.newest().hash();
+  if (auto fine = forget_unvouched(theirs.self.id, roster); !fine) return fine;
   const bool has_forgotten = rosters_.newest().hash() != hash_before;
-  auto merged = merge_roster(theirs, *other, effects);
+  auto merged = merge_roster(theirs, other, effects);
   if (has_forgotten) commit();
   return merged;
 }
@@ -465,7 +499,7 @@ void Joining::log_vouched_for(const membership::Roster& next) {
 // Both sides do this before they unite their rosters, because the union no longer shows who knew
 // what. The side that was unaware would otherwise feed those hosts until it hears of the other.
 core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership::Roster& theirs) {
-  if (!core::holds(core::Guard::expelled_invitees)) return {};
+  if (!core::holds(core::Guard::unvouched_members)) return {};
   auto& ours = rosters_.newest();
   std::set<core::NodeId> unvouched;
   for (const auto id : membership::unvouched_members(ours, theirs)) unvouched.insert(id);

@@ -123,6 +123,10 @@ class Joining {
   membership::PartSet parts_to_send(core::NodeId peer) const;
   // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);
+  membership::Introduction introduction_for(core::NodeId peer, membership::PartSet parts,
+                                            bool wants_answer) const;
+  // `theirs`: the hashes that the peer has just sent.
+  void request_whole_roster(core::NodeId peer, membership::PartHashes theirs);
   // Answers when the changes of this turn are durable, with the roster that is then in force.
   void answer(core::NodeId peer);
   // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
@@ -141,6 +145,9 @@ class Joining {
   // Forgets the membership::unvouched_members of both rosters. `peer` has sent `theirs`.
   core::Result<void> forget_unvouched(core::NodeId peer, const membership::Roster& theirs);
   // `other`: the result of roster_of().
+  core::Result<void> check_and_merge(const membership::Introduction& theirs,
+                                     const std::optional<membership::Roster>& other,
+                                     membership::Effects& effects);
   core::Result<void> merge_roster(const membership::Introduction& theirs,
                                   const std::optional<membership::Roster>& other,
                                   membership::Effects& effects);

@@ -266,11 +266,29 @@ void Joining::forget_all_others() {
 }
 
 std::string Joining::objections_to(const Welcomed& join, const membership::Roster& there) const {
-  const auto removals = missed_removals_text(rosters_.newest(), there, join.inviter_key);
-  if (removals.empty() || join.is_return) return removals;
-  return removals +
-         "A cluster that was restored from a backup has forgotten all members in that backup, and "
-         "may readmit the healthy ones. ";
+  const auto& ours = rosters_.newest();
+  const auto removals = missed_removals_text(ours, there, join.inviter_key);
+  if (!join.is_return && !removals.empty()) {
+    return removals +
+           "A cluster that was restored from a backup has forgotten all members in that backup, "
+           "and "
+           "may readmit the healthy ones. ";
+  }
+  if (!join.is_return || !removals.empty()) return removals;
+  // The expelled host may have forged its own removal there, but it cannot forge the mark.
+  if (membership::has_missed_expulsion(there, ours)) {
+    return "The inviting member has not heard of an expulsion that this node knows, so it may list "
+           "hosts of the attacker. Use an invitation from a member that is up to date. ";
+  }
+  const auto& history = there.membership_history();
+  const bool is_unknown = !history.find(options_.id) && !history.find(identity_.former_id);
+  const bool may_be_deceived = !join.was_confirmed || membership::has_missed_expulsion(ours, there);
+  if (!join.keeps_data || !is_unknown || !may_be_deceived) return {};
+  return "The inviting member has never heard of this node, which may have joined a former member "
+         "that poses as the cluster. Its data would then be that host's. Unless you trust all "
+         "hosts "
+         "that starling members lists here, empty the data directory and join without "
+         "--keep-data. ";
 }
 
 void Joining::on_welcomed(Welcomed&& event) {

@@ -47,6 +47,7 @@ void RosterStore::commit() {
     newest_.set_contact({member.id, member.name, member.address});
   }
   drop_old_keys();
+  shared_.links.set_expulsion_count(newest_.expulsion_count());
   if (newest_ == persisted_) return;
   if (newest_.expulsions() != persisted_.expulsions()) drop_unlisted_peers();
   persisted_ = newest_;

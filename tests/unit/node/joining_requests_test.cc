@@ -213,6 +213,90 @@ TEST_CASE("a node that hears of an expulsion forgets the invitees that the other
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
 }
 
+TEST_CASE("a peer gets no rumours until its roster has shown the mark of an expulsion") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+  host.start();
+  said(host, "n3");
+  const auto has_sent_rumours = [&] {
+    return std::ranges::any_of(host.frames, [](const SendFrame& sent) {
+      const auto* const rumours = std::get_if<gossip::Rumours>(&sent.frame.body);
+      return rumours != nullptr && !rumours->records->empty();
+    });
+  };
+  hear(host, introduction(2, {{entry(1), entry(2), entry(3)}}, moved));
+  host.set("secret", "1");
+  host.pass(1s);
+  CHECK_FALSE(has_sent_rumours());
+  host.deliver(FrameReceived{{2}, {{}, introduction(2, host.node.roster().contents(), moved)}});
+  CHECK(has_sent_rumours());
+}
+
+TEST_CASE(
+    "a node that has missed an expulsion does not fill the peer's roster with its own parts") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), entry(4)})};
+  host.start();
+  membership::RosterContents contents{{entry(1), entry(2)}, {{{3}, {}, {}}}};
+  contents.forgotten.front().reason = stability::RemovalReason::expelled;
+  contents.expulsions = {{{3}, {2}, 77}};
+  const auto aware = membership::Roster::from(contents).value();
+  auto theirs = introduction(2, {}, moved);
+  theirs.parts = aware.parts();
+  // As if the expelled host had cancelled the entry of 4 out of our hash.
+  const auto hidden = membership::part_of({4});
+  theirs.parts[hidden] = host.node.roster().parts()[hidden];
+  theirs.parts_sent = ~(membership::PartSet{1} << hidden);
+  theirs.roster = aware.contents(theirs.parts_sent);
+  hear(host, theirs);
+  CHECK(host.node.roster().expulsions().empty());
+  CHECK(membership::parts_that_differ(testing::last_word(host)->parts, theirs.parts) ==
+        membership::all_parts);
+
+  hear(host, introduction(2, contents, moved));
+  CHECK(stored_members(host) == Ids{{1}, {2}});
+}
+
+TEST_CASE(
+    "a join needs force if it could hand the cluster to an expelled host, or import its data") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+  host.start();
+  Welcomed join{.reply_to = {},
+                .id = {9},
+                .key = "k",
+                .voucher = "",
+                .roster = "",
+                .address = "host-2:1",
+                .is_return = true};
+  std::string expected = "has never heard of this node";
+  membership::RosterContents there{{entry(2)}};
+  SUBCASE("its own inviter did not prove the token") { join.was_confirmed = false; }
+  SUBCASE("it has missed an expulsion") { there.expulsions = {{{3}, {2}, 77}}; }
+  SUBCASE("the inviter has only a forged copy of an expulsion") {
+    said(host, "n3");
+    there = host.node.roster().contents();
+    ++there.expulsions.front().mark;
+    expected = "has not heard of an expulsion";
+  }
+  join.roster = membership::Roster::from(there)->encode();
+  join.reply_to = host.make_reply_to(++host.tickets);
+  host.deliver(std::move(join));
+  CHECK(std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains(expected));
+}
+
+TEST_CASE("a link that resumes after an expulsion begins with an introduction") {
+  FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+  host.start();
+  LinkUp link{.peer = {2}, .address = "host-2:1", .name = "n2"};
+  host.deliver(LinkUp{link});
+  link.continues = true;
+  for (const bool has_expelled : {false, true}) {
+    host.deliver(LinkDown{{2}, "silence", true});
+    if (has_expelled) said(host, "n3");
+    host.frames.clear();
+    host.deliver(LinkUp{link});
+    CHECK((testing::last_word(host) != nullptr) == has_expelled);
+  }
+}
+
 TEST_CASE("a peer that has not introduced itself loses its link before it can read a mark") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
   host.start();
