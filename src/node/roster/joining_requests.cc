@@ -216,6 +216,11 @@ void Joining::on_forget(const LocalForget& request) {
   if (request.is_expulsion) {
     text += ". Any host that has joined without this node hearing of it is forgotten, too" +
             invitation_text(contact, rosters_.newest()) + revoked;
+    if (rosters_.newest().expulsions().size() == membership::limits::expulsions_max) {
+      text +=
+          ". Warning: the roster's list of expulsions is full, probably of forged ones, so the "
+          "host may be able to return through a member that has not heard of this one";
+    }
   }
   out_.notice(core::Severity::info, "roster", text);
   reply(request.reply_to, true, text);

@@ -282,6 +282,17 @@ TEST_CASE(
   CHECK(std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains(expected));
 }
 
+TEST_CASE("an expulsion warns if forged ones may displace it") {
+  membership::RosterContents contents{{entry(1), entry(2), entry(3)}};
+  for (std::uint64_t mark = 0; mark < membership::limits::expulsions_max; ++mark)
+    contents.expulsions.push_back({{99}, {3}, mark});
+  auto persisted = settled_past();
+  persisted.roster = membership::Roster::from(contents)->encode();
+  FakeHost host{1, {}, persisted};
+  host.start();
+  CHECK(said(host, "n3").contains("list of expulsions is full"));
+}
+
 TEST_CASE("a link that resumes after an expulsion begins with an introduction") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
   host.start();

@@ -365,7 +365,7 @@ configuration and starts the service.
               "no keys, and its deletes are discarded");
   command.add("--yes", options.has_yes, "Do not ask before merging deletes");
   command.add("--force", options.is_forced,
-              "Join even if hosts that this node forgot or expelled could return");
+              "Join even if removed hosts could return, or their data could be imported");
   return command;
 }
 
