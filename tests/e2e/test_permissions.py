@@ -96,10 +96,6 @@ def private_files():
             made = folder / f"init{umask}"
             starling("init", made, "--name", "a", umask=umask)
             equal([mode(path) for path in (made, made / "starling.toml", made / "data")], ["0o755", "0o644", "0o700"])
-    with checks.case("root leaves init in another user's directory to that user"):
-        theirs = directory("theirs", 0o755, OWNER, OWNER)
-        starling("init", theirs, "--name", "a", code=2)
-        starling("init", theirs, "--name", "a", **account(OWNER))
 
 
 def shared_directories():
@@ -169,6 +165,10 @@ def restores_by_root():
 
 
 def starts_by_root():
+    with checks.case("root leaves init in another user's directory to that user"):
+        theirs = directory("theirs", 0o755, OWNER, OWNER)
+        starling("init", theirs, "--name", "a", code=2)
+        starling("init", theirs, "--name", "a", **account(OWNER))
     with checks.case("the daemon takes the user and the groups of the owner, for good"):
         nobody = pwd.getpwnam("nobody")
         data = directory("nobodys", 0o700, nobody.pw_uid, 0)

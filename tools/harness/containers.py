@@ -31,6 +31,8 @@ def toolchain():
 class ContainerNode(Node):
     """The host primitives for a daemon that runs in `container`."""
 
+    runs_as_caller = False
+
     container, earlier_log = None, ""
 
     def _signal(self, how):

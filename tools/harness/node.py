@@ -51,6 +51,8 @@ def are_in_sync(statuses, newest_write):
 class Node:
     """Created by Cluster.add(). Each back end has a subclass, which sets the addresses and may override the host primitives."""
 
+    runs_as_caller = True  # The daemon has the user of this process, and so can read its private files.
+
     enter = ()  # The command prefix that enters this host's network.
 
     def __init__(self, cluster, index, name, address):
@@ -86,7 +88,7 @@ class Node:
                          "admin.listen": f"{self.client_address}:{self.http_port}", "peers.listen": self.peer_address}
         settings |= self.cluster.settings | self.settings | {key.replace("__", "."): value for key, value in changes.items()}
         self.config_path.write_text(config_text(settings))
-        if "peers.join" in settings:
+        if "peers.join" in settings and self.runs_as_caller:
             self.config_path.chmod(0o640)  # Otherwise the daemon warns that the invitation is exposed.
 
     # ---- starting and stopping ----------------------------------------------------------------
