@@ -243,6 +243,8 @@ void Sessions::merge_late(reconcile::Message& message) {
 }
 
 bool Sessions::may_meet(core::NodeId peer) const {
+  // An equal roster hash is no evidence, because an expelled host can forge a collision there.
+  if (shared_.links.is_up(peer) && !shared_.links.knows_expulsions(peer)) return false;
   return core::meets(core::Guard::session_members,
                      storage_.stability.membership_history().contains(peer));
 }

@@ -90,6 +90,7 @@ void Joining::on_link_up(const LinkUp& link) {
 
 void Joining::on_link_down(core::NodeId peer) {
   parts_of_peers_.erase(peer);
+  whole_roster_due_at_.erase(peer);
   if (!rosters_.newest().contains(peer)) links_.forget(peer);
   discovery_.hurry(clock_.instant());
 }
@@ -331,12 +332,18 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   auto merged = check_and_merge(theirs, *other, effects);
   if (merged && !membership::has_missed_expulsion(roster, rosters_.newest()))
     links_.on_expulsions_shown(peer);
+  if (!membership::has_missed_expulsion(rosters_.newest(), roster))
+    whole_roster_due_at_.erase(peer);
   return merged;
 }
 
 // A peer sends the parts in which its hashes differ from ours, so these differ in all.
 void Joining::request_whole_roster(core::NodeId peer, membership::PartHashes theirs) {
   if (storage_.is_renewing()) return;
+  // If the merge keeps failing, each answer would lead to the next request.
+  auto& due_at = whole_roster_due_at_[peer];
+  if (clock_.instant() < due_at) return;
+  due_at = clock_.instant() + ask_strangers_after;
   auto request = introduction_for(peer, 0, true);
   for (auto& hash : theirs) ++hash;
   request.parts = std::move(theirs);

@@ -200,6 +200,7 @@ class Joining {
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
   std::set<core::NodeId> answers_waiting_;  // They get an introduction after the deferred commit.
   std::map<core::NodeId, core::Instant> asked_;
+  std::map<core::NodeId, core::Instant> whole_roster_due_at_;  // For the next request.
   Discovery discovery_;
   core::Bytes places_met_;  // Meta::places_met, as last written to the store.
   std::optional<core::Instant> save_places_at_;

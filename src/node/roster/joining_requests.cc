@@ -282,8 +282,12 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
   if (!join.is_return || !removals.empty()) return removals;
   // The expelled host may have forged its own removal there, but it cannot forge the mark.
   if (membership::has_missed_expulsion(there, ours)) {
-    return "The inviting member has not heard of an expulsion that this node knows, so it may list "
-           "hosts of the attacker. Use an invitation from a member that is up to date. ";
+    return "The inviting member has not heard of an expulsion that this node knows, or has only "
+           "repeated it, so it may list hosts of the attacker. Use an invitation from a member "
+           "that "
+           "is up to date. If there is none, first make sure that starling members --all there "
+           "lists "
+           "only your hosts. ";
   }
   const auto& history = there.membership_history();
   const bool is_unknown = !history.find(options_.id) && !history.find(identity_.former_id);

@@ -250,6 +250,9 @@ TEST_CASE(
   CHECK(host.node.roster().expulsions().empty());
   CHECK(membership::parts_that_differ(testing::last_word(host)->parts, theirs.parts) ==
         membership::all_parts);
+  host.frames.clear();
+  host.deliver(FrameReceived{{2}, {{}, theirs}});
+  CHECK(testing::last_word(host) == nullptr);  // It does not ask again at once.
 
   hear(host, introduction(2, contents, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}});
@@ -291,6 +294,30 @@ TEST_CASE("an expulsion warns if forged ones may displace it") {
   FakeHost host{1, {}, persisted};
   host.start();
   CHECK(said(host, "n3").contains("list of expulsions is full"));
+}
+
+TEST_CASE("a peer with our roster hash gets no repair if it is missing the mark of an expulsion") {
+  for (const bool has_mark : {false, true}) {
+    FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
+    host.start();
+    said(host, "n3");
+    auto theirs = host.node.roster().contents();
+    if (!has_mark) theirs.expulsions.clear();
+    hear(host, introduction(2, theirs, moved));
+    host.frames.clear();
+    reconcile::Probe probe;
+    probe.session = {1};
+    probe.horizon = moved;
+    probe.digest_version = merkle::digest_version;
+    probe.roster_hash = host.node.roster().hash();
+    host.deliver(FrameReceived{{2}, {{}, reconcile::Message{probe}}});
+    const auto is_refusal = [](const SendFrame& sent) {
+      const auto* const message = std::get_if<reconcile::Message>(&sent.frame.body);
+      const auto* const reply = message ? std::get_if<reconcile::ProbeReply>(message) : nullptr;
+      return reply != nullptr && reply->verdict == reconcile::Verdict::foreign;
+    };
+    CHECK(std::ranges::any_of(host.frames, is_refusal) == !has_mark);
+  }
 }
 
 TEST_CASE("a link that resumes after an expulsion begins with an introduction") {
