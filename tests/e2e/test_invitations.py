@@ -22,6 +22,13 @@ def wiped(node):
     return node.start().wait_ready()
 
 
+def join_after_repeated_expulsion(node, inviter, line):
+    """A thief could have forged that expulsion, so the operator has to check the inviter's members."""
+    contains(node.cli("join", "--keep-data", line).stderr, "has only repeated it", "starling members --all there", "--force")
+    equal(inviter.status()["roster_members"], 1)
+    node.cli("join", "--keep-data", "--force", line, check=True)
+
+
 def run(cluster):
     a, b, c, d = checks.nodes = cluster.nodes
     with checks.case("an invitation is revoked by its id or its line, and stays so after a crash"):
@@ -99,7 +106,7 @@ def run(cluster):
         line = a.invitation()
         contains(b.start().wait_running().cli("join", "--keep-data", line).stderr, "has forgotten: edge-c", "--expel there")
         a.cli("cluster", "forget", c.name, "--expel", "--yes", check=True)
-        b.cli("join", "--keep-data", line, check=True)
+        join_after_repeated_expulsion(b, a, line)
         equal(b.status()["roster_members"], 2)
     with checks.case("it also stops if its inviter has only forgotten an expelled host"):
         line = a.invitation(5)
@@ -116,7 +123,7 @@ def run(cluster):
         back = a.invitation()
         contains(b.start().wait_running().cli("join", "--keep-data", back).stderr, f"expulsion of {stolen}")
         a.cli("cluster", "forget", stolen, "--expel", "--yes", check=True)
-        b.cli("join", "--keep-data", back, check=True)
+        join_after_repeated_expulsion(b, a, back)
         contains(wiped(c).cli("join", line).stderr, "was expelled")
 
 

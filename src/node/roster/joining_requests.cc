@@ -19,6 +19,18 @@ using stability::RemovalReason;
 
 constexpr core::Duration meeting_timeout = 10s;
 
+// The inviter's own expulsion does not count, because the operator has chosen to trust it again.
+bool has_missed_other_expulsion(const membership::Roster& there, const membership::Roster& ours,
+                                core::BytesView inviter_key) {
+  std::vector<core::NodeId> holders;  // More than one if an attacker has copied that key.
+  for (const auto& [id, member] : there.contacts()) {
+    if (member.key == inviter_key) holders.push_back(id);
+  }
+  return std::ranges::any_of(ours.expulsions(), [&](const membership::Expulsion& expulsion) {
+    return !there.expulsions().contains(expulsion) && holders != std::vector{expulsion.id};
+  });
+}
+
 }
 
 // ---- a new id -----------------------------------------------------------------------------------
@@ -281,7 +293,7 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
   }
   if (!join.is_return || !removals.empty()) return removals;
   // The expelled host may have forged its own removal there, but it cannot forge the mark.
-  if (membership::has_missed_expulsion(there, ours)) {
+  if (has_missed_other_expulsion(there, ours, join.inviter_key)) {
     return "The inviting member has not heard of an expulsion that this node knows, or has only "
            "repeated it, so it may list hosts of the attacker. Use an invitation from a member "
            "that "
