@@ -145,7 +145,7 @@ def theft(a, b, c, d):
         give(c, new_token(c))
         await_log(c, "a former member may know the token")
         expect_refused(start_empty(d, c, token_of(c)), "has not been added")
-    with checks.case("a host that joins through a member which has not heard is expelled when the members meet"):
+    with checks.case("a host that joins through a member which has not heard is forgotten when the members meet"):
         for node in (a, c):
             node.kill()
         b.start().wait_ready()
@@ -157,10 +157,9 @@ def theft(a, b, c, d):
         wait_until(lambda: b.status()["roster_members"] == 3 and b.redis("GET", "after:expulsion"), 60, "edge-b catches up", 0.1)
         wait_until(lambda: not d.is_in_service(), 30, "the thief learns of its removal", 0.1)
         equal(d.redis("GET", "after:expulsion"), None)
-        equal(tokens(b, "valid"), [])
-    with checks.case("a new host joins after the steps that the warning names"):
-        wait_until(lambda: not tokens(a, "valid"), 30, "the revocation on edge-a", 0.1)
-        contains(a.log() + b.log(), "starling cluster token add FILE")
+    with checks.case("that leaves the next token valid, which the host has never seen"):
+        equal([one["id"] for one in tokens(b, "valid")], [one["id"] for one in tokens(a, "valid")])
+        equal(len(tokens(a, "valid")), 1)
         follow(a, "After an expulsion")
         equal(start_empty(d, a, token_of(a)).wait_ready().redis("GET", "after:expulsion"), b"1")
 
