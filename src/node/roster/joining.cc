@@ -337,7 +337,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   return merged;
 }
 
-// A peer sends the parts in which its hashes differ from ours, so these differ in all.
+// A peer sends the parts whose hashes differ, so the request claims a different hash for each part.
 void Joining::request_whole_roster(core::NodeId peer, membership::PartHashes theirs) {
   if (storage_.is_renewing()) return;
   // If the merge keeps failing, each answer would lead to the next request.

@@ -288,18 +288,15 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
   if (!join.is_return && !removals.empty()) {
     return removals +
            "A cluster that was restored from a backup has forgotten all members in that backup, "
-           "and "
-           "may readmit the healthy ones. ";
+           "and may readmit the healthy ones. ";
   }
   if (!join.is_return || !removals.empty()) return removals;
   // The expelled host may have forged its own removal there, but it cannot forge the mark.
   if (has_missed_other_expulsion(there, ours, join.inviter_key)) {
     return "The inviting member has not heard of an expulsion that this node knows, or has only "
            "repeated it, so it may list hosts of the attacker. Use an invitation from a member "
-           "that "
-           "is up to date. If there is none, first make sure that starling members --all there "
-           "lists "
-           "only your hosts. ";
+           "that is up to date. If there is none, first make sure that starling members --all "
+           "there lists only your hosts. ";
   }
   const auto& history = there.membership_history();
   const bool is_unknown = !history.find(options_.id) && !history.find(identity_.former_id);
@@ -307,8 +304,7 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
   if (!join.keeps_data || !is_unknown || !may_be_deceived) return {};
   return "The inviting member has never heard of this node, which may have joined a former member "
          "that poses as the cluster. Its data would then be that host's. Unless you trust all "
-         "hosts "
-         "that starling members lists here, empty the data directory and join without "
+         "hosts that starling members lists here, empty the data directory and join without "
          "--keep-data. ";
 }
 
