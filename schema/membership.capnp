@@ -56,6 +56,9 @@ struct MemberUpdate {
   release @9 :Text;
   # The version of the member's program, at most 32 bytes.
   role @10 :Role;
+  moreConditions @11 :UInt8;
+  # 1: needs a purge, 2: cannot catch up for lack of disk space, 4: has unsent writes on its rescue
+  # list. Zero until all members run release 0.5, because release 0.4 would not pass it on.
 }
 
 struct Claims {

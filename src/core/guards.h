@@ -21,6 +21,13 @@ enum class Guard : std::uint8_t {
   hidden_tombstones,  // It sets a passed tombstone aside if a current member has an older value.
   tombstone_window,   // The horizon stays a window behind the lowest acknowledgement.
   brought_merges,     // Above the horizon, records from before their writer joined merge, too.
+  // ---- hosts that return after they were removed as absent
+  unseen_merges,         // A write that no member has stored is merged, even below the horizon.
+  publish_before_purge,  // Each member publishes what it has stored of such a host before a purge.
+  unseen_by_value,       // The stamp of the value decides, not that of an amendment.
+  purged_persist,        // A TTL is not merged if the members hold its generation without one.
+  unseen_element_ends,   // An unseen element that has expired becomes a tombstone.
+  compare_before_purge,  // A node that is behind purges only after a complete comparison.
   // ---- what is known to be complete
   roster_restart,       // A new roster lowers the frontiers and acknowledgements that it outdates.
   kept_up_to_since,     // Acknowledgements stay at most up to the `since` of each newcomer.

@@ -31,7 +31,7 @@ enum class MemberState : std::uint8_t { alive, suspect, dead, left };
 
 // Flags for the problems that a member reports about itself. Only members of large clusters report
 // them all. In a small cluster every node sees all others, and reports only a full disk.
-using Condition = std::uint8_t;
+using Condition = std::uint16_t;
 namespace condition {
 inline constexpr Condition refuses_writes = 1;
 inline constexpr Condition disk_tight = 2;
@@ -43,6 +43,13 @@ inline constexpr Condition behind = 32;
 inline constexpr Condition differs = 64;
 // The member has not been compared with most of its neighbours for a minute.
 inline constexpr Condition uncompared = 128;
+// Clusters of every size report the following, but only once all members run release 0.5.
+// The member is low on disk space, and a purge would help.
+inline constexpr Condition needs_purge = 256;
+// The member has long been unable to store what it is missing, and asks to be removed for a while.
+inline constexpr Condition cannot_catch_up = 512;
+// The member's rescue list has writes that the others have probably never received.
+inline constexpr Condition has_unsent_rescued = 1024;
 }
 
 // The place of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.

@@ -443,9 +443,10 @@ core::Bytes Roster::encode() const {
     for (const auto& change : key_changes) append(bytes, {change.key, change.seen.value});
   }
   core::append_little_endian(bytes, forgotten.size(), 2);
-  for (const auto& [id, since, until, lost, reason, former] : forgotten) {
-    append(bytes, {id.value, since.value, until.value, lost.value, former.value});
-    core::append_little_endian(bytes, std::to_underlying(reason), 1);
+  for (const auto& one : forgotten) {
+    append(bytes,
+           {one.id.value, one.since.value, one.until.value, one.lost.value, one.former.value});
+    core::append_little_endian(bytes, std::to_underlying(one.reason), 1);
   }
   for (const auto& entry : entries) {
     append(bytes, {entry.invitation});

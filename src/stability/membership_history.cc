@@ -19,6 +19,12 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
     hash = core::mix(hash ^ number);
   }
   if (interval.former) hash = core::mix(hash ^ interval.former.value);
+  // Release 0.4 does not have these fields, so they must leave the hash alone while they are zero.
+  std::uint64_t field = 0;
+  for (const auto time : {interval.received, interval.newest, interval.returns_after}) {
+    ++field;
+    if (time != core::Hlc{}) hash = core::mix(core::mix(hash + field) ^ time.value);
+  }
   return interval.is_member() ? hash : core::mix(hash ^ std::to_underlying(interval.reason));
 }
 
@@ -45,6 +51,22 @@ std::optional<RemovalReason> MembershipHistory::removal_reason(core::NodeId id) 
 bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
   const auto* interval = find(origin);
   return interval != nullptr && interval->covers(stamped);
+}
+
+bool MembershipHistory::is_unseen(const core::Stamp& write) const {
+  if (removal_reason(write.origin) != RemovalReason::absent) return false;
+  const auto& interval = *find(write.origin);
+  // Release 0.4 removed members without recording what it had seen of them.
+  if (interval.newest == core::Hlc{}) return false;
+  // Before it joined, the writer was in another cluster, or its records have been judged already.
+  if (write.hlc <= interval.since) return false;
+  return write.hlc > interval.newest && core::holds(core::Guard::unseen_merges);
+}
+
+bool MembershipHistory::was_received(const core::Stamp& write) const {
+  const auto* interval = find(write.origin);
+  if (interval == nullptr) return false;
+  return interval->since < write.hlc && write.hlc <= std::max(interval->until, interval->received);
 }
 
 std::vector<core::NodeId> MembershipHistory::members() const {

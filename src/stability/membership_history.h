@@ -32,6 +32,11 @@ class MembershipHistory {
   // Whether the record was written within the interval of its origin. If so, and if a horizon has
   // passed it, every current member knew it.
   bool covers(core::NodeId origin, core::Hlc stamped) const;
+  // Whether the write comes from a host that was removed as absent, and no member has ever stored
+  // it. Nobody can have deleted such a write, so it may be merged even below the horizon.
+  bool is_unseen(const core::Stamp& write) const;
+  // For a write at or below the horizon: whether the members have held it, or a successor.
+  bool was_received(const core::Stamp& write) const;
   std::vector<core::NodeId> members() const;
 
   // If the id is known already, the intersection of both intervals counts.

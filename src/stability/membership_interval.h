@@ -18,7 +18,7 @@ namespace starling::stability {
 // Why a member was removed, which decides how its host may return. Ordered by strictness: if
 // members have removed one id for different reasons, the strictest counts.
 enum class RemovalReason : std::uint8_t {
-  absent,     // By the setting `forget_after`.
+  absent,     // By the other members, as `forget_after` allows.
   left,       // By `leave`.
   forgotten,  // By `forget`.
   expelled,   // By `forget --expel`. The history contains all members that the expelling node knew.
@@ -33,6 +33,12 @@ struct MembershipInterval {
   core::Hlc lost{};        // It has lost data stamped up to this reading; 0: none.
   RemovalReason reason{};  // Has no meaning for a member. The rules for records ignore it.
   core::NodeId former{};   // The previous id of its store in this cluster; zero: none.
+
+  // The remaining fields are zero for a member. See "Hosts that return" in README.md.
+  core::Hlc received{};  // The members have held all of its writes up to here, or their successors.
+  core::Hlc newest{};    // No member has ever stored a later write of it.
+  // It was removed to let the members purge, and may return once the horizon has got here.
+  core::Hlc returns_after{};
 
   constexpr bool is_member() const { return until == still; }
   constexpr bool is_expelled() const { return reason == RemovalReason::expelled; }
@@ -49,7 +55,10 @@ constexpr MembershipInterval common_to(const MembershipInterval& a, const Member
           .until = std::min(a.until, b.until),
           .lost = std::max(a.lost, b.lost),
           .reason = std::max(a.reason, b.reason),
-          .former = std::max(a.former, b.former)};
+          .former = std::max(a.former, b.former),
+          .received = std::max(a.received, b.received),
+          .newest = std::max(a.newest, b.newest),
+          .returns_after = std::max(a.returns_after, b.returns_after)};
 }
 
 }

@@ -21,6 +21,7 @@
 #include <span>
 #include <vector>
 
+#include "core/guards.h"
 #include "core/ids.h"
 #include "core/limits.h"
 #include "core/stamp.h"
@@ -123,6 +124,12 @@ class Stability {
   // Whether this node has yet to become complete beyond the last join. A member that had not heard
   // of that join may have moved the horizon past records of the joiner.
   bool is_join_open() const { return completeness_ <= latest_since_; }
+  // Whether this node is about to acknowledge or purge something, and must first publish what it
+  // has stored of removed ids. It covers all members then, so no host is halfway through a return.
+  bool must_publish() const {
+    return core::end_of(acknowledgement_) > latest_since_ &&
+           core::holds(core::Guard::publish_before_purge);
+  }
   // Whether a current node could be missing this record below the horizon without having lost it:
   // either a joiner brought the record, or this node joined through a member that did not have it.
   bool may_arrive_late(const core::Stamp& made) const {

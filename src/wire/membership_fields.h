@@ -18,7 +18,12 @@ void fields(auto& pass, Is<membership::MemberUpdate> auto& update) {
   pass(FIELD(Name), update.name, node_name);
   pass(FIELD(Accuser), update.accuser, or_none);
   pass(FIELD(SyncLater), update.sync_later_ms);
-  pass(FIELD(Condition), update.condition);
+  auto low_flags = static_cast<std::uint8_t>(update.condition);
+  auto high_flags = static_cast<std::uint8_t>(update.condition >> 8);
+  pass(FIELD(Condition), low_flags);
+  pass(FIELD(MoreConditions), high_flags);
+  if constexpr (requires { update.condition = 0; })
+    update.condition = static_cast<membership::Condition>(high_flags << 8 | low_flags);
   pass.optional(FIELD(Site), update.site, Text{core::limits::site_bytes_max, "site"});
   pass.optional(FIELD(Release), update.release, Text{core::limits::site_bytes_max, "release"});
   pass(FIELD(Role), update.role, UpTo{membership::Role::spoke});

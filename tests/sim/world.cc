@@ -1061,8 +1061,9 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
     const auto roster = membership::Roster::decode(meta == ports::Meta::roster ? bytes : "");
     if (!roster) continue;
     std::string members;
-    for (const auto& [id, since, until, lost, reason, former] :
-         roster->membership_history().intervals()) {
+    for (const auto& interval : roster->membership_history().intervals()) {
+      const auto [id, since, until, lost] =
+          std::tuple{interval.id, interval.since, interval.until, interval.lost};
       members += std::format(" {}:{}-{}", core::to_text(id).substr(0, 4), since.ms(),
                              until == stability::MembershipInterval::still
                                  ? std::string{}

@@ -41,6 +41,8 @@ class DeadRecords {
 
   // ---- results ----------------------------------------------------------------------------------
   const core::AgeHistogram& bytes() const { return bytes_; }
+  // The part of bytes() that only a purge can free.
+  const core::AgeHistogram& heads() const { return bytes_; }
   // Whether a stored record with this head is among expired().
   bool counts_as_expired(core::BytesView key, const core::RecordHead& head) const {
     return !head.is_dead_when_made() && position_.has_passed(key, head);

@@ -145,6 +145,8 @@ class Storage {
   MaxTtl max_ttl;
   DiskWatch disk;
   Counters counters;
+  // Every member runs release 0.5 or later, according to the committed roster.
+  bool are_all_upgraded = false;
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
 
