@@ -172,6 +172,9 @@ class Collection {
                          const core::RecordHead& withdrawal);
   // Removes the record at this place from the node, for the delete of its key.
   void remove_deleted(core::BytesView key);
+  // Replaces an element that is not counted, because its generation has ended, by a tombstone with
+  // the same stamp. That still beats older versions, but loses to the element itself.
+  void replace_by_tombstone(core::BytesView key);
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
@@ -107,6 +108,11 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
 }
 
 void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
+
+void Collection::replace_by_tombstone(core::BytesView key) {
+  STARLING_ASSERT(core::split_element(key, key_.size()).suffix.empty());
+  transaction_.replace_by_tombstone(key);
+}
 
 void Collection::journal_if_dead(core::BytesView key) {
   const auto* const stored = transaction_.hold(key, ports::Want::values);

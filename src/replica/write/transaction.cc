@@ -571,6 +571,14 @@ void Transaction::remove(core::BytesView key, const core::Stamp& ended_at) {
     change(*slot, How::removed, {{.stamp = ended_at}}, Presence::absent);
 }
 
+void Transaction::replace_by_tombstone(core::BytesView key) {
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr || !is_there(slot->present())) return;
+  const auto& element = slot->present().record;
+  change(*slot, How::tombstoned,
+         {.head = {.stamp = element.head.stamp, .tombstone = true}, .context = element.context});
+}
+
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
   // A run that lacks records may be wrong about what is stored, and the cache would keep that.
   if (has_lacks_ && known != Known::nothing) return;
@@ -655,6 +663,11 @@ core::Hlc Transaction::apply() {
       if (how == How::removed) {
         writer_.keep_context_of_removed(pin.key(), pin.stored().record);
         records_.remove_pinned(pin.key(), after.record.head.stamp);
+      }
+      if (how == How::tombstoned) {
+        // The tombstone would lose a merge against the element, so that must leave first.
+        records_.remove_pinned(pin.key());
+        records_.merge_in(pin.key(), std::move(after.record));
       }
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }

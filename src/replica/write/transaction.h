@@ -151,6 +151,8 @@ class Transaction {
   void stage(core::BytesView key, core::Record record);
   // Removes a record from this node, without a tombstone. `ended_at`: the stamp of its delete.
   void remove(core::BytesView key, const core::Stamp& ended_at);
+  // Replaces an element on this node by a tombstone with the same stamp. It is no new write.
+  void replace_by_tombstone(core::BytesView key);
   // None: removes the entry.
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);
@@ -161,7 +163,15 @@ class Transaction {
   friend class KeySweep;
   friend class KeyUndo;
   friend class Stream;
-  enum class How : std::uint8_t { unchanged, written, amended, staged, removed, derived };
+  enum class How : std::uint8_t {
+    unchanged,
+    written,
+    amended,
+    staged,
+    removed,
+    tombstoned,
+    derived
+  };
   struct Slot {
     RecordTable::Pin pin;
     How how = How::unchanged;
