@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.31)
-project(starling LANGUAGES C CXX VERSION 0.4.0)
+project(starling LANGUAGES C CXX VERSION 0.5.0)
 include(tools/cmake/settings.cmake)
 include(tools/cmake/programs.cmake)
 include(tools/cmake/layers.cmake)

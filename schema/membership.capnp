@@ -178,6 +178,22 @@ struct MembershipInterval {
   reason @4 :RemovalReason;
   former @5 :UInt64;
   # As for a member.
+  received @6 :UInt64;
+  # hlc: the members have held all of its writes up to this point, or their successors. This field
+  # and the next two are merged by taking the maximum. They are 0 unless `isUpgraded` is set.
+  newest @7 :UInt64;
+  # hlc: no member has ever stored a later write of it. 0: not known.
+  returnsAfter @8 :UInt64;
+  # hlc: its host may return once the horizon has reached this point.
+}
+
+struct ReturnKey {
+  # The key with which the host of an id that was removed as absent may vouch for its next id.
+  id @0 :UInt64;
+  key @1 :Data;
+  # SHA-256 of the public key, 32 bytes. Empty: revoked, which wins in a merge.
+  name @2 :Text;
+  # The display name that the member had. Not hashed, and empty if the key is revoked.
 }
 
 struct Introduction {
@@ -213,4 +229,9 @@ struct Introduction {
   # At most 4096. They belong to parts by their ids, like members.
   expulsions @12 :List(Expulsion);
   # At most 4096. They belong to the parts of the expelled ids.
+  returnKeys @13 :List(ReturnKey);
+  # For ids of `forgotten`, in the same order.
+  isUpgraded @14 :Bool;
+  # Some member has found that all members run release 0.5 or later. It is never cleared, is sent
+  # regardless of `partsSent`, and is hashed with part 0.
 }

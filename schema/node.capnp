@@ -404,7 +404,8 @@ struct Hello {
   newerVersions @14 :UInt16;
   # The number of versions after protocolVersion that the sender also supports.
   release @15 :Text;
-  # The version of the sender's program, such as "0.4.0". For display, like `name`.
+  # The version of the sender's program, such as "0.4.0". An upgraded cluster refuses "0.4.*": see
+  # Introduction.isUpgraded.
   isTunnelled @16 :Bool;
   # The sender connected through an HTTP proxy, so the stream's source address is not its own.
   tokenProof @17 :Data;
@@ -418,7 +419,7 @@ struct Hello {
 }
 
 struct Welcome {
-  # At most 9 MiB.
+  # At most 14 MiB.
   refusal @0 :Text;
   # If set, the reason why the invitation was refused. All other fields except tokenProof are empty.
   secret @1 :Data;

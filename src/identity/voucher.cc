@@ -69,9 +69,12 @@ VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFa
   switch (voucher.kind) {
     case VoucherKind::key_change:
       if (!is_own) return refused;
-      return facts.is_signer_member ? changes_key : needs_earlier;
+      // A host may have changed its key while it was away.
+      return facts.is_signer_member || facts.is_return_key ? changes_key : needs_earlier;
     case VoucherKind::new_id:
       if (!is_new) return refused;
+      if (facts.is_return_key) return admits;
+      if (facts.has_return_key) return needs_earlier;
       if (facts.is_signer_removed) return removed;
       return can_admit ? admits : needs_earlier;
     // A thief could collect the next two kinds, and use them after its expulsion.
@@ -89,10 +92,12 @@ ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer
   using enum VoucherVerdict;
   ProvedKeys proved{{key}};
   auto signed_key = key;
+  bool has_removed_id = false;
   while (const auto voucher = first_voucher(chain, signed_key)) {
     const auto facts = facts_of(*voucher);
     const auto verdict = judge(*voucher, bearer, facts);
-    if (verdict == refused || verdict == removed) return {.is_removed = verdict == removed};
+    has_removed_id |= verdict != refused && facts.is_signer_removed;
+    if (verdict == refused || verdict == removed) break;
     // Beyond the bearer's admission, the chain concerns its former ids.
     if (voucher->kind != VoucherKind::key_change) {
       if (!proved.inviter) proved.inviter = voucher->signer;
@@ -100,11 +105,13 @@ ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer
     } else if (!proved.inviter) {
       proved.keys.insert(proved.keys.begin(), voucher->signer_key);
     }
+    // The caller must know whose key was used, so that it cannot be used again.
+    if (facts.is_return_key) proved.inviter = voucher->signer;
     if (verdict != needs_earlier) return proved;
     signed_key = voucher->signer_key;
     chain.remove_prefix(voucher_bytes);
   }
-  return {};
+  return {.is_removed = has_removed_id};
 }
 
 }

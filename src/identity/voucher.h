@@ -15,7 +15,7 @@ namespace starling::identity {
 
 enum class VoucherKind : std::uint8_t {
   key_change,  // The signer keeps its id, and takes the key.
-  new_id,      // The signer's store was copied or rolled back, and takes the id of the key.
+  new_id,      // The signer's store takes the id of the key: see node/api/entry.h.
   invitation,  // The host with the key has shown an invitation.
   token,       // The host with the key has proved a join token.
 };
@@ -68,6 +68,8 @@ struct VoucherFacts {
   bool is_token_revoked = false;
   bool is_signer_listed = false;  // With any key.
   bool is_signer_removed = false;
+  bool has_return_key = false;  // The signer was removed as absent, and its host may return.
+  bool is_return_key = false;   // That is the key that signed.
 };
 
 enum class VoucherVerdict : std::uint8_t {

@@ -36,6 +36,7 @@ struct SeedReport {
     forming,  // A member of a cluster that is still missing founders. Only they may join.
     open,
   };
+  enum class WayBack : std::uint8_t { by_token, by_key, later };
 
   Stage stage = Stage::waiting;
   std::uint64_t run = 0;  // Identifies its process.
@@ -48,6 +49,7 @@ struct SeedReport {
   std::optional<stability::RemovalReason> removal{};
   // It has joined a cluster that may be new, and no ready member serves its first sync.
   bool lacks_source = false;
+  WayBack way_back = WayBack::by_token;  // For the node that has asked, if it was removed.
 
   bool is_member() const { return stage >= Stage::unready; }
   friend bool operator==(const SeedReport&, const SeedReport&) = default;

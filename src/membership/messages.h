@@ -161,6 +161,16 @@ struct Expulsion {
   friend auto operator<=>(const Expulsion&, const Expulsion&) = default;
 };
 
+// The last key of a member that was removed as absent. Its host uses it to vouch for its next id.
+struct ReturnKey {
+  core::NodeId id;
+  core::Bytes key{};   // SHA-256 of the public key. Empty: revoked.
+  std::string name{};  // For display. Empty if the key is revoked.
+
+  void revoke() { *this = {id}; }
+  friend bool operator==(const ReturnKey&, const ReturnKey&) = default;
+};
+
 // A roster as it is sent. Members and forgotten ids are in order of ids.
 struct RosterContents {
   std::vector<RosterEntry> entries{};  // One entry for each member.
@@ -168,6 +178,8 @@ struct RosterContents {
   std::vector<Removal> removals{};
   std::vector<TokenEntry> tokens{};
   std::vector<Expulsion> expulsions{};
+  std::vector<ReturnKey> return_keys{};
+  bool is_upgraded = true;  // See Roster::is_upgraded.
   friend bool operator==(const RosterContents&, const RosterContents&) = default;
 };
 

@@ -18,7 +18,9 @@
 namespace starling::membership {
 namespace {
 
-constexpr char format = 7;
+constexpr char format = 8;
+constexpr char format_of_release_0_4 = 7;
+constexpr std::uint64_t upgraded_hash = 0x9E37'79B9'7F4A'7C15;  // Arbitrary.
 constexpr std::size_t number_bytes = 8;
 static_assert(core::limits::node_name_bytes_max <= 0xFF);
 static_assert(core::limits::address_bytes_max <= 0xFFFF);
@@ -29,7 +31,8 @@ constexpr std::size_t entry_bytes_max =
     6 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
-                  forgotten_held_max * (5 * number_bytes + 1) +
+                  forgotten_held_max * (9 * number_bytes + 3 + core::limits::key_hash_bytes +
+                                        core::limits::node_name_bytes_max) +
                   limits::roster_removals_max * 2 * number_bytes +
                   limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 2) +
                   limits::expulsions_max * 3 * number_bytes + core::limits::hello_bytes_max <
@@ -132,6 +135,58 @@ std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
   return core::mix(hash ^ (std::uint64_t{steps} << 8 | std::to_underlying(tenure)));
 }
 
+std::uint64_t hash_of_return_key(const ReturnKey& entry) {
+  return core::mix(core::mix(entry.id.value) ^ core::from_little_endian(entry.key));
+}
+
+bool has_missed_revocation(const TokenTable& tokens, const TokenTable& other) {
+  return std::ranges::any_of(std::views::keys(other.entries()), [&](std::uint64_t id) {
+    return other.is(id, TokenState::revoked) && !tokens.is(id, TokenState::revoked);
+  });
+}
+
+// The interval as release 0.4 knows it.
+stability::MembershipInterval without_return_times(stability::MembershipInterval interval) {
+  interval.received = interval.newest = interval.returns_after = {};
+  return interval;
+}
+
+bool fits_release_0_4(const RosterContents& contents) {
+  if (contents.is_upgraded || !contents.return_keys.empty()) return false;
+  return std::ranges::all_of(contents.forgotten, [](const auto& interval) {
+    return interval == without_return_times(interval);
+  });
+}
+
+// These two handle the part that format 8 has added.
+void append_returns(core::Bytes& bytes, const RosterContents& contents) {
+  core::append_little_endian(bytes, contents.is_upgraded ? 1 : 0, 1);
+  for (const auto& one : contents.forgotten)
+    append(bytes, {one.received.value, one.newest.value, one.returns_after.value});
+  core::append_little_endian(bytes, contents.return_keys.size(), 2);
+  for (const auto& [id, key, name] : contents.return_keys) {
+    append(bytes, {id.value});
+    core::append_little_endian(bytes, key.size(), 1);
+    bytes += key;
+    core::append_little_endian(bytes, name.size(), 1);
+    bytes += name;
+  }
+}
+
+void read_returns(Reader& reader, RosterContents& contents) {
+  contents.is_upgraded = reader.number(1) != 0;
+  for (auto& one : contents.forgotten) {
+    for (auto* time : {&one.received, &one.newest, &one.returns_after})
+      *time = {reader.number(number_bytes)};
+  }
+  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+    auto& entry = contents.return_keys.emplace_back();
+    entry.id = {reader.number(number_bytes)};
+    entry.key = reader.text(reader.number(1));
+    entry.name = reader.text(reader.number(1));
+  }
+}
+
 TokenEntry read_token(Reader& reader) {
   return {reader.number(number_bytes), reader.text(core::limits::key_hash_bytes),
           reader.text(reader.number(1)), static_cast<TokenState>(reader.number(1))};
@@ -179,6 +234,7 @@ std::string called(const Contact& member) {
 Roster::Roster(const Contact& alone) : Roster{} {
   shared_->history.add({.id = alone.id});
   shared_->contacts.emplace(alone.id, alone);
+  shared_->is_upgraded = true;
 }
 
 Roster::Shared& Roster::to_change() {
@@ -200,6 +256,76 @@ void Roster::Shared::add_removals(const std::map<core::NodeId, core::NodeId>& mo
 void Roster::Shared::add_expulsions(const std::set<Expulsion>& more) {
   expulsions.insert(more.begin(), more.end());
   while (expulsions.size() > limits::expulsions_max) expulsions.erase(expulsions.begin());
+}
+
+void Roster::add_expulsion(const Expulsion& expulsion) {
+  to_change().add_expulsions({expulsion});
+  shared_->revoke_return_keys();
+}
+
+void Roster::set_tokens(TokenTable tokens) {
+  auto& shared = to_change();
+  if (has_missed_revocation(shared.tokens, tokens)) shared.revoke_return_keys();
+  shared.tokens = std::move(tokens);
+}
+
+void Roster::Shared::merge_return_key(const ReturnKey& other) {
+  // Any other reason means that an operator has removed the host.
+  if (history.removal_reason(other.id) != stability::RemovalReason::absent) return;
+  auto& known = return_keys.try_emplace(other.id, other).first->second;
+  // One of the two is revoked, or has been replaced by a rotation.
+  if (known.key != other.key) known.revoke();
+}
+
+void Roster::Shared::revoke_return_keys() {
+  for (auto& [id, entry] : return_keys) entry.revoke();
+}
+
+// Otherwise a host could return again on its first key after an operator has forgotten its next id.
+void Roster::Shared::revoke_keys_with_successors() {
+  if (return_keys.empty()) return;
+  for (const auto& interval : history.intervals()) {
+    const auto former = return_keys.find(interval.former);
+    if (former != return_keys.end()) former->second.revoke();
+  }
+}
+
+void Roster::pass_return_keys(const Roster& other, Shared& merged) const {
+  if (shared_->return_keys.empty()) return;
+  // An expelled host can plant keys in a roster that has missed its expulsion. And an operator who
+  // revokes a token expects that no removed host gets back in without the next one.
+  const bool is_stale =
+      has_missed_expulsion(*this, other) || has_missed_revocation(tokens(), other.tokens());
+  for (const auto& [id, entry] : shared_->return_keys) {
+    merged.merge_return_key(is_stale ? ReturnKey{id} : entry);
+    // The other roster may know of a rotation that the removing members have missed.
+    const auto* const member = other.find(id);
+    if (member != nullptr && !member->key.empty()) merged.merge_return_key({id, member->key});
+  }
+}
+
+core::BytesView Roster::return_key(core::NodeId id) const {
+  const auto found = shared_->return_keys.find(id);
+  if (found == shared_->return_keys.end()) return {};
+  return found->second.key;
+}
+
+std::vector<ReturnKey> Roster::valid_return_keys() const {
+  std::vector<ReturnKey> valid;
+  for (const auto& [id, entry] : shared_->return_keys) {
+    if (!entry.key.empty()) valid.push_back(entry);
+  }
+  return valid;
+}
+
+void Roster::add_return_key(const Contact& removed) {
+  if (!is_upgraded() || removed.key.empty()) return;
+  to_change().merge_return_key({removed.id, removed.key, removed.name});
+  shared_->revoke_keys_with_successors();
+}
+
+void Roster::revoke_return_key(core::NodeId id) {
+  if (!return_key(id).empty()) to_change().return_keys.at(id).revoke();
 }
 
 std::size_t Roster::expulsion_count() const {
@@ -255,14 +381,23 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   if (!tokens) return std::unexpected{tokens.error()};
   roster.shared_->tokens = *std::move(tokens);
   roster.shared_->add_expulsions({contents.expulsions.begin(), contents.expulsions.end()});
+  for (const auto& entry : contents.return_keys) {
+    if (auto fine = check_entry({.interval = {}, .name = entry.name, .key = entry.key}); !fine)
+      return std::unexpected{fine.error()};
+    roster.shared_->merge_return_key(entry);
+  }
+  roster.shared_->is_upgraded = contents.is_upgraded;
   return roster;
 }
 
 Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
   auto forgotten = roster.membership_history().forgotten();
   std::erase_if(forgotten, [&](const auto& interval) { return there.contains(interval.id); });
-  for (auto& interval : forgotten)
+  for (auto& interval : forgotten) {
     interval.reason = std::min(interval.reason, stability::RemovalReason::forgotten);
+    // Members of release 0.4 would drop these times, and never reach the same hash.
+    if (!there.is_upgraded()) interval = without_return_times(interval);
+  }
   Roster kept;
   kept.shared_->history.add(forgotten);
   kept.shared_->tokens = roster.tokens().revoked();
@@ -304,6 +439,9 @@ PartHashes Roster::parts() const {
   for (const auto& [id, contact] : contacts()) parts[part_of(id)] += with_keys(id.value, contact);
   for (const auto& [id, token] : tokens().entries()) parts[part_of({id})] += hash_of(token);
   for (const auto& one : expulsions()) parts[part_of(one.id)] += core::mix(one.mark ^ one.id.value);
+  for (const auto& [id, entry] : shared_->return_keys)
+    parts[part_of(id)] += hash_of_return_key(entry);
+  if (is_upgraded()) parts.front() += upgraded_hash;
   return parts;
 }
 
@@ -320,6 +458,8 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);
   add(whole.tokens, contents.tokens, &TokenEntry::id);
   add(whole.expulsions, contents.expulsions, std::identity{});
+  add(whole.return_keys, contents.return_keys, &ReturnKey::id);
+  whole.is_upgraded = contents.is_upgraded;
   auto roster = from(std::move(whole));
   if (roster && roster->parts() != theirs) {
     return core::fail(core::Errc::malformed, "roster does not match its hashes");
@@ -328,7 +468,8 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
 }
 
 RosterContents Roster::contents(PartSet parts) const {
-  RosterContents contents{.forgotten = membership_history().forgotten()};
+  RosterContents contents{.forgotten = membership_history().forgotten(),
+                          .is_upgraded = is_upgraded()};
   std::erase_if(contents.forgotten,
                 [&](const auto& interval) { return !is_in(parts, interval.id); });
   for (const auto& [id, contact] : contacts()) {
@@ -345,6 +486,9 @@ RosterContents Roster::contents(PartSet parts) const {
   }
   for (const auto& one : expulsions()) {
     if (is_in(parts, one.id)) contents.expulsions.push_back(one);
+  }
+  for (const auto& [id, entry] : shared_->return_keys) {
+    if (is_in(parts, id)) contents.return_keys.push_back(entry);
   }
   return contents;
 }
@@ -374,6 +518,10 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   if (has_missed_expulsion(*this, theirs)) next.tokens.revoke_all(theirs.tokens());
   next.expulsions = expulsions();
   next.add_expulsions(theirs.expulsions());
+  pass_return_keys(theirs, next);
+  theirs.pass_return_keys(*this, next);
+  next.revoke_keys_with_successors();
+  next.is_upgraded = is_upgraded() || theirs.is_upgraded();
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
 }
@@ -421,12 +569,16 @@ std::uint32_t Roster::hash_of_keys() const {
   for (const auto& [id, contact] : contacts()) hash = with_keys(hash, contact);
   for (const auto& [id, token] : tokens().entries()) hash += hash_of(token);
   for (const auto& one : expulsions()) hash += core::mix(one.mark ^ one.id.value);
+  for (const auto& [id, entry] : shared_->return_keys) hash += hash_of_return_key(entry);
+  if (is_upgraded()) hash += upgraded_hash;
   return static_cast<std::uint32_t>(hash);
 }
 
 core::Bytes Roster::encode() const {
-  const auto [entries, forgotten, removals, tokens, expulsions] = contents();
-  core::Bytes bytes{format};
+  const auto all = contents();
+  const auto& [entries, forgotten, removals, tokens, expulsions, return_keys, is_upgraded] = all;
+  const bool is_old_format = fits_release_0_4(all);
+  core::Bytes bytes{is_old_format ? format_of_release_0_4 : format};
   core::append_little_endian(bytes, entries.size(), 2);
   for (const auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
        entries) {
@@ -465,14 +617,16 @@ core::Bytes Roster::encode() const {
   }
   core::append_little_endian(bytes, expulsions.size(), 2);
   for (const auto& [id, by, mark] : expulsions) append(bytes, {id.value, by.value, mark});
+  if (!is_old_format) append_returns(bytes, all);
   return bytes;
 }
 
 core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
-  if (bytes[0] != format) return core::fail(core::Errc::format_unknown, "unknown roster format");
+  if (bytes[0] != format && bytes[0] != format_of_release_0_4)
+    return core::fail(core::Errc::format_unknown, "unknown roster format");
   Reader reader{bytes.substr(1)};
-  RosterContents contents;
+  RosterContents contents{.is_upgraded = false};
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.entries.push_back(read_entry(reader));
   }
@@ -499,6 +653,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
                                    {reader.number(number_bytes)},
                                    reader.number(number_bytes)});
   }
+  if (bytes[0] == format) read_returns(reader, contents);
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "roster is truncated or has trailing bytes");
   }

@@ -26,6 +26,9 @@ namespace starling::membership {
 // Name and id, for display.
 std::string called(const Contact& member);
 
+// `release` is the version of a node's program, such as "0.4.0".
+inline bool is_release_0_4(std::string_view release) { return release.starts_with("0.4."); }
+
 // An operator can forget this many members. Both sides of a partition may do so and must still be
 // able to unite, so a roster holds twice as many.
 inline constexpr std::size_t forgotten_max = limits::roster_forgotten_max;
@@ -42,14 +45,14 @@ class Roster {
   // Also used for moving, so that no roster is left without contents.
   Roster(const Roster&) = default;
   Roster& operator=(const Roster&) = default;
-  // A roster with one member and an empty history.
+  // The roster of a new cluster: it has one member and an empty history, and is upgraded.
   explicit Roster(const Contact& alone);
   // Fails on an id that is zero, repeated or out of order, on too many entries, and on a text that
   // is too long.
   static core::Result<Roster> from(RosterContents contents);
   // Returns only the forgotten ids and revoked tokens of `roster`, which a node keeps when it
   // returns. Ids that are members in `there` are left out. No id is marked as expelled, because
-  // that mark needs the list of members.
+  // that mark needs the list of members, and no key may return.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // Returns the members and forgotten ids of both rosters. To merge two clusters, use
   // stability/history_merge.h instead.
@@ -64,7 +67,8 @@ class Roster {
   // In order of ids; exactly one contact for each member.
   const core::IdMap<Contact>& contacts() const { return shared_->contacts; }
   const TokenTable& tokens() const { return shared_->tokens; }
-  void set_tokens(TokenTable tokens) { to_change().tokens = std::move(tokens); }
+  // Revoking a token also revokes all return keys.
+  void set_tokens(TokenTable tokens);
   // Null when `id` is not a member; valid until the roster changes.
   const Contact* find(core::NodeId id) const;
   // The members with this name, id (in hexadecimal digits) or address. May be none or several; an
@@ -97,14 +101,30 @@ class Roster {
   const std::set<Expulsion>& expulsions() const { return shared_->expulsions; }
   // Increases with every expulsion, even when expulsions() is full.
   std::size_t expulsion_count() const;
-  void add_expulsion(const Expulsion& expulsion) { to_change().add_expulsions({expulsion}); }
+  // Also revokes all return keys.
+  void add_expulsion(const Expulsion& expulsion);
   // Revokes all tokens and records the expulsion of an unknown host. This is needed because a
   // backup is missing any later revocations and expulsions.
   void distrust_tokens();
   // Zero if it is not known.
   core::NodeId forgotten_by(core::NodeId id) const;
-  // Covers the tokens, the expulsions, and the keys and standings of all members, which hash() does
-  // not.
+
+  // Whether all members run release 0.5 or later. Once set, it stays set and spreads with every
+  // merge, and nodes of release 0.4 are refused.
+  bool is_upgraded() const { return shared_->is_upgraded; }
+  void set_upgraded() { to_change().is_upgraded = true; }
+
+  // The hash of the key that may vouch for the next id of a host that was removed as absent. Empty
+  // if there is none. See "Returning on the old key" in README.md.
+  core::BytesView return_key(core::NodeId id) const;
+  // Those that are not revoked, in order of ids.
+  std::vector<ReturnKey> valid_return_keys() const;
+  // Has no effect unless the member was removed as absent, and the roster is upgraded.
+  void add_return_key(const Contact& removed);
+  void revoke_return_key(core::NodeId id);
+
+  // Covers what hash() does not: the tokens, the expulsions, the return keys, is_upgraded(), and
+  // the keys and standings of all members.
   std::uint32_t hash_of_keys() const;
 
   // The stored form, little-endian: a format byte (7), the number of
@@ -116,6 +136,11 @@ class Roster {
   // removals (2), and the two ids of each. Then the number of tokens (2), and for each its id (8),
   // key (32), the length (1) and bytes of its answer key, and its state (1). Last, the number of
   // expulsions (2), and the three numbers of each.
+  //
+  // Format 8 continues with is_upgraded() (1), and received, newest and returns_after (8 each) of
+  // each forgotten id. Then the number of return keys (2), and for each its id (8) and the lengths
+  // (1 each) and bytes of its key and name. A roster that needs none of this has format 7, so that
+  // a host of release 0.4 can join during an upgrade.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -130,12 +155,19 @@ class Roster {
     std::map<core::NodeId, core::NodeId> removals{};  // See Removal.
     TokenTable tokens{};
     std::set<Expulsion> expulsions{};
+    std::map<core::NodeId, ReturnKey> return_keys{};
+    bool is_upgraded = false;
 
+    void merge_return_key(const ReturnKey& other);
+    void revoke_return_keys();
+    void revoke_keys_with_successors();
     void add_expulsions(const std::set<Expulsion>& more);
     void add_removals(const std::map<core::NodeId, core::NodeId>& more);
     friend bool operator==(const Shared&, const Shared&) = default;
   };
   Shared& to_change();
+  // Adds this roster's return keys to `merged`, which is its union with `other`.
+  void pass_return_keys(const Roster& other, Shared& merged) const;
 
   std::shared_ptr<Shared> shared_;  // Shared with copies of this roster. Never null.
 };

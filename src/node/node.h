@@ -94,6 +94,7 @@ class Node {
   core::NodeId handed_over_to() const { return replica_.writer.handed_over_to(); }
   // For a reader of the history that has just taken its own snapshot.
   history::Circumstances circumstances() const { return past_.circumstances(); }
+  Readmission readmission_of(core::NodeId id) const { return joining_.readmission_of(id); }
   // See Joining::trust_of.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
     return joining_.trust_of(id, key);

@@ -311,6 +311,8 @@ void Node::add_members(Status& status) {
     add_age(row, member, trusts_reports);
     if (row.is_in_roster || row.is_linked) status.members.push_back(std::move(row));
   }
+  status.returnable = roster.valid_return_keys();
+  status.awaited_upgrades = joining_.awaited_upgrades();
   status.overdue_without_hub = roll_calls_.overdue_without_hub();
   status.overdue_without_quorum = roll_calls_.overdue_without_quorum();
   for (const auto& [id, contact] : roster.contacts()) {

@@ -93,6 +93,7 @@ enum class Meta : std::uint8_t {
   dialled,          // The members that this node has connected to, one id per line.
   purge_progress,   // stability/progress.h; empty: none.
   absences,         // How long each member has been away: membership/absences.h.
+  upgraded,         // The members that are known to run release 0.5 or later, one id per line.
   max_ttl,          // core/by_space.h: the limits, in seconds, that all stored records obey.
   delivered,        // Local writes that all members received: replica/state/deliveries.h.
   run_gaps,         // Times in which this store has issued no stamp: replica/write/runs.h.

@@ -814,7 +814,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   impl->db.reset(db);
   std::string found;
   status = db->Get({}, impl->families[meta], slice(format_key), &found);
-  if (status.IsNotFound()) {
+  if (status.IsNotFound() || found == previous_format_version) {
     rocksdb::WriteOptions durably;
     durably.sync = true;
     status = db->Put(durably, impl->families[meta], slice(format_key), slice(format_version));

@@ -35,6 +35,11 @@ void Dialler::try_later() {
   timer_.arm(std::max(loop_.now().instant + pause, may_try_at_));
 }
 
+void Dialler::hold_off() {
+  hold_off_ = std::clamp<core::Duration>(2 * hold_off_, limits::hold_off_min, limits::hold_off_max);
+  may_try_at_ = loop_.now().instant + hold_off_;
+}
+
 void Dialler::rest() {
   timer_.disarm();
   start_proxied_.disarm();

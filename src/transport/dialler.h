@@ -69,10 +69,15 @@ class Dialler {
   // Saves traffic on a metered path with this round-trip time: most attempts send a single packet,
   // and hurried attempts are several seconds apart. Pass nullopt for an unmetered path.
   void set_frugal(std::optional<core::Duration> round_trip);
+  // The peer has asked this node to wait. Delays the next try, longer with each call.
+  void hold_off();
   // Abandons a try in progress and waits for try_later().
   void rest();
   // The connection worked: the next failure starts with the shortest backoff.
-  void on_good() { backoff_.reset(); }
+  void on_good() {
+    backoff_.reset();
+    hold_off_ = {};
+  }
 
   const std::string& address() const { return address_; }
 
@@ -98,6 +103,7 @@ class Dialler {
   pacing::Backoff backoff_;
   DialHandlers handlers_;
   core::Instant may_try_at_{};
+  core::Duration hold_off_{};
   bool is_hurried_ = false;
   std::optional<core::Duration> frugal_round_trip_;
   std::size_t frugal_tries_ = 0;

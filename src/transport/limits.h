@@ -90,6 +90,10 @@ inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
 // Links recover quickly from a short outage. A long outage costs four attempts a minute.
 inline constexpr auto link_retry_least = 200ms;
 inline constexpr auto link_retry_most = 15s;
+// A host that must wait for a purge pays a handshake for each attempt. The purge usually takes a
+// minute, but can take a day, so the pause doubles.
+inline constexpr auto hold_off_min = 15s;
+inline constexpr auto hold_off_max = 240s;
 // Least time between two attempts to connect to one address.
 inline constexpr auto link_try_spacing = 1s;
 // A frugal attempt ends before the kernel repeats its first packet, which it does after a second.

@@ -220,6 +220,9 @@ struct LinkPool::Impl final : LinkOwner {
     const bool is_copied = reason == node::LinkRefusal::copied;
     if (is_copied && (is_by_peer || peer == terms.self.node)) return sink(node::CopyFound{});
     if (is_copied) close_other_links(link);
+    auto* const entry = dialled_by(link);
+    if (entry != nullptr && is_by_peer && reason == node::LinkRefusal::return_later)
+      entry->dialler->hold_off();
     auto where = address_dialled(link);
     // The port of an incoming connection says nothing about the peer.
     if (where.empty()) {
@@ -257,9 +260,13 @@ struct LinkPool::Impl final : LinkOwner {
     };
     const auto& hello = link.peer();
     const auto& key = link.tls().peer_key();
+    const bool is_outdated = terms.security.is_outdated(hello.release);
+    // The invitation stays valid.
+    if (is_outdated && !hello.pass.empty() && !is_question)
+      return answer({.refusal = upgrade_first});
     if (!hello.pass.empty()) return terms.security.welcome(hello.pass, key, answer);
     terms.security.answer_token({hello.token_proof, link.tls().binding(), key, hello.node,
-                                 hello.is_probe, hello.wants_signature},
+                                 hello.is_probe, hello.wants_signature, is_outdated},
                                 answer);
   }
 

@@ -30,6 +30,10 @@ constexpr core::Duration repetition_pause = std::chrono::seconds{1};
 constexpr core::Duration round_trip_most = std::chrono::milliseconds{1500};
 constexpr core::Duration sign_pause_max = std::chrono::seconds{5};
 
+bool is_temporary(LinkRefusal reason) {
+  return reason == LinkRefusal::absent || reason == LinkRefusal::return_later;
+}
+
 std::shared_ptr<identity::TlsSession> session_for(const LinkTerms& terms, Side side,
                                                   const net::ByteStream& stream) {
   const auto& security = terms.security;
@@ -424,6 +428,7 @@ void PeerLink::on_foreign_hello(const core::Error& error) {
 void PeerLink::on_second_hello(core::BytesView payload) {
   auto hello = wire::decode_hello(payload, terms_.cluster, terms_.self.versions);
   if (hello && hello->refusal != LinkRefusal::none) {
+    if (awaits_voucher_) peer_.voucher = std::move(hello->voucher);
     peer_.refusal = hello->refusal;
     return on_refusal();
   }
@@ -443,8 +448,11 @@ Verdict PeerLink::judge(bool may_be_asked) {
   // On the refusal `other_key`, the peer would give up its id.
   if (greeting.trust == PeerTrust::unknown_key && !greeting.is_vouched_for && has_missed_keys())
     greeting.trust = PeerTrust::stranger;
+  if (greeting.trust == PeerTrust::forgotten)
+    greeting.readmission = terms_.security.readmission_of(peer_.node);
   if (greeting.trust == PeerTrust::stranger && is_former_id_removed_)
     greeting.trust = PeerTrust::forgotten;
+  greeting.is_outdated = terms_.security.is_outdated(peer_.release);
   greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);
 }
@@ -466,9 +474,9 @@ bool PeerLink::is_welcome(bool may_be_asked) {
     case Verdict::Reaction::refuse:
       break;
   }
-  ++(reason == LinkRefusal::copied      ? counters_.foreign_own_id
-     : reason == LinkRefusal::forgotten ? counters_.forgotten
-                                        : counters_.strangers);
+  ++(reason == LinkRefusal::copied                              ? counters_.foreign_own_id
+     : reason == LinkRefusal::forgotten || is_temporary(reason) ? counters_.forgotten
+                                                                : counters_.strangers);
   owner_.on_refused(*this, reason, false);
   refuse(reason);
   return false;
@@ -493,11 +501,14 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   const auto facts_of = [&security = terms_.security](const identity::Voucher& voucher) {
     const auto signer = security.trust_of(voucher.signer, voucher.signer_key);
+    const auto return_key = security.readmission_of(voucher.signer).key;
     return identity::VoucherFacts{.is_signer_member = signer == PeerTrust::member,
                                   .expulsions = security.expulsions(),
                                   .is_token_revoked = security.is_revoked(voucher.token),
                                   .is_signer_listed = signer != PeerTrust::stranger,
-                                  .is_signer_removed = signer == PeerTrust::forgotten};
+                                  .is_signer_removed = signer == PeerTrust::forgotten,
+                                  .has_return_key = !return_key.empty(),
+                                  .is_return_key = return_key == voucher.signer_key};
   };
   const identity::Bearer bearer{.id = peer_.node, .is_listed = trust != PeerTrust::stranger};
   auto proved = identity::follow_vouchers(peer_.voucher, key, bearer, facts_of);
@@ -541,6 +552,8 @@ void PeerLink::on_refusal() {
 void PeerLink::refuse(LinkRefusal reason) {
   auto last = terms_.self;
   last.refusal = reason;
+  // A host that was away may not know this node's key, and believes only a member.
+  if (is_temporary(reason) && peer_.wants_voucher) last.voucher = terms_.security.voucher;
   write(wire::encode_hello(last, terms_.cluster));
   state_ = State::refusing;
   stream_.finish(terms_.times.handshake_timeout);

@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <string_view>
 
 #include "core/bytes.h"
 #include "identity/tls.h"
@@ -17,6 +18,10 @@ namespace starling::transport {
 
 using OnWelcome = std::move_only_function<void(wire::Welcome)>;
 
+// The refusal for a host that wants to join, but whose release is outdated.
+inline constexpr auto upgrade_first =
+    "this cluster requires release 0.5 or later; upgrade starlingd on this host first";
+
 // A stranger's claim to know a join token. Only `key` has been verified.
 struct TokenClaim {
   core::Bytes proof;
@@ -25,6 +30,7 @@ struct TokenClaim {
   core::NodeId node;
   bool is_probe = false;
   bool wants_signature = false;  // See wire::Hello.
+  bool is_outdated = false;      // See node::Greeting.
 };
 
 // Everything referenced here must outlive the links.
@@ -51,6 +57,13 @@ struct Security {
   std::function<bool(std::uint64_t token)> is_revoked = [](std::uint64_t) { return false; };
   std::function<identity::KnownExpulsions()> expulsions = [] {
     return identity::KnownExpulsions{};
+  };
+  std::function<node::Readmission(core::NodeId id)> readmission_of = [](core::NodeId) {
+    return node::Readmission{};
+  };
+  // Whether the cluster refuses nodes of this release.
+  std::function<bool(std::string_view release)> is_outdated = [](std::string_view) {
+    return false;
   };
 };
 

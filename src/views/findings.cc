@@ -275,6 +275,36 @@ void removals(const Status& status, Findings& findings) {
                       "to a new cluster with starling kv export and starling kv import"});
 }
 
+void returnable(const Status& status, Findings& findings) {
+  for (const auto& host : status.returnable | std::views::take(rows_max)) {
+    findings.push_back({"roster", Level::ok,
+                        host.name +
+                            " was removed as absent and will rejoin when it returns; to "
+                            "prevent that: starling cluster forget " +
+                            core::to_text(host.id)});
+  }
+  if (status.returnable.size() <= rows_max) return;
+  findings.push_back(
+      {"roster", Level::ok,
+       plural(status.returnable.size() - rows_max, "more absent host", "more absent hosts") +
+           " may rejoin"});
+}
+
+void upgrade(const Status& status, Findings& findings) {
+  const auto& ids = status.awaited_upgrades;
+  if (ids.empty()) return;
+  auto names = names_of_those(status, [&](const MemberStatus& member) {
+    return std::ranges::binary_search(ids, member.id);
+  });
+  if (names.empty()) names = core::to_text(ids.front());
+  findings.push_back({"roster", Level::warning,
+                      "the upgrade to release 0.5 is waiting for " + names +
+                          "; until then, expired collections keep their values, and an absent or "
+                          "full member can fill the other disks",
+                      "upgrade and start those hosts; only if you know that a host was destroyed "
+                      "or retired: starling cluster forget NODE"});
+}
+
 // A full disk implies that the member is low on space and refuses writes.
 bool is_implied(membership::Condition flag, const MemberStatus& member) {
   return (member.condition & membership::condition::disk_full) != 0 &&
@@ -798,6 +828,8 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   members(status, findings);
   conditions(status, findings);
   removals(status, findings);
+  returnable(status, findings);
+  upgrade(status, findings);
   network(status, findings);
   add_proxy_finding(from, findings);
   data(facts, sights, findings);

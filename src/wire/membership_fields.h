@@ -100,6 +100,15 @@ void fields(auto& pass, Is<stability::MembershipInterval> auto& interval) {
   pass(FIELD(Lost), interval.lost);
   pass(FIELD(Reason), interval.reason, UpTo{stability::RemovalReason::expelled});
   pass(FIELD(Former), interval.former, or_none);
+  pass(FIELD(Received), interval.received);
+  pass(FIELD(Newest), interval.newest);
+  pass(FIELD(ReturnsAfter), interval.returns_after);
+}
+
+void fields(auto& pass, Is<membership::ReturnKey> auto& entry) {
+  pass(FIELD(Id), entry.id);
+  pass.optional(FIELD(Key), entry.key, Blob{core::limits::key_hash_bytes, "key"});
+  pass.optional(FIELD(Name), entry.name, node_name);
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {
@@ -121,6 +130,9 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
                 AtMost{membership::limits::tokens_max, "tokens"});
   pass.optional(FIELD(Expulsions), ours.roster.expulsions,
                 AtMost{membership::limits::expulsions_max, "expulsions"});
+  pass.optional(FIELD(ReturnKeys), ours.roster.return_keys,
+                AtMost{membership::forgotten_held_max, "return keys"});
+  pass(FIELD(IsUpgraded), ours.roster.is_upgraded);
 }
 
 }

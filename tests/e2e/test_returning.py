@@ -124,7 +124,7 @@ def restored(cluster):
         keys = write(a, "backed-up")
         contains(cli(a, "backup", "create", folder), "backed up")
         contains(cli(a, "backup", "create", folder, code=TROUBLE), "already exists")
-        contains((folder / "manifest").read_text(), "format 3\n", f"node {identity(a)}\n", "name edge-a\n")
+        contains((folder / "manifest").read_text(), "format 4\n", f"node {identity(a)}\n", "name edge-a\n")
         keys += write(a, "later")
     with checks.case("a backup restored on another host joins under a new id, with an invitation"):
         shutil.rmtree(data(d), ignore_errors=True)
@@ -149,9 +149,9 @@ def restored(cluster):
         d.stop()
         other = cluster.folder / "other"
         shutil.copytree(folder, other)
-        (other / "manifest").write_text((other / "manifest").read_text().replace("format 3", "format 4"))
+        (other / "manifest").write_text((other / "manifest").read_text().replace("format 4", "format 5"))
         empty = cluster.folder / "empty"
-        contains(cli(d, "backup", "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 4")
+        contains(cli(d, "backup", "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 5")
         assert not empty.exists()
         (data(d) / "RESTORING").write_text("")
         refused(d, "is only partly restored")

@@ -107,7 +107,7 @@ def rejoined(a, b, *_):
     b.stop()
     b.start()
     await_members(a, 2)
-    contains(expel(a, old), "rejoined with a token as edge-b")
+    contains(expel(a, old), "rejoined automatically as edge-b")
     equal(a.status()["roster_members"], 1)
 
 

@@ -56,7 +56,12 @@ inline membership::RosterContents roster() {
             core::Bytes(32, 'k'),
             {8},
             {{67, {68}}}}},
-          {{{2}, {63}, {64}, {69}}}};
+          {{{2}, {63}, {64}, {69}}},
+          {},
+          {},
+          {},
+          {},
+          false};
 }
 
 inline std::vector<reconcile::Division> divisions(std::uint64_t high) {
@@ -184,7 +189,16 @@ inline std::vector<NamedFrame> frames() {
   add("membership/introduction_with_tokens",
       membership::Introduction{
           .self = update(),
-          .roster = {.tokens = {{118, "key", "answer key", membership::TokenState::revoked}}}});
+          .roster = {.tokens = {{118, "key", "answer key", membership::TokenState::revoked}},
+                     .is_upgraded = false}});
+  add("membership/introduction_upgraded",
+      membership::Introduction{.self = update(),
+                               .roster = {.forgotten = {{.id = {2},
+                                                         .until = {64},
+                                                         .received = {119},
+                                                         .newest = {120},
+                                                         .returns_after = {121}}},
+                                          .return_keys = {{{2}, "key", "edge-b"}}}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},

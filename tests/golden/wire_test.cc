@@ -94,6 +94,20 @@ TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
   }
 }
 
+TEST_CASE("the introductions of release 0.4, which have fewer fields, keep their meaning") {
+  std::size_t checked = 0;
+  for (const auto& [file, message] : frames()) {
+    const auto released = lines_of(file + ".0.4");
+    if (released.empty()) continue;
+    CAPTURE(file);
+    const auto decoded = wire::decode_link_frame(from_lines(released));
+    REQUIRE(decoded);
+    CHECK(*decoded == message);
+    ++checked;
+  }
+  CHECK(checked == 3);
+}
+
 TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
   const auto encoded = wire::encode_hello(hello(), cluster);
   const auto bytes = frozen("node/hello", encoded);

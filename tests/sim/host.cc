@@ -292,12 +292,15 @@ identity::ProvedKeys Host::accepted_keys(core::NodeId peer, const core::Bytes& k
   if (trust == node::PeerTrust::forgotten) return {};
   const auto facts_of = [&](const identity::Voucher& voucher) {
     const auto signer = node.trust_of(voucher.signer, voucher.signer_key);
+    const auto return_key = node.readmission_of(voucher.signer).key;
     return identity::VoucherFacts{.is_signer_member = signer == node::PeerTrust::member,
                                   .expulsions = app::expulsions_in(node.newest_roster()),
                                   .is_token_revoked = node.roster().tokens().is(
                                       voucher.token, membership::TokenState::revoked),
                                   .is_signer_listed = signer != node::PeerTrust::stranger,
-                                  .is_signer_removed = signer == node::PeerTrust::forgotten};
+                                  .is_signer_removed = signer == node::PeerTrust::forgotten,
+                                  .has_return_key = !return_key.empty(),
+                                  .is_return_key = return_key == voucher.signer_key};
   };
   const identity::Bearer bearer{.id = peer, .is_listed = trust != node::PeerTrust::stranger};
   return identity::follow_vouchers(vouchers, key, bearer, facts_of);
@@ -400,7 +403,8 @@ node::Verdict Host::judge(const Host& peer) {
                                     .run = peer.run(),
                                     .trust = process_->node.trust_of(peer.id(), theirs.key.hash()),
                                     .is_vouched_for = knows(peer),
-                                    .alive_after = timeline_.time()},
+                                    .alive_after = timeline_.time(),
+                                    .readmission = process_->node.readmission_of(peer.id())},
                                    timeline_.time());
 }
 

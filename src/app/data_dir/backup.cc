@@ -33,7 +33,8 @@ namespace fs = std::filesystem;
 using store::make_durable;
 using store::write_file;
 
-constexpr auto format = "3";  // Raise it with store::format_version: see parse_manifest.
+constexpr auto format = "4";           // Raise it with store::format_version: see parse_manifest.
+constexpr auto previous_format = "3";  // That of release 0.4.
 constexpr auto manifest_name = "manifest";
 constexpr auto store_name = "store";
 constexpr auto mark_name = "RESTORING";
@@ -380,7 +381,7 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
   if (words["format"].empty())
     return core::fail(core::Errc::format_unknown, "it has no manifest, so it is not a backup");
   // The store checks its own format, too, but only after restore() has copied it.
-  if (words["format"] != format) {
+  if (words["format"] != format && words["format"] != previous_format) {
     return core::fail(core::Errc::format_unknown,
                       "its format is " + words["format"] + ", but this version supports format " +
                           format + ". Restore it with starlingd " + words["version"] +

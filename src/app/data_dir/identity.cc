@@ -149,6 +149,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.split_call = facts.bytes(ports::Meta::split_call);
   persisted.role = facts.number(ports::Meta::role);
   persisted.absences = facts.bytes(ports::Meta::absences);
+  persisted.upgraded = facts.bytes(ports::Meta::upgraded);
   persisted.dialled = facts.bytes(ports::Meta::dialled);
   persisted.split_progress = facts.bytes(ports::Meta::split_progress);
   persisted.first_sync = static_cast<node::FirstSync>(facts.number(ports::Meta::first_sync));

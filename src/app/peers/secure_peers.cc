@@ -68,7 +68,18 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
                 .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),
-                .expulsions = [this] { return expulsions_in(node_->newest_roster()); }} {}
+                .expulsions = [this] { return expulsions_in(node_->newest_roster()); },
+                .readmission_of =
+                    [this](core::NodeId id) {
+                      // The keys in the roster of a backup may have been revoked since.
+                      if (credentials_.restored_from) return node::Readmission{};
+                      return node_->readmission_of(id);
+                    },
+                .is_outdated =
+                    [this](std::string_view release) {
+                      return node_->newest_roster().is_upgraded() &&
+                             membership::is_release_0_4(release);
+                    }} {}
 
 SecurePeers::~SecurePeers() = default;
 

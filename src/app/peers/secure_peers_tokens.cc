@@ -115,6 +115,7 @@ std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uin
     return "this host was expelled; to let it rejoin, run starling invite on a member";
   if (auto fine = check_not_revoked(token); !fine) return fine.error().detail;
   if (!admits_by_token()) return claim.is_probe ? "" : "that node has not joined a cluster yet";
+  if (claim.is_outdated && !claim.is_probe) return transport::upgrade_first;
   if (auto fine = check_key_stays(); !fine && !claim.is_probe) return fine.error().detail;
   if (roster.tokens().is(token, membership::TokenState::valid)) return "";
   return "the token " + core::to_hex(token) +

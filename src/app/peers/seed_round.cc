@@ -42,7 +42,8 @@ core::Bytes encode_report(const SeedReport& report) {
       core::little_endian(report.id.value),
       core::little_endian(report.cluster.value),
       core::little_endian(report.counts_asker),
-      core::little_endian(report.removal ? std::to_underlying(*report.removal) + 1U : 0U),
+      core::little_endian(report.removal ? std::to_underlying(*report.removal) + 1U : 0U) +
+          static_cast<char>(report.way_back),  // Release 0.4 reads only the first eight bytes.
       core::little_endian(report.lacks_source),
       report.name};
   fields.insert(fields.end(), report.founders.begin(), report.founders.end());
@@ -66,6 +67,8 @@ core::Result<SeedReport> decode_report(core::BytesView bytes) {
                     .cluster = {number(cluster_field)},
                     .counts_asker = number(counts_asker_field) != 0,
                     .lacks_source = number(lacks_source_field) != 0};
+  if (fields[removal_field].size() > sizeof(std::uint64_t))
+    report.way_back = static_cast<SeedReport::WayBack>(fields[removal_field].back());
   if (const auto removal = number(removal_field); removal != 0)
     report.removal = static_cast<stability::RemovalReason>(removal - 1);
   return report;

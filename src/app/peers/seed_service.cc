@@ -31,6 +31,13 @@ constexpr core::Duration stale_dns_wait = 40s;
 constexpr core::Duration seed_pause_stale_dns = 2s;
 // A join ends in a restart. This long after it, the seeds should have heard of the new member.
 constexpr core::Duration join_news_wait = 20s;
+// Enough for a handshake on a slow link.
+constexpr core::Duration key_return_timeout = 10s;
+
+SeedReport::WayBack way_back_of(const node::Readmission& readmission) {
+  if (readmission.must_wait) return SeedReport::WayBack::later;
+  return readmission.key.empty() ? SeedReport::WayBack::by_token : SeedReport::WayBack::by_key;
+}
 
 // If no seed has the token in its settings, a node stays unconfirmed for good. Pauses that double,
 // up to a day, limit its cost to about 45 rounds in the first month.
@@ -129,7 +136,8 @@ SeedReport SeedService::report_for(core::NodeId asker) const {
           .cluster = parts_.peers.cluster_of_data(),
           .counts_asker = roster.contains(asker),
           .removal = roster.membership_history().removal_reason(asker),
-          .lacks_source = lacks_source(status)};
+          .lacks_source = lacks_source(status),
+          .way_back = way_back_of(parts_.node.readmission_of(asker))};
 }
 
 void SeedService::watch_absentees(const node::Status& status) {
@@ -287,6 +295,8 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
       has_tried_stranger_ = true;
       return rejoin(answer);
     }
+    if (report.way_back == SeedReport::WayBack::later) return rest({});
+    if ((report.removal || !is_counted) && may_return_by_key(report)) return dial(address, {});
     if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
       return rejoin(answer);
     const auto* const contact = parts_.node.roster().find(report.id);
@@ -295,6 +305,22 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
   }
   if (is_counted) obstacle.clear();
   unlinked.empty() ? rest(std::move(obstacle)) : dial(unlinked, std::move(obstacle));
+}
+
+// A member's refusal makes this node take a new id, and the next link admits that id. A rejoin by
+// token in between would spend a second id.
+bool SeedService::may_return_by_key(const SeedReport& report) {
+  const auto& roster = parts_.node.roster();
+  const bool is_offered = report.way_back == SeedReport::WayBack::by_key;
+  if (is_offered && roster.contains(report.id)) return true;
+  const auto self = parts_.peers.credentials().id;
+  const auto former = roster.membership_history().find(self)->former;
+  const bool is_renewed = former && roster.find(self)->inviter == former && !report.removal;
+  if (!is_offered && !is_renewed) return false;
+  // The two nodes may be unable to prove their keys to each other. The token can do that.
+  const auto now = parts_.loop.now().instant;
+  if (!key_return_ends_at_) key_return_ends_at_ = now + key_return_timeout;
+  return now < *key_return_ends_at_;
 }
 
 // A member that seems alive belongs to this node's group, so another link to it would not help.

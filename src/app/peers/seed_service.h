@@ -61,6 +61,7 @@ class SeedService {
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
   bool lacks_source(const node::Status& status) const;
+  bool may_return_by_key(const membership::SeedReport& report);
   void watch_absentees(const node::Status& status);
   void ask();
   void on_round(const SeedRound::Answers& answers);
@@ -80,6 +81,7 @@ class SeedService {
   Need need_ = Need::none;
   bool has_asked_ = false;   // A first cycle is complete.
   bool awaits_dns_ = false;  // Soon after the start, the last round may have used stale addresses.
+  std::optional<core::Instant> key_return_ends_at_;
   bool has_tried_stranger_ = false;  // In the last round.
   std::string obstacle_;
   std::string denying_seed_;

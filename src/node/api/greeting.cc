@@ -11,7 +11,7 @@
 namespace starling::node {
 namespace {
 
-constexpr std::array<std::pair<LinkRefusal, std::string_view>, 8> words{{
+constexpr std::array<std::pair<LinkRefusal, std::string_view>, 10> words{{
     {LinkRefusal::none, ""},
     {LinkRefusal::other_cluster, "other cluster"},
     {LinkRefusal::other_version, "other version"},
@@ -20,9 +20,18 @@ constexpr std::array<std::pair<LinkRefusal, std::string_view>, 8> words{{
     {LinkRefusal::other_key, "other key"},
     {LinkRefusal::forgotten, "forgotten"},
     {LinkRefusal::copied, "copied"},
+    {LinkRefusal::absent, "absent"},
+    {LinkRefusal::return_later, "return later"},
 }};
 
 constexpr Verdict refuse(LinkRefusal reason) { return {Verdict::Reaction::refuse, reason}; }
+
+LinkRefusal refusal_of_removed(const Greeting& theirs) {
+  if (theirs.readmission.key.empty()) return LinkRefusal::forgotten;
+  // It can return once it is upgraded.
+  if (theirs.is_outdated) return LinkRefusal::other_version;
+  return theirs.readmission.must_wait ? LinkRefusal::return_later : LinkRefusal::absent;
+}
 
 }
 
@@ -39,7 +48,7 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
   switch (theirs.trust) {
     case PeerTrust::forgotten:
       if (!core::holds(core::Guard::forgotten_refused)) break;
-      return refuse(LinkRefusal::forgotten);
+      return refuse(refusal_of_removed(theirs));
     case PeerTrust::other_key:
     case PeerTrust::unknown_key:
       if (!core::holds(core::Guard::other_key_refused)) break;
@@ -54,6 +63,7 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
       break;
   }
   // From here on the key is that of a member, or of this node.
+  if (theirs.is_outdated) return refuse(LinkRefusal::other_version);
   if (theirs.id == self_) {
     const bool is_this_process = core::meets(core::Guard::own_key_is_copy, theirs.run == run_);
     if (is_this_process) return {.act = Verdict::Reaction::hang_up};

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "core/bytes.h"
 #include "core/ids.h"
 #include "core/time.h"
 
@@ -26,6 +27,12 @@ enum class PeerTrust : std::uint8_t {
   stranger,
 };
 
+// How the host of an id that was removed as absent may return (Joining::readmission_of).
+struct Readmission {
+  core::Bytes key{};       // The hash of the key that may vouch for its next id; empty: none.
+  bool must_wait = false;  // The members have yet to purge what it held back.
+};
+
 // The reason for refusing a link. It is sent as one word (word_of), so a node never displays text
 // that a peer wrote.
 enum class LinkRefusal : std::uint8_t {
@@ -37,6 +44,9 @@ enum class LinkRefusal : std::uint8_t {
   other_key,      // The id belongs to another key. Perhaps this one is older.
   forgotten,
   copied,  // Two processes use copies of one data directory.
+  // Release 0.4 does not know the following words.
+  absent,        // The id was removed as absent. Its key may vouch for a new id now.
+  return_later,  // The same, but not before the members have purged.
 };
 
 // The word for a reason in a hello; empty for `none`.
@@ -57,6 +67,8 @@ struct Greeting {
   bool may_be_asked = false;
   // The hello answers a message that was sent at this time, so the peer was alive after it.
   core::Instant alive_after{};
+  Readmission readmission{};  // If the trust is `forgotten`.
+  bool is_outdated = false;   // It runs release 0.4, and the roster is upgraded.
 };
 
 struct Verdict {

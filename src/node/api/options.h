@@ -78,6 +78,7 @@ struct Persisted : replica::Persisted {
   std::uint64_t role = 0;  // These two as in ports::Meta.
   core::Bytes dialled{};
   core::Bytes absences{};    // See membership/absences.h.
+  core::Bytes upgraded{};    // See ports::Meta.
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
   AppliedDeletes applied_deletes{};

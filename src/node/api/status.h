@@ -266,6 +266,10 @@ struct Status {
   // Members that `forget_after` cannot remove, in order of ids. Filled together with `members`.
   std::vector<core::NodeId> overdue_without_quorum{};
   std::vector<core::NodeId> overdue_without_hub{};  // They could not dial a member to return.
+  // Members that are not known to run release 0.5, in order of ids. Filled together with `members`.
+  std::vector<core::NodeId> awaited_upgrades{};
+  // Hosts that were removed as absent and may return on their keys. Likewise.
+  std::vector<membership::ReturnKey> returnable{};
   bool is_large = false;  // In a large cluster this node has links to some members only.
   core::Hlc horizon;      // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.

@@ -35,8 +35,8 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
     case LinkRefusal::other_cluster:
       return "it belongs to another cluster, or to none; " + advice_about_stranger(is_alone);
     case LinkRefusal::other_version:
-      return "it uses a different protocol version; run the same release of starlingd on both "
-             "nodes";
+      return "it uses a different protocol version; upgrade starlingd on the node that has the "
+             "older release";
     case LinkRefusal::not_encrypted:
       return "it does not accept encrypted connections; check that a starlingd of the same release "
              "is listening there";
@@ -64,6 +64,15 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
                  : "it claims an id that was forgotten; if you retired that host, stop its daemon "
                    "and this warning will clear in 2 minutes; if it is yours and should rejoin, "
                    "run starling invite here, then starling join there with --keep-data";
+    case LinkRefusal::absent:
+      return is_by_peer ? "it says that this node was removed as absent; this node will rejoin "
+                          "automatically"
+                        : "it was removed as absent, and will rejoin automatically";
+    case LinkRefusal::return_later:
+      return is_by_peer ? "it has removed this node in order to purge; this node will rejoin "
+                          "automatically afterwards"
+                        : "it was removed so that the members can purge, and will rejoin "
+                          "automatically afterwards";
     case LinkRefusal::copied:
       return "two hosts are running copies of its data directory; both will take new ids "
              "automatically";

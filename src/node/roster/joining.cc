@@ -53,6 +53,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       readiness_{readiness},
       identity_{persisted.identity},
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},
+      upgrades_{shared, members, persisted},
       discovery_{out_, links_, prng.fork("discovery")},
       places_met_{persisted.places_met} {}
 
@@ -105,6 +106,11 @@ void Joining::on_keys_proved(core::NodeId peer, std::span<const core::Bytes> key
 void Joining::on_refused(const PeerRefused& refused) {
   if (!refused.keys.empty()) on_keys_proved(refused.peer, refused.keys);
   if (refused.is_by_peer && refused.reason == LinkRefusal::other_key) on_newer_key_known();
+  // A node that is leaving must not come back under another id.
+  const bool is_staying =
+      replica_.writer.refusal() != Refusal::leaving && replica_.writer.refusal() != Refusal::left;
+  if (refused.is_by_peer && refused.reason == LinkRefusal::absent && is_staying)
+    renew_after_removal();
   if (meeting_ && meeting_->request.address == refused.address) {
     give_up_meeting("no link to " + refused.address + ": " + text_of(refused, is_alone()));
   }
@@ -203,6 +209,14 @@ PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
     return membership::has_had_key(*known, key) ? PeerTrust::other_key : PeerTrust::unknown_key;
   }
   return PeerTrust::stranger;
+}
+
+Readmission Joining::readmission_of(core::NodeId id) const {
+  const auto& roster = rosters_.newest();
+  const auto& history = roster.membership_history();
+  if (history.removal_reason(id) != stability::RemovalReason::absent) return {};
+  return {.key = core::Bytes{roster.return_key(id)},
+          .must_wait = storage_.stability.horizon() < history.find(id)->returns_after};
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
@@ -315,7 +329,10 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (theirs.self.id != peer) {
     return core::fail(core::Errc::unexpected, "an introduction on behalf of another node");
   }
-  if (!rosters_.newest().contains(peer) && is_forgotten(links_.inviter_of(peer))) {
+  // A host that returns on its old key has its own former id as its inviter.
+  const auto inviter = links_.inviter_of(peer);
+  const bool is_returning = !rosters_.newest().return_key(inviter).empty();
+  if (!rosters_.newest().contains(peer) && is_forgotten(inviter) && !is_returning) {
     return core::fail(core::Errc::refused, "the member that admitted it was forgotten");
   }
   if (!has_all_parts(peer, theirs)) return {};
@@ -399,6 +416,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   if (met.relation == Relation::one && has_news) {
     next = rosters_.newest();
     if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
+    // A key admits one id, even if the peer's roster conceals which id it had before.
+    if (!rosters_.newest().contains(peer)) next->revoke_return_key(links_.inviter_of(peer));
   }
   // Nobody would probe a node of another roster, so it would stay alive.
   if (met.relation != Relation::separate) {
@@ -408,6 +427,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
 
   // Every check has passed. From here on nothing can fail.
   if (met.relation == Relation::we_renew) {
+    // The peer drops the link, and says at the next attempt when this node may return.
+    if (!roster.return_key(options_.id).empty()) return {};
     out_.notice(core::Severity::alarm, "roster",
                 "this node was forgotten by the other members; to rejoin, run starling invite on "
                 "one of them, then starling join --keep-data INVITATION here");
@@ -501,6 +522,23 @@ void Joining::log_vouched_for(const membership::Roster& next) {
   }
 }
 
+// Members on both sides of a partition may each admit one host on the same return key.
+void Joining::log_second_successors(const membership::Roster& next) {
+  const auto& history = next.membership_history();
+  for (const auto& [id, member] : next.contacts()) {
+    if (rosters_.newest().contains(id)) continue;
+    const auto former = history.find(id)->former;
+    if (history.removal_reason(former) != stability::RemovalReason::absent) continue;
+    if (membership::successors_of(former, next).size() < 2) continue;
+    out_.notice(core::Severity::alarm, "roster",
+                membership::called(member) +
+                    " is not the only member that uses the data directory of the removed id " +
+                    core::to_text(former) +
+                    ". If you did not copy it, run starling cluster forget " +
+                    core::to_text(former) + " --expel, and invite your own host again");
+  }
+}
+
 // ---- the roster ---------------------------------------------------------------------------------
 
 // Both sides do this before they unite their rosters, because the union no longer shows who knew
@@ -559,6 +597,7 @@ void Joining::take_members(membership::Roster next) {
     }
   }
   log_vouched_for(next);
+  log_second_successors(next);
   rosters_.newest() = std::move(next);
 }
 
@@ -601,6 +640,12 @@ void Joining::end_turn() {
   if (tracker_.has_found_copy()) on_copy_found();
   if (storage_.is_renewing()) return;
   if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
+  if (replica_.has_begun() && upgrades_.check(rosters_.newest())) {
+    rosters_.newest().set_upgraded();
+    commit();
+    out_.notice(core::Severity::info, "roster",
+                "all members run release 0.5 or later; hosts with release 0.4 are now refused");
+  }
 }
 
 void Joining::note_loss() {

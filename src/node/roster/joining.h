@@ -23,6 +23,7 @@
 #include "node/overlay/neighbours.h"
 #include "node/roster/readiness_tracker.h"
 #include "node/roster/roster_store.h"
+#include "node/roster/upgrade_tracker.h"
 #include "stability/history_merge.h"
 
 namespace starling::node {
@@ -90,6 +91,10 @@ class Joining {
   // Whether the node `id`, which has proved that it owns the key with this hash, may have a link.
   // Zero stands for any id.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
+  // How the host of a removed id may return.
+  Readmission readmission_of(core::NodeId id) const;
+  // The members that keep the roster from being marked as upgraded, in order of ids.
+  std::vector<core::NodeId> awaited_upgrades() const { return upgrades_.awaited(roster()); }
   // Whether there is a link to the member with this key.
   bool is_linked_to(core::BytesView key) const;
   // The error text is shown to the user.
@@ -141,6 +146,7 @@ class Joining {
   void log_namesakes();
   bool may_be_alive(core::NodeId id) const;
   void log_vouched_for(const membership::Roster& next);
+  void log_second_successors(const membership::Roster& next);
 
   // Forgets the membership::unvouched_members of both rosters. `peer` has sent `theirs`.
   core::Result<void> forget_unvouched(core::NodeId peer, const membership::Roster& theirs);
@@ -179,6 +185,10 @@ class Joining {
 
   // Retires this node's id, and requests a restart when that is durable.
   void renew(const std::string& why);
+  // The same, for a node that the members have removed as absent, and will admit on its key.
+  void renew_after_removal();
+  // Returns false if the id was retired already.
+  bool retire_id();
   void save_identity();
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // These complete the LocalMeet that waits for a link, with success or with an error.
@@ -197,6 +207,7 @@ class Joining {
   ReadinessTracker& readiness_;
   StoredIdentity identity_;
   RosterStore rosters_;
+  UpgradeTracker upgrades_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
   std::set<core::NodeId> answers_waiting_;  // They get an introduction after the deferred commit.
   std::map<core::NodeId, core::Instant> asked_;

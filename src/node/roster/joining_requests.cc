@@ -53,14 +53,26 @@ void Joining::set_clock_back(core::Hlc bound) {
   storage_.records.write_meta(ports::Meta::stamped_up_to, core::little_endian(bound.value));
 }
 
-void Joining::renew(const std::string& why) {
+bool Joining::retire_id() {
   save_places_met();
-  if (!replica_.begin_renewing()) return;
-  const auto old = options_.id;
+  if (!replica_.begin_renewing()) return false;
   identity_.phase = Phase::retired;
   save_identity();
   // Its commit may have been deferred.
   storage_.records.write_meta(ports::Meta::roster, rosters_.newest().encode());
+  return true;
+}
+
+void Joining::renew_after_removal() {
+  if (!retire_id()) return;
+  out_.after_synced(RestartProcess{
+      options_.name + " was removed as absent, and is rejoining under a new id; it keeps its data",
+      core::Severity::info});
+}
+
+void Joining::renew(const std::string& why) {
+  if (!retire_id()) return;
+  const auto old = options_.id;
   std::string text =
       options_.name + " is rejoining under a new id because " + why + "; it keeps its data";
   if (!rosters_.newest().membership_history().is_forgotten(old)) {
@@ -133,6 +145,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
     const auto* const member = before.find(id);
     if (member == nullptr) continue;
     rosters_.newest().add_removal({id, options_.id});
+    rosters_.newest().add_return_key(*member);
     // A member that leaves waits for the result, so Handover closes that link later.
     drop_member(id, reason != RemovalReason::left);
     out_.notice(core::Severity::info, "roster", removal_text(*member, rosters_.newest()));
@@ -150,10 +163,13 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   std::string successors;
   for (const auto& member : membership::successors_of(id, rosters_.newest())) {
     // The others are clones, or an operator has invited them, as after a restore.
-    const bool goes =
-        member.id != options_.id && rosters_.newest().tokens().find(member.invitation) != nullptr;
+    const bool has_token = rosters_.newest().tokens().find(member.invitation) != nullptr;
+    const auto& history = rosters_.newest().membership_history();
+    const bool has_returned = member.inviter == history.find(member.id)->former &&
+                              history.removal_reason(member.inviter) == RemovalReason::absent;
+    const bool goes = member.id != options_.id && (has_token || has_returned);
     if (goes) ids.push_back(member.id);
-    successors += goes ? ". It rejoined with a token as " + membership::called(member) +
+    successors += goes ? ". It rejoined automatically as " + membership::called(member) +
                              ", which is also expelled"
                        : ". " + membership::called(member) +
                              " uses its store or a copy of it, and remains a member";
@@ -174,7 +190,17 @@ void Joining::on_forget(const LocalForget& request) {
   if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node has no roster yet");
   const auto named = rosters_.newest().called(request.member);
   if (named.empty()) {
-    const auto id = core::from_hex(request.member);
+    auto id = core::from_hex(request.member);
+    std::size_t namesakes = 0;
+    for (const auto& absent : rosters_.newest().valid_return_keys()) {
+      if (absent.name != request.member) continue;
+      id = absent.id.value;
+      ++namesakes;
+    }
+    if (namesakes > 1) {
+      return refuse("several absent hosts are called " + request.member +
+                    "; specify one by id, as starling doctor shows it");
+    }
     if (id && rosters_.newest().membership_history().is_forgotten({*id})) {
       if (request.is_expulsion) return expel_forgotten({*id}, request.reply_to);
       if (rosters_.newest().membership_history().removal_reason({*id}) != RemovalReason::absent)

@@ -50,6 +50,7 @@ void RosterStore::commit() {
   shared_.links.set_expulsion_count(newest_.expulsion_count());
   if (newest_ == persisted_) return;
   if (newest_.expulsions() != persisted_.expulsions()) drop_unlisted_peers();
+  if (newest_.is_upgraded() && !persisted_.is_upgraded()) drop_outdated_peers();
   persisted_ = newest_;
   persisted_at_ = shared_.clock.instant();
   const bool is_void = stability::starts_from_nothing(options_.id, committed_.membership_history(),
@@ -81,6 +82,7 @@ void RosterStore::set_committed(membership::Roster roster) {
   const auto former = std::exchange(committed_, std::move(roster));
   hash_of_keys_ = committed_.hash_of_keys();
   parts_ = committed_.parts();
+  storage_.are_all_upgraded = committed_.is_upgraded();
   neighbours_.on_roster(committed_);
   for (const auto& [id, member] : committed_.contacts()) {
     if (id != options_.id && !former.contains(id)) neighbours_.on_address(id, member.address);
@@ -113,6 +115,14 @@ void RosterStore::drop_unlisted_peers() {
   for (const auto id : shared_.links.up()) {
     if (newest_.membership_history().find(id) == nullptr)
       shared_.out.at_once(DropLink{id, "a host was expelled before it had joined", true});
+  }
+}
+
+// They joined out of sight of the member that found all members upgraded.
+void RosterStore::drop_outdated_peers() {
+  for (const auto id : shared_.links.up()) {
+    if (membership::is_release_0_4(shared_.links.version_of(id).release))
+      shared_.out.at_once(DropLink{id, "it runs release 0.4 and must be upgraded", true});
   }
 }
 

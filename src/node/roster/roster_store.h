@@ -66,6 +66,7 @@ class RosterStore {
  private:
   void set_committed(membership::Roster roster);
   void drop_unlisted_peers();
+  void drop_outdated_peers();
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;

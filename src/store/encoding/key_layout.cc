@@ -125,6 +125,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "role";
     case ports::Meta::absences:
       return "absences";
+    case ports::Meta::upgraded:
+      return "upgraded";
     case ports::Meta::dialled:
       return "dialled";
     case ports::Meta::split_progress:

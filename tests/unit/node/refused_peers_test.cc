@@ -45,7 +45,7 @@ TEST_CASE("each reason has a text that names the remedy, for both sides") {
     return peers.list(noon)[0].reason;
   };
   CHECK(text(LinkRefusal::other_cluster, false).contains("run starling invite here"));
-  CHECK(text(LinkRefusal::other_version, false).contains("the same release of starlingd"));
+  CHECK(text(LinkRefusal::other_version, false).contains("upgrade starlingd"));
   CHECK(text(LinkRefusal::not_encrypted, false).contains("of the same release"));
   CHECK(text(LinkRefusal::stranger, false).contains("run starling invite here"));
   CHECK(text(LinkRefusal::stranger, true).contains("cannot reach any member"));

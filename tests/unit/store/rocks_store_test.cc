@@ -246,7 +246,21 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "12");
+  CHECK(format == "13");
+}
+
+TEST_CASE("a store of release 0.4 is opened, and gets a format that release 0.4 refuses") {
+  RocksHome home;
+  home.close();
+  {
+    RawStore raw{home.path()};
+    REQUIRE(raw.db().Put({}, raw.family("meta"), "format", "12").ok());
+  }
+  REQUIRE(RocksStore::open({.path = home.path()}));
+  RawStore raw{home.path()};
+  std::string format;
+  REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
+  CHECK(format == "13");
 }
 
 TEST_CASE("a store of an unknown format is refused with its number and left unchanged") {
@@ -255,7 +269,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
   home.close();
   for (const auto& [format, said] :
        std::map<std::string, std::string>{{"10", "has format 10"},
-                                          {"13", "has format 13"},
+                                          {"14", "has format 14"},
                                           {"", "has format ;"},
                                           {"\x01\xFF", "has format (unreadable)"}}) {
     {
@@ -266,7 +280,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("supports format 12"));
+    CHECK(error.detail.contains("supports format 13"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
