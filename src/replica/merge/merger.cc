@@ -13,8 +13,6 @@
 #include "core/siblings.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
-#include "replica/merge/merge_decision.h"
-#include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
 #include "stability/rules.h"
 #include "types/generations.h"
@@ -33,25 +31,11 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
   return admission_of(disk).stream_backlog || waiting * bytes <= disk.free_bytes() / share;
 }
 
-bool has_many_dead(const RecordTable& records) {
-  return std::ranges::fold_left(records.dead().expired(), records.tombstones(), std::plus{}) >=
-         limits::many_tombstones;
-}
-
-// A full disk takes deletes, because they make room. Records of keys that it lacks only use up the
-// room that a purge needs. The open batch counts twice, because the purge index repeats its keys.
-bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
-  const auto& records = storage.records;
-  return stored.presence == ports::Presence::absent &&
-         !storage.has_room_for({}, records.batch_bytes()) && has_many_dead(records) &&
-         !records.metadata_filter().may_have(key);
-}
-
 // Small records take several times the bytes that are counted for them, so a repair could use up
 // the room for a purge between two measurements. A refusal would cost another repair.
 bool awaits_measurement(const Storage& storage) {
   return storage.is_disk_used_up() && admission_of(storage.disk).peer_writes &&
-         has_many_dead(storage.records);
+         storage.has_many_dead();
 }
 
 // The record amends the very version that is stored here.
@@ -127,6 +111,24 @@ bool frees_space(const core::RecordHead& winner, std::size_t bytes,
   if (bytes != stored.value_bytes()) return bytes < stored.value_bytes();
   const auto before = stored.record.head.expiry_ms;
   return winner.expiry_ms != 0 && (before == 0 || winner.expiry_ms < before);
+}
+
+PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                     const MergeDecision& decision, const RecordTable& records) {
+  const auto& [key, record] = incoming;
+  const auto& loser = decision.wins ? stored.record : record;
+  PeerChange change{.key_bytes = key.size(), .is_delete = record.head.tombstone};
+  if (decision.journals_loser) change.value_bytes += loser.value.size();
+  if (decision.keeps_loser) change.value_bytes += loser.value.size();
+  if (decision.wins) {
+    change.value_bytes += bytes_to_store(record, stored);
+    change.replaced_bytes = stored.value_bytes();
+  }
+  if (decision.wins && stored.presence == ports::Presence::found)
+    change.frees_space = frees_space(record.head, change.value_bytes, stored);
+  if (stored.presence == ports::Presence::absent)
+    change.is_new_key = !records.metadata_filter().may_have(key);
+  return change;
 }
 
 bool is_sound(const ports::KeyedRecord& incoming) {
@@ -448,12 +450,11 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
 bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& record) {
   // A share that has ended is part of a delete, which a full disk takes, too.
-  const core::RecordHead change{.tombstone = record.head.is_expired(clock_.hlc().ms())};
-  if (!storage_.has_room_for(change, record.value.size()) &&
-      !borrow_room(work, key.size() + record.value.size())) {
-    ++work.merged.refused;
+  const bool is_delete = record.head.is_expired(clock_.hlc().ms());
+  if (!is_admitted(
+          work,
+          {.key_bytes = key.size(), .value_bytes = record.value.size(), .is_delete = is_delete}))
     return false;
-  }
   account_for_stored(storage_, writer_, record.head.made());
   ++work.merged.taken;
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
@@ -467,15 +468,28 @@ bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& recor
 // ---- single records -----------------------------------------------------------------------------
 
 bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict) {
-  auto& [key, record] = incoming;
-  auto& records = storage_.records;
+  const auto& key = incoming.key;
+  const auto& records = storage_.records;
   const auto& stored = records.pinned(key);
-  const bool is_found = stored.presence == ports::Presence::found;
-  const auto places =
+  const auto sibling_keys =
       core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
-  const auto siblings = siblings_at(records, places);
+  const auto decision = decide(incoming, stored, sibling_keys, is_no_conflict);
+  if (decision.needs_stored_value && stored.bytes_left_out > 0) {
+    work.records.push_back(std::move(incoming));
+    return false;
+  }
+  if (!is_admitted(work, change_of(incoming, stored, decision, records))) return false;
+  store(work, std::move(incoming), stored, sibling_keys, decision);
+  return true;
+}
+
+MergeDecision Merger::decide(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                             const std::vector<core::Bytes>& sibling_keys,
+                             bool is_no_conflict) const {
+  const auto& [key, record] = incoming;
+  const auto siblings = siblings_at(storage_.records, sibling_keys);
   const bool is_copy = are_copies_of_document(key, record.value, stored.record.value);
-  const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
+  auto decision = decide_merge(
       {.incoming = record,
        .stored = stored,
        .siblings = siblings,
@@ -483,35 +497,35 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
        .now_ms = clock_.hlc().ms(),
        .is_no_conflict = is_no_conflict || is_copy});
-  const auto& winner = wins ? record : stored.record;
-  const auto& loser = wins ? stored.record : record;
-  const bool may_be_copy = journals_loser && is_signed_document(key);
-  if ((needs_stored_value || may_be_copy) && stored.bytes_left_out > 0) {
-    work.records.push_back(std::move(incoming));
-    return false;
-  }
-  const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
-  const auto bytes =
-      (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
-  const bool has_room =
-      storage_.has_room_for(record.head, bytes) && !is_burden(storage_, key, stored);
-  const auto growth = [&, replaced = wins ? stored.value_bytes() : 0] {
-    // Until the next compaction, a replaced value may use the reserve, as a deleted one does.
-    const bool fits = storage_.has_room_for({.tombstone = true}, bytes);
-    return key.size() + bytes - (fits ? std::min<std::size_t>(bytes, replaced) : 0);
-  };
-  const bool makes_room = !has_room && is_found && wins &&
-                          frees_space(record.head, bytes, stored) &&
-                          storage_.has_room_to_replace(bytes);
-  work.merged.has_made_room |= makes_room;
-  if (!has_room && !makes_room && !borrow_room(work, growth())) {
+  // Only the values tell whether two signed documents are copies of each other.
+  decision.needs_stored_value |= decision.journals_loser && is_signed_document(key);
+  return decision;
+}
+
+bool Merger::is_admitted(Work& work, PeerChange change) {
+  change.is_repair = work.terms.has_value();
+  const auto admission = admit(storage_.disk_usage(), change);
+  if (admission == Admission::refuse) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;
   }
+  if (admission == Admission::borrow) storage_.borrow_room(change);
+  work.merged.has_made_room |= admission == Admission::accept_to_free_space;
+  return true;
+}
+
+void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadResult& stored,
+                   const std::vector<core::Bytes>& sibling_keys, const MergeDecision& decision) {
+  auto& [key, record] = incoming;
+  auto& records = storage_.records;
+  const bool is_found = stored.presence == ports::Presence::found;
+  const bool wins = decision.wins;
+  const auto& winner = wins ? record : stored.record;
+  const auto& loser = wins ? stored.record : record;
   if (is_found && wins && stored.record.head.stamp.origin == storage_.options.id) {
     writer_.keep_context(key, stored.record);
   }
-  if (journals_loser) {
+  if (decision.journals_loser) {
     ports::Kept conflict{key, loser, winner, clock_.hlc(), loser.value.size()};
     if (!is_found) conflict.record.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
@@ -519,7 +533,7 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
       conflict.winner.is_bare = true;
     }
     records.journal(std::move(conflict));
-    ++(keeps_loser ? storage_.counters.conflicts_combined : storage_.counters.conflicts);
+    ++(decision.keeps_loser ? storage_.counters.conflicts_combined : storage_.counters.conflicts);
   }
   if (record.is_bare && wins) {
     record.value = stored.record.value;
@@ -530,8 +544,8 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
   if (core::is_element(key) && !record.head.tombstone && !core::is_ttl_record(key)) {
     writer_.heard().on_element(merkle::value_hash(core::key_for_users(key)), record.head.stamp);
   }
-  if (keeps_loser) keep_as_sibling(key, loser);
-  remove_replaced(record, places);
+  if (decision.keeps_loser) keep_as_sibling(key, loser);
+  remove_replaced(record, sibling_keys);
   if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
   // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
@@ -540,7 +554,6 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
   if (is_gain && work.merged.taken > taken_before) ++work.gained;
-  return true;
 }
 
 // A sibling of a peer. This node may hold a write that has replaced it.
@@ -569,10 +582,10 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
   }
   const auto& stored = records.pinned(key);
   const auto bytes = bytes_to_store(record, stored);
-  if (!storage_.has_room_for(record.head, bytes) && !borrow_room(work, key.size() + bytes)) {
-    ++work.merged.refused;
+  if (!is_admitted(
+          work,
+          {.key_bytes = key.size(), .value_bytes = bytes, .is_delete = record.head.tombstone}))
     return;
-  }
   if (record.is_bare && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return;
@@ -640,11 +653,6 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
     }
     records.remove_pinned(key, record.head.stamp);
   }
-}
-
-// Rumours would use up the room before the repair that can make two nodes equal.
-bool Merger::borrow_room(const Work& work, std::size_t bytes) {
-  return work.terms && storage_.borrow_room(bytes);
 }
 
 // The records come from a current member, and this node is behind.

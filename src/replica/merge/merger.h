@@ -16,7 +16,9 @@
 #include "core/time.h"
 #include "ports/store.h"
 #include "replica/merge/key_filter.h"
+#include "replica/merge/merge_decision.h"
 #include "replica/state/clock.h"
+#include "replica/state/disk_admission.h"
 #include "replica/state/storage.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/sweeper.h"
@@ -88,6 +90,12 @@ class Merger {
   void take(Work& work, ports::KeyedRecord&& incoming);
   // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
   bool merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
+  // The three steps of merge_record(). is_admitted() counts a refusal.
+  MergeDecision decide(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                       const std::vector<core::Bytes>& sibling_keys, bool is_no_conflict) const;
+  bool is_admitted(Work& work, PeerChange change);
+  void store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadResult& stored,
+             const std::vector<core::Bytes>& sibling_keys, const MergeDecision& decision);
   void take_base(Work& work, ports::KeyedRecord&& incoming);
   void take_element(Work& work, ports::KeyedRecord&& incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
@@ -106,7 +114,6 @@ class Merger {
   bool is_stale_duplicate(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool is_peer_authoritative(const Work& work) const;
-  bool borrow_room(const Work& work, std::size_t bytes);
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
   void finish(Work work);

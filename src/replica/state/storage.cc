@@ -7,7 +7,6 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "replica/state/disk_admission.h"
 
 namespace starling::replica {
 
@@ -202,32 +201,24 @@ bool Storage::is_disk_used_up(std::uint64_t times) const {
   return (records.bytes_written() - bytes_before_allowance_) / times > disk.allowance();
 }
 
-bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) const {
-  // A value that loses at once can leave two rows of history, unless the disk is tight.
-  const std::size_t copies = records.recorder().is_on() && !disk.is_tight() ? 3 : 1;
-  const auto all = records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() +
-                   records.recorder().open_bytes() + copies * bytes;
-  if (admission_of(disk).peer_writes && disk.has_room_for_peers(all)) return true;
-  return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
+DiskUsage Storage::disk_usage() const {
+  return {.measured = disk,
+          .written_bytes = records.bytes_written() - bytes_before_allowance_,
+          .batch_bytes = records.batch_bytes(),
+          .history_bytes = records.recorder().open_bytes(),
+          .keeps_history = records.recorder().is_on(),
+          .has_many_dead = has_many_dead(),
+          .bytes_to_purge = bytes_to_purge(),
+          .borrowed_bytes = borrowed_bytes_};
 }
 
-bool Storage::has_room_to_replace(std::size_t bytes) const {
-  const auto all =
-      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + bytes;
-  return !disk.is_out_of_room() && all <= disk.free_bytes() / limits::borrowed_share;
+bool Storage::has_many_dead() const {
+  return std::ranges::fold_left(records.dead().expired(), records.tombstones(), std::plus{}) >=
+         limits::many_tombstones;
 }
 
 std::uint64_t Storage::bytes_to_purge() const {
   return records.tombstones() * limits::record_disk_bytes_least + records.dead().expired_bytes();
-}
-
-bool Storage::borrow_room(std::size_t bytes) {
-  const auto debt = borrowed_bytes_ + bytes + limits::record_disk_bytes_least;
-  if (!disk.is_full() || disk.is_out_of_room() || disk.is_overdrawn() ||
-      debt > disk.free_bytes() / limits::borrowed_share || debt > bytes_to_purge())
-    return false;
-  borrowed_bytes_ = debt;
-  return true;
 }
 
 void Storage::on_clients_hold(std::size_t bytes) {

@@ -18,6 +18,7 @@
 #include "merkle/index.h"
 #include "replica/state/clock.h"
 #include "replica/state/counters.h"
+#include "replica/state/disk_admission.h"
 #include "replica/state/disk_watch.h"
 #include "replica/state/max_ttl.h"
 #include "replica/state/options.h"
@@ -117,14 +118,11 @@ class Storage {
   bool on_disk_measured(const DiskMeasured& measured);
   // Whether writes have used more than `times` times DiskWatch::allowance().
   bool is_disk_used_up(std::uint64_t times = 1) const;
-  // Whether the disk has room for a peer's change. Counts all writes since the last measurement.
-  // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
-  bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
-  // The same for a value that replaces a larger one, which stays until the next compaction.
-  bool has_room_to_replace(std::size_t bytes) const;
-  // Lets a repair store a record that has_room_for() rejects, by borrowing against the space that
-  // tombstones and expired values will free. They cannot be purged while records are missing here.
-  bool borrow_room(std::size_t bytes);
+  // The input of admit().
+  DiskUsage disk_usage() const;
+  // Records that admit() has let this change borrow its space.
+  void borrow_room(const PeerChange& change) { borrowed_bytes_ = debt_after(disk_usage(), change); }
+  bool has_many_dead() const;
   std::uint64_t bytes_to_purge() const;
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
   void on_clients_hold(std::size_t bytes);

@@ -128,7 +128,9 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // The move takes space until the next compaction. It may use the reserve, as a delete does:
   // otherwise a full node could never catch up.
   const auto bytes = stored.record.value.size();
-  if (storage_.is_disk_used_up() || !storage_.has_room_for({.tombstone = true}, bytes)) return;
+  if (storage_.is_disk_used_up()) return;
+  const PeerChange change{.value_bytes = bytes, .is_delete = true};
+  if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;
   if (storage_.stability.on_stored(head.made()))

@@ -127,5 +127,48 @@ TEST_CASE("a filling disk stops repairs, then clients, then peers, and deletes l
   CHECK(with_free(50, true) == expected);
 }
 
+TEST_CASE("a peer's change is admitted by its kind and the free space") {
+  using enum Admission;
+  struct Row {
+    const char* name;
+    std::uint64_t free_mebibytes;  // Of 100, with a reserve of 8.
+    PeerChange change;
+    Admission expected;
+    bool has_many_dead = false;
+  };
+  const PeerChange value{.value_bytes = 1000};
+  const PeerChange repaired{.value_bytes = 1000, .is_repair = true};
+  const PeerChange new_delete{.is_delete = true, .is_new_key = true};
+  const Row rows[] = {
+      {"a value, above the reserve", 50, value, accept},
+      {"a value, above half of the reserve", 5, value, accept},
+      {"a value that would cross half of it", 5, {.value_bytes = 2 * mebibyte}, refuse},
+      {"a value, below half of it", 3, value, refuse},
+      {"a delete", 0, {.is_delete = true}, accept},
+      {"a delete whose loser fits", 3, {.value_bytes = mebibyte, .is_delete = true}, accept},
+      {"a delete whose loser is too large",
+       3,
+       {.value_bytes = 4 * mebibyte, .is_delete = true},
+       refuse},
+      {"a smaller value", 3, {.value_bytes = 1000, .frees_space = true}, accept_to_free_space},
+      {"a smaller value that is large", 3, {.value_bytes = mebibyte, .frees_space = true}, refuse},
+      {"a delete of an unknown key", 3, new_delete, accept},
+      {"the same, among many tombstones", 3, new_delete, refuse, true},
+      {"a repair, with nothing to purge", 3, repaired, refuse},
+      {"a repair that allows a purge", 3, repaired, borrow, true},
+      {"a rumour that would allow a purge", 3, value, refuse, true},
+      {"a repair, after a start with an overdrawn reserve", 1, repaired, refuse, true},
+  };
+  for (const auto& row : rows) {
+    INFO(doctest::String{row.name});
+    DiskWatch watch;
+    watch.on_measured({row.free_mebibytes * mebibyte, 100 * mebibyte, false});
+    const DiskUsage disk{.measured = watch,
+                         .has_many_dead = row.has_many_dead,
+                         .bytes_to_purge = row.has_many_dead ? mebibyte : 0};
+    CHECK(admit(disk, row.change) == row.expected);
+  }
+}
+
 }
 }
