@@ -329,9 +329,10 @@ struct OfferReply {
   request @1 :UInt32;
   leave @2 :List(UInt32);
   # Positions in the offer, counted from 0, ascending.
-  unreadable @3 :List(UInt32);
-  # Positions of records that the responder cannot read. The initiator pushes them, and the
-  # responder accepts those that exactly match the versions it had.
+  requested @3 :List(UInt32);
+  # Positions of records that the initiator must push. Either their writer was removed as absent
+  # and no member has stored them, or they are TTL records that such records need, or the responder
+  # cannot read its copy. In the last case it accepts only that version or a newer one.
 }
 
 struct Abort {

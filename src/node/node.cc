@@ -115,6 +115,7 @@ Effects Node::end_turn(core::Now now) {
   past_.resume();
   // Before the replica, which hands out the listings that comparisons ask for.
   compares_.end_turn();
+  joining_.publish_stored_writes();
   // Before the tracker: while a roster is uncommitted, completeness and horizon must not move.
   storage_.stability.wait_for_others(joining_.is_committing());
   tracker_.end_turn();

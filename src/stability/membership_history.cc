@@ -53,14 +53,17 @@ bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
   return interval != nullptr && interval->covers(stamped);
 }
 
-bool MembershipHistory::is_unseen(const core::Stamp& write) const {
+bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
   if (removal_reason(write.origin) != RemovalReason::absent) return false;
   const auto& interval = *find(write.origin);
   // Release 0.4 removed members without recording what it had seen of them.
   if (interval.newest == core::Hlc{}) return false;
   // Before it joined, the writer was in another cluster, or its records have been judged already.
-  if (write.hlc <= interval.since) return false;
-  return write.hlc > interval.newest && core::holds(core::Guard::unseen_merges);
+  return write.hlc > interval.since && core::holds(core::Guard::unseen_merges);
+}
+
+bool MembershipHistory::is_unseen(const core::Stamp& write) const {
+  return is_of_absent(write) && write.hlc > find(write.origin)->newest;
 }
 
 bool MembershipHistory::was_received(const core::Stamp& write) const {

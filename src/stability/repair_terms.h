@@ -4,6 +4,7 @@
 
 #include "core/record.h"
 #include "core/stamp.h"
+#include "stability/membership_history.h"
 #include "stability/rules.h"
 
 namespace starling::stability {
@@ -12,7 +13,15 @@ struct RepairTerms {
   core::Hlc horizon{};
   bool are_we_current = false;
   bool is_peer_current = false;
+  // That of the roster in force, which both sides share. Null: no member was ever removed.
+  const MembershipHistory* history = nullptr;
 
+  bool is_of_absent(const core::Stamp& write) const {
+    return history != nullptr && history->is_of_absent(write);
+  }
+  bool is_unseen(const core::Stamp& write) const {
+    return history != nullptr && history->is_unseen(write);
+  }
   bool may_give(const core::RecordHead& head) const {
     return may_move(horizon, head.stamp.hlc, are_we_current);
   }

@@ -5,9 +5,13 @@
 //   from    → to        at or below the horizon            above it
 //   current → current   moves; a gain raises an alarm      moves
 //   current → behind    moves                              moves
-//   behind  → current   does not move; what the receiver   moves
-//                       lacks goes on the rescue list
+//   behind  → current   moves only if it is unseen;        moves
+//                       else what the receiver lacks
+//                       goes on the rescue list
 //   behind  → behind    does not move                      moves
+//
+// A record is unseen if its writer was removed as absent, and no member has ever stored it: see
+// MembershipHistory::is_unseen.
 //
 // The rules use the record's stamp rather than the amendment's, so an amended record is as old as
 // its value. There are two exceptions. A node that holds that exact value always accepts its new

@@ -155,6 +155,11 @@ bool Stability::lower_frontiers_if_late(const core::Stamp& made) {
   return true;
 }
 
+void Stability::on_published() {
+  spreads_until_ = until_covered;
+  spread_ = {};
+}
+
 bool Stability::resume(const Progress& saved) {
   const bool is_of_roster =
       saved.roster_hash == roster_hash_ && saved.members.size() == members_.size();

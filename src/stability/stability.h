@@ -67,6 +67,10 @@ class Stability {
   bool on_stored(const core::Stamp& made) {
     return made.hlc <= latest_since_ && lower_frontiers_if_late(made);
   }
+  // This node has raised `newest` of a removed id. A member that has not heard of that may still
+  // accept an older value, so purges wait as they do after a late record. The batch of the new
+  // roster must replace the saved Progress with least_progress().
+  void on_published();
   // An acknowledgement of `member`. It is ignored unless it was given for the roster with this
   // hash.
   void on_acknowledged(core::NodeId member, std::uint64_t roster_hash, core::Cut cut);
@@ -127,8 +131,7 @@ class Stability {
   // Whether this node is about to acknowledge or purge something, and must first publish what it
   // has stored of removed ids. It covers all members then, so no host is halfway through a return.
   bool must_publish() const {
-    return core::end_of(acknowledgement_) > latest_since_ &&
-           core::holds(core::Guard::publish_before_purge);
+    return acknowledgement_ != core::Cut{} && core::holds(core::Guard::publish_before_purge);
   }
   // Whether a current node could be missing this record below the horizon without having lost it:
   // either a joiner brought the record, or this node joined through a member that did not have it.

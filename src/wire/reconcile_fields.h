@@ -229,7 +229,7 @@ void fields(auto& pass, Is<reconcile::OfferReply> auto& reply) {
   pass(FIELD(Session), reply.session);
   pass(FIELD(Request), reply.request);
   pass(FIELD(Leave), reply.leave, batch_of_records);
-  pass(FIELD(Unreadable), reply.unreadable, batch_of_records);
+  pass(FIELD(Requested), reply.requested, batch_of_records);
 }
 
 void fields(auto& pass, Is<reconcile::Abort> auto& abort) { pass(FIELD(Session), abort.session); }

@@ -130,6 +130,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.applied_deletes = facts.take(node::read_applied_deletes(*store.snapshot()));
   persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.heard = facts.bytes(ports::Meta::heard);
+  persisted.stored_writes = facts.take(replica::StoredWrites::read(*store.snapshot()));
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
   persisted.purge_progress = facts.bytes(ports::Meta::purge_progress);
   persisted.last_write = {facts.number(ports::Meta::last_write)};

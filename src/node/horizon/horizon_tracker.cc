@@ -98,7 +98,28 @@ void HorizonTracker::declare_complete(core::Hlc up_to) {
   });
 }
 
+bool HorizonTracker::needs_early_purge() const {
+  const auto& stability = storage_.stability;
+  if (!storage_.are_all_upgraded || stability.is_current() || !storage_.disk.is_tight())
+    return false;
+  return storage_.records.passed_records() > 0 && compared_up_to_ < stability.horizon();
+}
+
+// If this node has just published something, its roster changes, and the next repair proves that
+// the member knows of that. Another host could otherwise bring back a value that was deleted here.
+void HorizonTracker::allow_early_purge() {
+  const auto comparison = std::exchange(comparison_, std::nullopt);
+  const auto& stability = storage_.stability;
+  if (!comparison || comparison->roster_hash != stability.roster_hash()) return;
+  if (stability.is_waiting_for_others()) return;
+  compared_up_to_ = comparison->horizon;
+  out_.notice(core::Severity::info, "disk",
+              "the members need none of this node's old tombstones; purging them to make space "
+              "for the records that it is missing");
+}
+
 void HorizonTracker::end_turn() {
+  allow_early_purge();
   apply();
   if (has_use() && !storage_.stability.is_waiting_for_others()) {
     persist_completeness();
@@ -217,8 +238,10 @@ void HorizonTracker::raise_horizon(core::Hlc horizon) {
 }
 
 void HorizonTracker::apply(core::Hlc horizon) {
-  const auto bound = stability::purge_bound(
-      horizon, std::min(durable_completeness_, storage_.stability.spread_up_to()));
+  const auto complete = std::min(durable_completeness_, storage_.stability.spread_up_to());
+  // Once it is current, it may hold late records that other members still need.
+  const auto compared = storage_.stability.is_current() ? core::Hlc{} : compared_up_to_;
+  const auto bound = stability::purge_bound(horizon, std::max(complete, compared));
   replica_.set_horizon(horizon, bound);
   if (was_spreading_ && bound > purge_bound_) ++late_purges_;
   purge_bound_ = bound;

@@ -50,6 +50,11 @@ class HorizonTracker {
   // Declares that this node holds all that any member holds up to this reading. Records that are
   // known to be corrupt may be missing.
   void declare_complete(core::Hlc up_to);
+  // A repair under this horizon and roster has shown that a current member needs none of the
+  // records that the horizon has passed here. See needs_early_purge().
+  void on_compared_all(core::Hlc horizon, std::uint64_t roster_hash) {
+    comparison_ = {horizon, roster_hash};
+  }
 
   void end_turn();
 
@@ -75,10 +80,21 @@ class HorizonTracker {
   bool is_purge_overdue() const;
   // The horizon has passed stored records that some member may still need.
   bool is_spreading() const;
-  // How often such records have become purgeable.
+  // This node is behind and low on disk space, so it may be unable to catch up before it has purged
+  // the records that the horizon has passed.
+  bool needs_early_purge() const;
+  // This turn may lead to an acknowledgement or a purge. The roster must first show what this node
+  // has stored of removed members.
+  bool must_publish() const { return storage_.stability.must_publish() || comparison_; }
+  // How often records that were spreading have become purgeable.
   std::uint64_t late_purges() const { return late_purges_; }
 
  private:
+  struct Comparison {
+    core::Hlc horizon;
+    std::uint64_t roster_hash;
+  };
+
   const stability::Window& window() const {
     return storage_.disk.is_tight() ? stability::no_window : options_.window;
   }
@@ -87,6 +103,7 @@ class HorizonTracker {
   bool has_use_of_its_own() const;
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;
+  void allow_early_purge();
   void persist_completeness();
   void save_progress();
   // Puts this durable horizon in force, with the purge bound that follows from it.
@@ -103,7 +120,9 @@ class HorizonTracker {
   core::Hlc told_;
   core::Hlc told_by_others_;  // The largest acknowledgement of another member, in horizon steps.
   core::Hlc purge_bound_;
-  bool was_spreading_ = false;  // When the purge bound was last set.
+  std::optional<Comparison> comparison_;  // Until the end of the turn.
+  core::Hlc compared_up_to_;              // May be purged, although this node is behind.
+  bool was_spreading_ = false;            // When the purge bound was last set.
   std::uint64_t late_purges_ = 0;
   bool is_persisting_ = false;
   bool has_found_copy_ = false;

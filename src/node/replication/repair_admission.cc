@@ -1,5 +1,6 @@
 // The part of Sessions that gathers the facts for decide_repair, and acts on its decisions.
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <variant>
@@ -51,6 +52,7 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
       state.backoff.retry();
     }
   }
+  watch_early_purge(members);
   if (storage_.stability.is_current()) return;
   for (const auto id : storage_.stability.membership_history().members()) {
     if (id == options_.id) continue;
@@ -59,6 +61,24 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
                               member->state == membership::MemberState::alive;
     if (!is_available) return seek_current_peer();
   }
+}
+
+void Sessions::watch_early_purge(const membership::Membership& members) {
+  const auto is_spoke_or_alive = [&](core::NodeId id) {
+    // A spoke may not know the role of another spoke that has long been off.
+    const auto role = neighbours_.role_of(id);
+    const bool is_spoke = neighbours_.acts_as_spoke() ? role != membership::Role::hub
+                                                      : role == membership::Role::spoke;
+    if (id == options_.id || is_spoke) return true;
+    const auto* const member = members.members().find(id);
+    return member != nullptr && member->state == membership::MemberState::alive;
+  };
+  const auto& stability = storage_.stability;
+  const bool is_possible =
+      tracker_.needs_early_purge() &&
+      std::ranges::all_of(stability.membership_history().members(), is_spoke_or_alive);
+  if (!early_purge_.poll(is_possible, stability.roster_hash(), clock_.instant())) return;
+  for (auto& [peer, state] : peers_) state.backoff.retry();
 }
 
 RepairFacts Sessions::facts_of(core::NodeId peer) const {

@@ -33,6 +33,7 @@ struct PeerRepair {
     core::Hlc too_early{};
     bool is_locked_out = false;
     bool has_made_room = false;
+    bool has_passed_winners = false;
     std::uint64_t refused = 0;
     std::optional<std::uint64_t> free_bytes{};  // Of a tight disk.
   };

@@ -64,6 +64,7 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbe
       out_{shared.out},
       counters_{shared.counters},
       options_{shared.options},
+      neighbours_{neighbours},
       heartbeats_{heartbeats},
       rumours_{rumours},
       forwarding_{forwarding},
@@ -131,7 +132,9 @@ void Sessions::update_local_state(bool is_ready) {
       .is_current = stability.is_current(),
       .is_large = stability.member_count() > limits::small_cluster_members_max,
       .tombstones_on_full_disk = tombstones_on_full_disk(storage_),
-      .late_purges = tracker_.late_purges()};
+      .late_purges = tracker_.late_purges(),
+      .must_compare_all = early_purge_.is_comparing(),
+      .history = &stability.membership_history()};
   const auto& before = reconcile_.local_state();
   if (local_state == before) return;
   if (local_state.is_current) {
@@ -223,6 +226,19 @@ void Sessions::mark_caught_up_from_peer(const reconcile::Ended& ended) {
   out_.notice(core::Severity::info, "session",
               "this node is in sync with the up-to-date member " + core::to_text(ended.peer) +
                   " and can now send all of its records to peers that are behind");
+}
+
+bool Sessions::is_returning() const {
+  return storage_.are_all_upgraded && !storage_.stability.is_current();
+}
+
+void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
+  const auto& terms = reconcile_.local_state();
+  const bool is_complete =
+      ended.has_compared_all && !state_of(ended.peer).causes.has_passed_winners;
+  if (core::meets(core::Guard::compare_before_purge, is_complete)) {
+    tracker_.on_compared_all(terms.horizon, terms.roster_hash);
+  }
 }
 
 // The session has ended while these records were on the link. Its terms no longer hold, so they
@@ -417,10 +433,12 @@ void Sessions::perform(reconcile::Merge&& merge) {
       [this, recent, received, has_backlog, bytes_of_each, peer = merge.peer,
        session = merge.session, done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
-        if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
+        if (tracker_.is_spreading() || is_returning())
+          reconcile_.on_passed_winners(peer, merged.passed_winners);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
         auto& causes = peers_[peer].causes;
         causes.refused += merged.refused;
+        causes.has_passed_winners |= !merged.passed_winners.empty();
         // On a tight disk, a few large values must not delay the repair that brings their deletes.
         constexpr std::uint64_t few = 32;
         constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
@@ -496,6 +514,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool is_done = proofs_.on_ended(ended) || is_equal;
   if (is_equal) reset_backoff(ended.peer);
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
+  if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.lacks_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
     seek_current_peer();

@@ -14,6 +14,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/limits.h"
 #include "node/replication/coverage_proofs.h"
+#include "node/replication/early_purge.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/repair_policy.h"
 #include "pacing/auto_rate.h"
@@ -97,6 +98,10 @@ class Sessions {
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
   void seek_current_peer();
   void mark_caught_up_from_peer(const reconcile::Ended& ended);
+  // This node is behind, and may hold passed records that no member has seen.
+  bool is_returning() const;
+  void watch_early_purge(const membership::Membership& members);
+  void on_compared_for_purge(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
   template <typename... Result>
@@ -122,6 +127,7 @@ class Sessions {
   Outgoing& out_;
   Counters& counters_;
   const NodeOptions& options_;
+  const Neighbours& neighbours_;
   gossip::Heartbeats& heartbeats_;
   RumourTraffic& rumours_;
   Forwarding& forwarding_;
@@ -133,6 +139,7 @@ class Sessions {
   std::map<core::NodeId, PeerRepair> peers_;
   core::BySpace max_ttls_{};  // MaxTtl::versions() at the last watch_obstacles().
   std::optional<core::Instant> logged_backoff_at_;
+  EarlyPurge early_purge_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   core::Duration backlog_moved_at_{};

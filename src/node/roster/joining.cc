@@ -598,7 +598,23 @@ void Joining::take_members(membership::Roster next) {
   }
   log_vouched_for(next);
   log_second_successors(next);
+  publish_on_removal(next);
   rosters_.newest() = std::move(next);
+}
+
+// Without the removed member, the acknowledgement that this node has already given may suffice for
+// a purge. A node that is behind has given none, and may be the returning host itself.
+void Joining::publish_on_removal(membership::Roster& next) const {
+  if (!storage_.stability.is_current()) return;
+  std::vector<stability::MembershipInterval> removed;
+  for (const auto& interval : next.membership_history().intervals()) {
+    if (interval.newest != core::Hlc{} && rosters_.newest().contains(interval.id))
+      removed.push_back(with_stored_writes(interval));
+  }
+  if (removed.empty()) return;
+  auto history = next.membership_history();
+  history.add(removed);
+  static_cast<void>(next.follow(std::move(history)));  // It has no more entries than before.
 }
 
 void Joining::raise_standings(const std::map<core::NodeId, membership::VoterStanding>& standings) {
@@ -658,6 +674,39 @@ void Joining::note_loss() {
   // This node knows which keys are corrupt and never reports them as absent, so it may stay
   // current.
   if (storage_.stability.is_current()) tracker_.declare_complete(lost);
+  commit();
+}
+
+stability::MembershipInterval Joining::with_stored_writes(
+    stability::MembershipInterval removed) const {
+  const auto bound = replica_.writer.heard().bound_for_peers(removed.id);
+  const auto stored = storage_.records.stored_writes().newest(removed.id);
+  if (storage_.stability.is_current()) removed.received = std::max(removed.received, bound);
+  // Never zero, which would mean that nothing is known.
+  removed.newest =
+      std::max({removed.newest, removed.received, removed.until, stored, core::Hlc{1}});
+  return removed;
+}
+
+void Joining::publish_stored_writes() {
+  if (!tracker_.must_publish() || storage_.is_renewing()) return;
+  // A node that is behind gets here only after a whole repair. Others look once for each cut.
+  auto& stability = storage_.stability;
+  const std::pair state{stability.acknowledgement(), stability.roster_hash()};
+  if (std::exchange(published_at_, state) == state && stability.must_publish()) return;
+
+  const auto& known = rosters_.newest().membership_history();
+  std::vector<stability::MembershipInterval> raised;
+  for (const auto& interval : known.intervals()) {
+    if (interval.newest == core::Hlc{}) continue;
+    if (const auto ours = with_stored_writes(interval); ours != interval) raised.push_back(ours);
+  }
+  if (raised.empty()) return;
+  auto history = known;
+  history.add(raised);
+  if (!rosters_.newest().follow(std::move(history))) return;
+  stability.on_published();
+  storage_.records.write_meta(ports::Meta::purge_progress, stability.least_progress().encode());
   commit();
 }
 

@@ -11,6 +11,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/prng.h"
@@ -68,6 +69,9 @@ class Joining {
                                     stability::RemovalReason reason);
   // Merges these into the roster, and commits it if that is a change.
   void raise_standings(const std::map<core::NodeId, membership::VoterStanding>& standings);
+  // Adds to the roster what this node has stored of removed members, if it is about to acknowledge
+  // or purge something. Call it in each turn, before HorizonTracker::end_turn.
+  void publish_stored_writes();
   void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
@@ -169,6 +173,9 @@ class Joining {
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
   void on_committed();
   void note_loss();
+  void publish_on_removal(membership::Roster& next) const;
+  // The entry of a removed id, with what this node knows of its writes.
+  stability::MembershipInterval with_stored_writes(stability::MembershipInterval removed) const;
   void expel_forgotten(core::NodeId id, const ReplyTo& reply_to);
   // Whether every other member has shown a roster that equals ours. Asks those that have not.
   bool confirm_roster();
@@ -219,6 +226,7 @@ class Joining {
   std::set<core::NodeId> apart_;  // Nodes with a separate membership history.
   std::optional<core::Instant> logged_separate_at_;
   core::Instant next_loss_at_{};
+  std::pair<core::Cut, std::uint64_t> published_at_;  // The acknowledgement and roster hash.
   struct Meeting {
     LocalMeet request;
     core::Instant until;

@@ -122,9 +122,14 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
     STARLING_ASSERT(id != options_.id);
     const auto* const known = history.find(id);
     STARLING_ASSERT(known != nullptr);
-    if (known->is_member()) ++members;
-    history.forget(id, known->is_member() ? storage_.stability.known_to_all() : known->until,
-                   reason);
+    const bool is_member = known->is_member();
+    if (is_member) ++members;
+    history.forget(id, is_member ? storage_.stability.known_to_all() : known->until, reason);
+    // Members on release 0.4 do not remember what they have stored.
+    if (!is_member || !storage_.are_all_upgraded) continue;
+    auto removed = *history.find(id);
+    removed.received = storage_.stability.proven_completeness();
+    history.add(with_stored_writes(removed));
   }
   if (members > 0 && before.forgotten_count() + members > membership::forgotten_max_for(reason)) {
     return core::fail(core::Errc::over_limit,

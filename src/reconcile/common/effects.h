@@ -127,6 +127,10 @@ struct Ended {
   // The repair has moved all that differed at its first cut and is still stored
   // (stability/coverage.h). The node may have refused some of it.
   bool has_moved_all = false;
+  // The peer is current, and the repair has found no record there that one of our passed records
+  // ends, and none here that the peer must still get from below the horizon. Records that end
+  // elements are left to the node: see replica::Merger::Merged::passed_winners.
+  bool has_compared_all = false;
   bool lacks_current_member = false;  // Records may not move, because both sides are behind.
   bool is_peer_current = false;       // By its last answer.
 };

@@ -34,6 +34,15 @@ bool is_removable(core::BytesView key) {
   return core::is_element(key) || core::space_of(key) == core::siblings;
 }
 
+std::optional<core::Stamp> generation_of(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key) || record.head.is_dead_when_made()) return std::nullopt;
+  const auto element = core::split_element(key);
+  if (element.is_ttl) return std::nullopt;
+  if (element.is_share) return element.generation().id;
+  core::BytesView value = record.value;
+  return core::take_generation(value).transform([](const auto& found) { return found.id; });
+}
+
 void Pulls::want(Wish wish) {
   if (wish.records() == 0) return;
   keys_waiting_ += wish.records();

@@ -18,6 +18,9 @@ namespace starling::reconcile {
 
 // Whether a node removes such a record without a tombstone, when it gets a later write of the key.
 bool is_removable(core::BytesView key);
+// The generation of the key to which an element or share belongs. None for any other record, and
+// if the value was left out.
+std::optional<core::Stamp> generation_of(core::BytesView key, const core::Record& record);
 
 class Pulls {
  public:
@@ -92,8 +95,8 @@ class Pushes {
     core::Bytes key;
     std::uint64_t bytes = 0;  // Length of the value, as listed.
     std::uint64_t round = 0;
-    // The peer cannot read its copy. If that was this very version, the peer takes ours.
-    bool is_unreadable_there = false;
+    // It is pushed even from below the horizon. The peer has the last word.
+    bool is_requested = false;
     std::optional<core::RecordHead> theirs{};  // If it is known: ours is pushed only if it wins.
   };
 

@@ -24,7 +24,7 @@ void Listings::ask(Effects& effects, const Done<>& go_on) {
       go_on(now, next);
     };
     effects.push_back(List{slot.range,
-                           {.want = ports::Want::heads,
+                           {.want = slot.want,
                             .records_max = core::limits::batch_records_max,
                             .bytes_max = core::limits::listing_bytes_max},
                            slot.lifetime.guard(keep)});

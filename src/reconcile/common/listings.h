@@ -13,7 +13,9 @@ namespace starling::reconcile {
 
 class Listings {
  public:
-  void add(core::Range range) { slots_.emplace_back(std::move(range)); }
+  void add(core::Range range, ports::Want want = ports::Want::heads) {
+    slots_.emplace_back(std::move(range), want);
+  }
   // Requests the next ranges, as many as may be open at a time. `go_on` runs after each answer,
   // unless its range was dropped.
   void ask(Effects& effects, const Done<>& go_on);
@@ -36,6 +38,7 @@ class Listings {
  private:
   struct Slot {
     core::Range range;
+    ports::Want want;
     bool is_asked = false;
     std::optional<ports::Listing> listing{};
     Lifetime lifetime{};

@@ -23,10 +23,17 @@ struct LocalState {
   // Counts the purges that have begun later than their horizon. They end all repairs, as a new
   // horizon does: a deleted value may still be on its way.
   std::uint64_t late_purges = 0;
+  // This node is behind, and needs a purge to make space. Its repairs therefore fetch even what it
+  // cannot store, to find every record that one of its tombstones ends.
+  bool must_compare_all = false;
+  const stability::MembershipHistory* history = nullptr;  // See RepairTerms.
 
   bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
   stability::RepairTerms terms_with(bool is_peer_current) const {
-    return {.horizon = horizon, .are_we_current = is_current, .is_peer_current = is_peer_current};
+    return {.horizon = horizon,
+            .are_we_current = is_current,
+            .is_peer_current = is_peer_current,
+            .history = history};
   }
   friend bool operator==(const LocalState&, const LocalState&) = default;
 };

@@ -271,13 +271,14 @@ struct Offer {
 };
 
 // `leave` are the records that must leave the initiator's tree, because the responder lacks them or
-// holds an older version. `unreadable` are those that the responder cannot read: it takes back the
-// version that it had, or a newer one. Both are indexes in Offer::heads, ascending.
+// holds an older version. `requested` are those that the initiator must push, because no member has
+// seen them, or because the responder cannot read its copy. Both are indexes in Offer::heads,
+// ascending.
 struct OfferReply {
   SessionId session{};
   std::uint32_t request = 0;
   std::vector<std::uint32_t> leave{};
-  std::vector<std::uint32_t> unreadable{};
+  std::vector<std::uint32_t> requested{};
   friend bool operator==(const OfferReply&, const OfferReply&) = default;
 };
 

@@ -45,7 +45,7 @@ core::Result<Offers::Decided> Offers::on_reply(const OfferReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "an answer to an unknown offer");
   auto& offered = found->second.offered;
-  for (const auto* places : {&reply.leave, &reply.unreadable}) {
+  for (const auto* places : {&reply.leave, &reply.requested}) {
     if (!places->empty() && places->back() >= offered.size()) {
       return fail(Errc::malformed, "an index beyond the end of the offer");
     }
@@ -56,7 +56,7 @@ core::Result<Offers::Decided> Offers::on_reply(const OfferReply& reply) {
 
   // Every check has passed. From here on nothing can fail.
   Decided answer;
-  for (const auto place : reply.unreadable) answer.unreadable.push_back(offered[place].head.key);
+  for (const auto place : reply.requested) answer.requested.push_back(offered[place].head.key);
   for (const auto place : reply.leave) {
     auto& [head, round, is_there] = offered[place];
     if (is_there) answer.wanted.push_back(head.key);

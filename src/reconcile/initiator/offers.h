@@ -22,11 +22,11 @@ class Offers {
   bool has_asked(std::uint32_t request) const { return questions_.contains(request); }
   // `leave` are the records that must leave our tree. `wanted` are the keys among them whose record
   // must be fetched from the peer afterwards; before that it would lose the merge against ours.
-  // `unreadable` are the keys whose record the peer cannot read.
+  // `requested` are the keys whose record the peer wants although this node is behind.
   struct Decided {
     std::vector<merkle::KeyHead> leave;
     std::vector<core::Bytes> wanted;
-    std::vector<core::Bytes> unreadable;
+    std::vector<core::Bytes> requested;
   };
   // An error changes nothing.
   core::Result<Decided> on_reply(const OfferReply& reply);

@@ -213,6 +213,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
   }
   on_answer(now);
   if (!begins && state_ == State::verifying) {
+    has_ended_walk_ = true;
     if (kept_back_ > 0 || fetches_only_) {
       end(Outcome::refused, {}, SendAbort::yes, now, effects);
     } else {
@@ -248,7 +249,9 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
   leaves_.set_terms(terms_);
   if (!fetches_only_) {
-    for (const auto& key : std::exchange(options_.passed_winners, {})) pushes_.offer({key});
+    has_moved_old_ |= !options_.passed_winners.empty();
+    for (const auto& key : std::exchange(options_.passed_winners, {}))
+      pushes_.offer({.key = key, .is_requested = true});
   }
   const auto ours = context_.index.root(basis_.cut).count;
   lacking_ = reply.count - std::min(ours, reply.count);
@@ -382,6 +385,7 @@ void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, co
                           .stats = stats_,
                           .session = options_.id,
                           .has_moved_all = is_complete(outcome),
+                          .has_compared_all = has_compared_all(outcome),
                           .lacks_current_member = kept_back_ > 0 && method_ != Method::none &&
                                                   !terms_.are_we_current && !terms_.is_peer_current,
                           .is_peer_current = terms_.is_peer_current});
@@ -393,6 +397,14 @@ bool Session::is_complete(Outcome outcome) const {
   // A record that was to be set aside may still be here, if the disk had no room.
   return outcome == Outcome::incomplete && has_walked_all_ && !is_withheld_ &&
          !replacements_.has_left_any() && stats_.records_left == 0;
+}
+
+bool Session::has_compared_all(Outcome outcome) const {
+  if (!terms_.is_peer_current) return false;
+  if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
+  if (!has_walked_all_ || !has_ended_walk_ || fetches_only_) return false;
+  // The peer may have refused what we pushed. The next repair shows whether it has.
+  return !has_moved_old_ && !has_skipped_values_;
 }
 
 void Session::check_invariants() const {

@@ -186,6 +186,8 @@ class Session {
   std::size_t credit() const;
   bool has_all_moved() const;
   bool is_complete(Outcome outcome) const;
+  bool has_compared_all(Outcome outcome) const;
+  void want_last(core::Bytes key);
   void want_what_is_left();
 
   // ---- metrics, timeouts, the end -------------------------------------------------------------
@@ -212,6 +214,9 @@ class Session {
   bool has_used_sketch_ = false;     // A session tries it once.
   bool has_walked_all_ = false;      // A walk has begun at the root, in time for all replacements.
   bool is_withheld_ = false;         // A side has a record that differs, and does not send it.
+  bool has_moved_old_ = false;       // We offered or pushed what a purge would have lost.
+  bool has_skipped_values_ = false;  // We asked only for deletes, for lack of space.
+  bool has_ended_walk_ = false;      // The last probe was answered.
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
@@ -233,13 +238,16 @@ class Session {
   struct Pushing {
     std::uint64_t round;
     std::size_t bytes;
+    std::size_t records;
+    // The keys of the records that may beat those from below the horizon, or end them.
+    std::set<core::Bytes> rivals;
   };
   std::map<std::uint32_t, Pushing> pushing_;  // By request.
   // Requests to the node that are not answered yet.
   std::size_t fetching_ = 0;
   std::size_t merging_ = 0;
   std::size_t leaving_ = 0;
-  std::set<core::Bytes> want_last_;  // Keys whose records left our tree; the peer's are wanted.
+  std::set<core::Bytes> want_last_;  // Keys at which our record has left the tree, or has lost.
   std::vector<Pushes::Offer> give_last_;  // For a peer without room, unless they become many.
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.

@@ -2,6 +2,7 @@
 // choice of the next step.
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "core/key.h"
@@ -26,6 +27,22 @@ constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
 constexpr std::size_t records_without_room_max = 256;
 // Larger values are not pushed to such a node, which may refuse them in every repair.
 constexpr std::size_t value_without_room_bytes_max = 4 * 1024;
+
+// The keys of the records that can beat or end those that we send from below the horizon while we
+// are behind.
+std::set<core::Bytes> rivals_of_old(const std::vector<ports::KeyedRecord>& records,
+                                    const stability::RepairTerms& terms) {
+  std::set<core::Bytes> rivals;
+  for (const auto& [key, record] : records) {
+    if (terms.may_give(record.head) || !terms.is_of_absent(record.head.made())) continue;
+    const auto base = core::key_for_users(key);
+    rivals.insert(key);
+    rivals.emplace(base);
+    if (const auto generation = generation_of(key, record))
+      rivals.insert(core::encode_key_ttl(base, *generation));
+  }
+  return rivals;
+}
 
 }
 
@@ -169,7 +186,7 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     }
     const auto& head = records[i]->head;
     if (offers[i].theirs >= head) continue;
-    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_unreadable_there) {
+    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_requested) {
       is_withheld_ = true;
       continue;
     }
@@ -186,7 +203,8 @@ void Session::send(std::vector<ports::KeyedRecord> batch, std::uint64_t round, c
   if (batch.empty()) return;
   stats_.records_sent += batch.size();
   Push push{.session = options_.id, .request = ++requests_, .records = std::move(batch)};
-  pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push})});
+  pushing_.emplace(push.request, Pushing{round + 1, size_of(Message{push}), push.records.size(),
+                                         rivals_of_old(push.records, terms_)});
   push_size_.on_begun(now);
   say(std::move(push), now, effects);
 }
@@ -211,6 +229,10 @@ core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effe
   moved_at_ = now;
   push_size_.on_done(pushed.mapped().bytes, options_.round_trip, now);
   pushes_.set_batch_bytes(push_size_.bytes());
+  // The winner may be in no tree, if another returning host has brought it from below the horizon.
+  if (reply.taken < pushed.mapped().records) {
+    for (const auto& key : pushed.mapped().rivals) want_last(key);
+  }
   pump(now, effects);
   return {};
 }
@@ -219,15 +241,12 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
   auto answer = offers_.on_reply(reply);
   if (!answer) return std::unexpected{answer.error()};
   on_answer(now);
-  for (auto& key : answer->wanted) {
-    // Keys beyond the limit are left to the next session.
-    if (want_last_.size() < keys_waiting_max &&
-        want_last_.size() * key.size() < waiting_key_bytes_max)
-      want_last_.insert(std::move(key));
-  }
-  for (auto& key : answer->unreadable) {
-    pushes_.offer({.key = std::move(key), .is_unreadable_there = true});
-  }
+  for (auto& key : answer->wanted) want_last(std::move(key));
+  for (auto& key : answer->requested) pushes_.offer({.key = std::move(key), .is_requested = true});
+  const auto has_passed = [this](const auto& one) {
+    return context_.index.has_passed(one.key, one.head);
+  };
+  has_moved_old_ |= !answer->requested.empty() || std::ranges::any_of(answer->leave, has_passed);
   if (!answer->leave.empty()) {
     stats_.records_left += answer->leave.size();
     ++leaving_;
@@ -341,11 +360,12 @@ void Session::ask_records(core::Instant now, Effects& effects) {
   // Small batches would use up the credit while leaves that are still being read bring more keys.
   while (pulls_.has_question() && (!is_reading() || pulls_.has_full_batch()) &&
          pulls_.in_flight() + merging_ < credit()) {
-    const bool deletes_only = !has_room_for_what_waits();
+    const bool deletes_only = !context_.local_state.must_compare_all && !has_room_for_what_waits();
     if (!may_spend(pulls_.expected_bytes(), now)) return;
     auto question = pulls_.take_question(++requests_);
     question->session = options_.id;
     question->deletes_only = deletes_only;
+    has_skipped_values_ |= deletes_only;
     if (deletes_only) replacements_.give_up(HeldSide::theirs);
     // The node may take none of these records.
     if (!context_.local_state.has_room) ++kept_back_;
@@ -380,6 +400,13 @@ void Session::ask_what_leaves(core::Instant now, Effects& effects) {
     question->session = options_.id;
     say(std::move(*question), now, effects);
   }
+}
+
+// Keys beyond the limit are left to the next session.
+void Session::want_last(core::Bytes key) {
+  if (want_last_.size() < keys_waiting_max &&
+      want_last_.size() * key.size() < waiting_key_bytes_max)
+    want_last_.insert(std::move(key));
 }
 
 // Called when all else has moved, because the ranges of one question must not overlap.

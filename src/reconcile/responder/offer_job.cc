@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/context.h"
+#include "core/guards.h"
 #include "core/key.h"
 #include "reconcile/common/exchange.h"
 #include "reconcile/limits.h"
@@ -19,6 +20,11 @@ bool will_remove(core::BytesView key, const core::Record& ours, const merkle::Ke
   return core::space_of(key) != core::siblings && !core::is_share(offered.key) &&
          !core::is_ttl_record(offered.key) && !offered.head.tombstone &&
          offered.head.stamp <= ours.head.stamp;
+}
+
+// An amendment must not count. An offline PERSIST would bring back a value that was deleted.
+const core::Stamp& stamp_to_judge(const core::RecordHead& head) {
+  return core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
 }
 
 }
@@ -48,8 +54,10 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
   core::Range range;
   for (const auto& [key, head] : offer_.heads) {
     if (is_removable(key))
-      removable_[core::Bytes{core::key_for_users(key)}].push_back(keeps_.size());
-    keeps_.push_back(!terms.may_decide_on(head));
+      removable_[core::Bytes{core::key_for_users(key)}].push_back(decisions_.size());
+    decisions_.push_back(!terms.may_decide_on(head)              ? Decision::keep
+                         : terms.is_unseen(stamp_to_judge(head)) ? Decision::send
+                                                                 : Decision::leave);
     const core::Range extended{range.begin, key + '\0'};
     if (!range.is_empty() && !index_.top_level(extended)) {
       range = extended;
@@ -59,6 +67,7 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
     range = {key, key + '\0'};
   }
   if (!range.is_empty()) listings_.add(std::move(range));
+  decide_on_ttl_records();
   // Last, so that they show a delete which removes an element meanwhile.
   for (const auto& [base, places] : removable_) {
     listings_.add({base, base + '\0'});
@@ -69,6 +78,28 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
   }
 }
 
+void OfferJob::decide_on_ttl_records() {
+  for (const auto& [base, places] : removable_) {
+    const bool has_unseen = std::ranges::any_of(places, [this](std::size_t place) {
+      return decisions_[place] == Decision::send && !offer_.heads[place].head.tombstone;
+    });
+    const auto doubtful_before = doubtful_ttls_.size();
+    for (const auto place : places) {
+      const auto& [key, head] = offer_.heads[place];
+      if (!core::is_ttl_record(key) || head.tombstone) continue;
+      // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
+      const bool is_needed = has_unseen && head.expiry_ms > terms_.horizon.ms();
+      if (is_needed && decisions_[place] == Decision::leave) decisions_[place] = Decision::send;
+      if (decisions_[place] != Decision::send) continue;
+      // The members cannot have changed the TTL of a generation that began while its host was away.
+      const auto began = core::split_element(key).first_generation().hlc;
+      if (!terms_.is_unseen({began, head.stamp.origin})) doubtful_ttls_.emplace(key, place);
+    }
+    if (doubtful_ttls_.size() > doubtful_before)
+      listings_.add(core::range_beginning(core::begin_of_elements(base)), ports::Want::values);
+  }
+}
+
 void OfferJob::take_answers(core::Instant) {
   while (auto chunk = listings_.take()) take_chunk(chunk->listing);
 }
@@ -76,44 +107,70 @@ void OfferJob::take_answers(core::Instant) {
 void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     if (index_.has_passed(key, record.head)) continue;
-    keep(key, &record.head);
-    if (core::is_element(key)) continue;
+    on_held(key, record.head);
+    if (core::is_element(key)) {
+      on_element(key, record);
+      continue;
+    }
     const auto offered = removable_.find(core::key_for_users(key));
     if (offered == removable_.end() || terms_.may_decide_on(record.head)) continue;
     for (const auto place : offered->second) {
-      if (will_remove(key, record, offer_.heads[place])) keeps_[place] = true;
+      if (will_remove(key, record, offer_.heads[place])) decisions_[place] = Decision::keep;
     }
   }
   // A record that we hold but cannot read must not make the peer drop its copy. An older version
   // is no copy: we would refuse it in every repair. Without our stamp, any version may be an older
   // one, so it goes to the peer's rescue list.
   for (const auto& [key, ours, bytes] : listing.corrupt_heads) {
-    const auto offered = std::ranges::lower_bound(offer_.heads, key, {}, &merkle::KeyHead::key);
-    const bool is_older = offered != offer_.heads.end() && offered->head < ours.head;
-    if (!is_older) keep(key, nullptr);
+    for (const auto place : offered_at(key)) {
+      if (offer_.heads[place].head >= ours.head) decisions_[place] = Decision::send;
+    }
   }
 }
 
-// Lets the peer keep its record, unless ours is older. Null: our version is unknown.
-void OfferJob::keep(core::BytesView key, const core::RecordHead* ours) {
-  const auto offered = std::ranges::equal_range(offer_.heads, key, {}, &merkle::KeyHead::key);
-  for (auto at = offered.begin(); at != offered.end(); ++at) {
-    if (ours != nullptr && *ours < at->head) continue;
-    const auto place = static_cast<std::size_t>(at - offer_.heads.begin());
-    keeps_[place] = true;
-    if (ours == nullptr) unreadable_.push_back(static_cast<std::uint32_t>(place));
+std::ranges::iota_view<std::size_t, std::size_t> OfferJob::offered_at(core::BytesView key) const {
+  const auto found = std::ranges::equal_range(offer_.heads, key, {}, &merkle::KeyHead::key);
+  const auto first = static_cast<std::size_t>(found.begin() - offer_.heads.begin());
+  return std::views::iota(first, first + found.size());
+}
+
+// Our tree has this record.
+void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
+  for (const auto place : offered_at(key)) {
+    const auto& theirs = offer_.heads[place].head;
+    // With two TTL records, the later one wins as usual. They are listed before the elements.
+    doubtful_ttls_.erase(offer_.heads[place].key);
+    if (ours >= theirs) {
+      decisions_[place] = Decision::keep;
+      continue;
+    }
+    // Neither a dead record nor an amendment of our version can bring back a deleted value.
+    const bool revives_nothing = index_.has_passed(key, theirs) || ours.stamp == theirs.stamp;
+    if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[place] = Decision::send;
   }
+}
+
+// If the members have held data without a TTL record, they may have purged a later PERSIST.
+void OfferJob::on_element(core::BytesView key, const core::Record& ours) {
+  if (doubtful_ttls_.empty() || terms_.is_unseen(ours.head.stamp)) return;
+  const auto generation = generation_of(key, ours);
+  if (!generation || !core::holds(core::Guard::purged_persist)) return;
+  const auto refuse = [this](const core::Bytes& ttl_key) {
+    const auto ttl = doubtful_ttls_.find(ttl_key);
+    if (ttl != doubtful_ttls_.end()) decisions_[ttl->second] = Decision::leave;
+  };
+  const auto element = core::split_element(key);
+  refuse(core::encode_key_ttl(element.base, *generation));
+  if (element.is_share && element.kind == core::Kind::field)
+    refuse(core::encode_field_ttl(element.element, element.first_generation()));
 }
 
 OfferReply OfferJob::take_reply() {
   OfferReply reply{.session = offer_.session, .request = offer_.request};
-  for (std::size_t place = 0; place < keeps_.size(); ++place) {
-    if (!keeps_[place]) reply.leave.push_back(static_cast<std::uint32_t>(place));
+  for (std::uint32_t place = 0; place < decisions_.size(); ++place) {
+    if (decisions_[place] == Decision::leave) reply.leave.push_back(place);
+    if (decisions_[place] == Decision::send) reply.requested.push_back(place);
   }
-  std::ranges::sort(unreadable_);
-  const auto repeated = std::ranges::unique(unreadable_);
-  unreadable_.erase(repeated.begin(), repeated.end());
-  reply.unreadable = std::move(unreadable_);
   return reply;
 }
 

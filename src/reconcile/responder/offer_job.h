@@ -1,14 +1,21 @@
 #pragma once
-// Serves one Offer from a peer that is behind. This node is current, and decides which of the
-// offered records the peer must remove from its tree. Records excluded from our tree count as
-// absent, because every member knows that they were deleted. An element or sibling is kept if a
-// record above the horizon removed it here, since the peer will receive that record and has nothing
-// to rescue.
+// Serves one Offer from a peer that is behind. This node is current, and decides for each offered
+// record:
+//
+//   keep    we hold it or a newer version, or a record above the horizon that will remove it
+//   send    no member has seen it, or it is a delete of a host that was absent
+//   (stability/README.md,
+//           "Hosts that return"); or our copy is corrupt
+//   leave   anything else: the members have deleted it, or may have
+//
+// Records excluded from our tree count as absent, because every member knows that they were
+// deleted.
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <ranges>
 #include <vector>
 
 #include "core/result.h"
@@ -31,16 +38,24 @@ class OfferJob {
   OfferReply take_reply();
 
  private:
+  enum class Decision : std::uint8_t { leave, keep, send };
+
   void take_chunk(const ports::Listing& listing);
-  void keep(core::BytesView key, const core::RecordHead* ours);
+  void on_held(core::BytesView key, const core::RecordHead& ours);
+  void on_element(core::BytesView key, const core::Record& ours);
+  void decide_on_ttl_records();
+  // The indexes of the offered heads with this key.
+  std::ranges::iota_view<std::size_t, std::size_t> offered_at(core::BytesView key) const;
 
   const merkle::Index& index_;
   Offer offer_;
   stability::RepairTerms terms_;
   // The indexes of the offered elements and siblings, by base key.
   std::map<core::Bytes, std::vector<std::size_t>, std::less<>> removable_;
-  std::vector<bool> keeps_;                // For each head: whether it stays in the peer's tree.
-  std::vector<std::uint32_t> unreadable_;  // Indexes of heads.
+  // The indexes of the offered TTL records that would shorten the life of data which we may hold
+  // without a TTL, by key.
+  std::map<core::Bytes, std::size_t, std::less<>> doubtful_ttls_;
+  std::vector<Decision> decisions_;  // For each head.
   Listings listings_;
 };
 

@@ -89,6 +89,8 @@ void PullJob::take_chunk(Listings::Chunk chunk) {
 
 bool PullJob::may_give(core::BytesView key, const core::RecordHead& head) const {
   if (pull_.deletes_only && !head.tombstone) return false;
+  // A peer that is behind asks for a passed record if one of its own has lost to it.
+  if (terms_.are_we_current && !terms_.is_peer_current) return true;
   return terms_.may_give(head) && !index_.has_passed(key, head);
 }
 

@@ -89,6 +89,10 @@ std::vector<const core::Record*> siblings_at(const RecordTable& records,
   return siblings;
 }
 
+bool is_running_ttl(core::BytesView key, const core::RecordHead& head, core::Hlc horizon) {
+  return core::is_ttl_record(key) && !head.tombstone && head.expiry_ms > horizon.ms();
+}
+
 bool is_ordinary(const ports::KeyedRecord& one) {
   return !stability::is_replacement(one.key, one.record.head);
 }
@@ -440,6 +444,13 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       !storage_.index.has_passed(ender, stored.record.head)) {
     return;
   }
+  // The next session pushes a delete that was made during an absence. The same goes for a TTL,
+  // unless the members hold older data of its generation: they may have purged a later PERSIST.
+  const auto& history = storage_.stability.membership_history();
+  const bool may_be_outdated = core::is_element(ender) &&
+                               !history.is_unseen(incoming.record.head.stamp) &&
+                               core::holds(core::Guard::purged_persist);
+  if (history.is_of_absent(stored.record.head.made()) && !may_be_outdated) return;
   if (stored.bytes_left_out > 0) {
     work.lacks.keys.insert(ender);
     return work.records.push_back(incoming);
@@ -550,7 +561,10 @@ void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadR
   // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
       storage_.max_ttl.find(key) != nullptr && !record.head.is_live(clock_.hlc().ms());
-  const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
+  // A returning host brings the TTL records that its unseen elements need.
+  const bool may_be_brought = storage_.stability.is_join_open() &&
+                              is_running_ttl(key, record.head, storage_.stability.horizon());
+  const bool is_gain = !may_have_aged && !may_be_brought && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
   if (is_gain && work.merged.taken > taken_before) ++work.gained;
@@ -571,6 +585,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
                            storage_.index.has_passed(of_users, newest.record.head);
     if (is_hidden) work.merged.passed_winners.emplace(of_users);
     if (!is_hidden || !is_peer_authoritative(work)) return;
+    if (storage_.stability.membership_history().is_of_absent(newest.record.head.made())) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
     } else {
@@ -692,7 +707,21 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
     return stability::takes_rumour(stability.horizon(), head.stamp.hlc, amends_ours,
                                    (amends_ours || is_covered(head.stamp)) && is_change_covered);
   }
+  if (is_requested(*work.terms, incoming)) return true;
   return terms_now(*work.terms).may_take(head, amends_ours);
+}
+
+// Whether this node may have asked a returning host for this record: see reconcile::OfferJob.
+bool Merger::is_requested(const stability::RepairTerms& terms,
+                          const ports::KeyedRecord& incoming) const {
+  const auto& stability = storage_.stability;
+  if (!terms.are_we_current || terms.horizon != stability.horizon()) return false;
+  const auto& head = incoming.record.head;
+  const auto& judged = core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
+  const auto& history = stability.membership_history();
+  if (history.is_unseen(judged)) return true;
+  if (storage_.index.has_passed(incoming.key, head)) return history.is_of_absent(head.made());
+  return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
 }
 
 // The horizon has passed the record that this one amends, but its writer had not heard of that.
@@ -733,6 +762,11 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
                       const ports::ReadResult& stored) const {
   const bool is_below = head.made().hlc <= storage_.stability.horizon();
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
+  // A delete may have been purged here before a returning host brought the value that it beats.
+  const auto& stability = storage_.stability;
+  if (head.tombstone && stability.may_arrive_late(stored.record.head.stamp) &&
+      stability.membership_history().is_of_absent(stored.record.head.stamp))
+    return false;
   if (!amends(head, stored)) return !storage_.stability.may_arrive_late(head.made());
   const auto& made = head.made();
   return terms_now(*work.terms).is_peer_current && head.kind != core::ChangeKind::ttl_limit &&

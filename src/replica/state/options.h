@@ -78,14 +78,15 @@ struct Persisted {
   core::NodeId former_origin{};  // The previous id of this store; zero: it had none.
   MetadataFilter metadata_filter{};
   bool needs_sweeps = false;
-  core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
-  core::Bytes delivered{};          // See Meta::delivered.
-  core::Bytes heard{};              // See Meta::heard.
-  core::Bytes run_gaps{};           // See Meta::run_gaps.
-  core::Hlc last_write{};           // See Meta::last_write.
-  core::NodeId handed_over_to{};    // See Meta::handed_over.
-  core::Bytes ledger{};             // See Meta::history.
-  core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
+  core::BySpace max_ttl_seconds{};           // See Meta::max_ttl.
+  core::Bytes delivered{};                   // See Meta::delivered.
+  core::Bytes heard{};                       // See Meta::heard.
+  std::vector<core::Stamp> stored_writes{};  // See StoredWrites.
+  core::Bytes run_gaps{};                    // See Meta::run_gaps.
+  core::Hlc last_write{};                    // See Meta::last_write.
+  core::NodeId handed_over_to{};             // See Meta::handed_over.
+  core::Bytes ledger{};                      // See Meta::history.
+  core::Hlc clock_confirmed{};               // See Clock::confirmed_at.
   // This start has taken the store back to a member's time. The node then starts as confirmed, or
   // it would again follow any member that is still ahead.
   bool was_clock_set_back = false;

@@ -59,6 +59,7 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       siblings_{persisted.siblings},
       metadata_filter_{persisted.metadata_filter},
       dead_{persisted},
+      stored_writes_{persisted.stored_writes},
       live_{persisted.live_records},
       live_saved_{persisted.live_records},
       expiring_{persisted.purgeable.expiring},
@@ -406,6 +407,7 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   changed_.push_back(&entry);
   if (change.kind == ports::Change::Kind::loser) return;
   dead_.on_change(change);
+  stored_writes_.on_change(change);
   use.batch = open_batch_;
   use.place = static_cast<std::uint32_t>(changed_.size() - 1);
   // New records of peers take only free room in the cache: a repair would evict all that clients
@@ -441,6 +443,7 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
   note_change(entry, write);
   batch_.bytes += key.size() + after.value.size() + core::record_header_bytes_max;
 
+  if (!is_ours) stored_writes_.on_context(after.context);
   recorder_.on_written(key, entry.stored, after.head);
   // A share that arrives when it is taken already will be purged without ever leaving a row.
   if (is_new && after.head.is_reset())
@@ -548,6 +551,7 @@ ports::Batch RecordTable::take_batch(std::uint64_t batch) {
     if (!change.before) stored_keys_.add(changed_[at]->hash);
   }
   recorder_.end_batch(batch_);
+  stored_writes_.end_batch(batch_);
   save_live_records();
   batch_.leaves_dropped = index_.take_outdated();
   auto taken = std::exchange(batch_, {});

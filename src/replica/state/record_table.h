@@ -23,6 +23,7 @@
 #include "replica/state/key_watches.h"
 #include "replica/state/options.h"
 #include "replica/state/sibling_places.h"
+#include "replica/state/stored_writes.h"
 
 namespace starling::replica {
 
@@ -103,6 +104,7 @@ class RecordTable {
   const MetadataFilter& metadata_filter() const { return metadata_filter_; }
   DeadRecords& dead() { return dead_; }
   const DeadRecords& dead() const { return dead_; }
+  StoredWrites& stored_writes() { return stored_writes_; }
   KeyWatches& client_watches() { return client_watches_; }
   StoredKeys& stored_keys() { return stored_keys_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
@@ -255,6 +257,7 @@ class RecordTable {
   SiblingPlaces siblings_;          // With all changes so far.
   MetadataFilter metadata_filter_;  // Likewise.
   DeadRecords dead_;
+  StoredWrites stored_writes_;
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;

@@ -86,9 +86,13 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     const auto share = split.is_share ? types::share_in(split, dead) : std::nullopt;
     const auto written = share ? share->added.last() : stamp.hlc;
     auto ttl = record_at(ender);
-    // The members may have prolonged a TTL that has ended on a node which was away.
-    const bool is_unheard =
-        !stability.is_current() && !stability.membership_history().covers(stamp.origin, written);
+    // The members may have prolonged a TTL that has ended on a node which was away, unless its
+    // generation began there.
+    const auto& history = stability.membership_history();
+    const auto began = types::split_value(split, dead.value).generation.id.hlc;
+    const bool is_unheard = !stability.is_current() &&
+                            !history.was_received({written, stamp.origin}) &&
+                            !history.is_unseen({began, stamp.origin});
     const bool is_late = written >= types::End::of(ttl.head).final_at;
     const auto value = share ? split.first_generation() : core::Stamp{};
     const bool is_withdrawn = value.origin && ttl.head.expiry_ms == types::end_if_withdrawn(value);

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/guards.h"
 #include "core/limits.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
@@ -210,23 +211,33 @@ void KeySweep::remove_some() {
     from = remove_marks(from);
     if (!from.empty()) return;
   }
-  std::vector<std::pair<core::Bytes, bool>> dead;
+  std::vector<std::pair<core::Bytes, core::Stamp>> dead;
   from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
     if (collection_.ended_by(row)) {
-      dead.emplace_back(row.key, row.stamp <= entry_.floor && !core::is_share(row.key));
+      dead.emplace_back(row.key, row.stamp);
     } else {
       progress_.dead_weight_left += look_at_kept(row);
     }
   });
-  for (const auto& [key, is_deleted] : dead) {
-    collection_.journal_if_dead(key);
-    is_deleted ? collection_.remove_deleted(key) : transaction_.remove(key, {});
-  }
+  for (const auto& [key, stamp] : dead) remove_dead(key, stamp);
   if (!from.empty()) return;
   entry_.sweep.finish_removal();
   entry_.dead_weight -= std::min(entry_.dead_weight, progress_.dead_weight_before);
   entry_.dead_weight += progress_.dead_weight_left;
   entry_.tidy();
+}
+
+void KeySweep::remove_dead(const core::Bytes& key, const core::Stamp& stamp) {
+  collection_.journal_if_dead(key);
+  if (core::is_share(key)) return transaction_.remove(key, {});
+  if (stamp <= entry_.floor) return collection_.remove_deleted(key);
+  // The element has expired. If it was written during an absence, the members may still hold an
+  // older one that it has replaced, or that was deleted before it was written.
+  const auto& history = collection_.storage_.stability.membership_history();
+  const bool is_unsent = history.is_of_absent(stamp) && !history.was_received(stamp);
+  if (is_unsent && core::holds(core::Guard::unseen_element_ends))
+    return collection_.replace_by_tombstone(key);
+  transaction_.remove(key, {});
 }
 
 // Removes the marks in the next part that have no records before them any more.

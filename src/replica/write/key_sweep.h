@@ -45,6 +45,7 @@ class KeySweep {
   void clear_some_marked();
   void count_some();
   void remove_some();
+  void remove_dead(const core::Bytes& key, const core::Stamp& stamp);
   std::uint64_t look_at_kept(const types::Row& row);
   core::Bytes remove_marks(const core::Bytes& from);
   std::size_t remove_index_entries(const core::Range& range);

@@ -111,8 +111,9 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
   if (core::is_share(key) && former_deliveries_.contains(made) &&
       former_deliveries_.has_witness(made, history))
     return false;
-  return stability::is_unsent(made, history.covers(made.origin, made.hlc),
-                              {stability_.acknowledged(), former_id_});
+  const bool is_covered = history.covers(made.origin, made.hlc);
+  if (!is_covered && history.was_received(made)) return false;
+  return stability::is_unsent(made, is_covered, {stability_.acknowledged(), former_id_});
 }
 
 void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head,
@@ -140,19 +141,21 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
-  // The members may have let this record expire because they missed a PERSIST. That is a tombstone,
-  // which does not reach the list, so the data carries the mark. Repair pins the TTL records before
-  // it calls this function.
-  const auto is_unsent_persist = [&](const core::Bytes& ttl_key) {
+  // The members may have let this record expire because they missed a change of its TTL. A PERSIST
+  // is a tombstone, and an unseen TTL is merged, so neither reaches the list. The data carries the
+  // mark instead. Repair pins the TTL records before it calls this function.
+  const auto is_unsent_ttl = [&](const core::Bytes& ttl_key) {
     if (!records_.is_pinned(ttl_key)) return false;
     const auto& found = records_.pinned(ttl_key);
     const auto& ttl = found.record.head;
-    return found.presence == ports::Presence::found && ttl.kind != core::ChangeKind::creation &&
-           ttl.tombstone && is_unsent(key, {.stamp = ttl.stamp});
+    if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
+      return false;
+    if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
+    return stability_.membership_history().is_unseen(ttl.stamp);
   };
   const bool is_unsent_write = is_unsent(key, head);
   const bool is_marked =
-      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_persist);
+      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
   const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
   if (is_unsent_write && core::space_of(key) != core::documents) {
     for (const auto& stamp : {head.stamp, head.made()}) {
@@ -182,7 +185,10 @@ void LocalWriter::save_heard() {
 void LocalWriter::maintain_heard() {
   const auto now = clock_.instant();
   if (storage_.is_loaded() && !std::exchange(knows_stored_writers_, true)) {
-    for (const auto& [origin, hlc] : storage_.origins.all()) heard_.on_stored({hlc, origin});
+    for (const auto& [origin, hlc] : storage_.origins.all()) {
+      heard_.on_stored({hlc, origin});
+      records_.stored_writes().on_loaded({hlc, origin});
+    }
   }
   if (now >= save_heard_at_ && storage_.lifecycle() != Lifecycle::stopping) save_heard();
   if (now < drop_dots_at_) return;

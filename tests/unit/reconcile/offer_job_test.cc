@@ -43,6 +43,74 @@ TEST_CASE("records that we lack or hold in an older version leave the peer's tre
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{1, 3, 4});
 }
 
+// Node 9 was removed as absent, and no member has stored a write of it after `newest`.
+struct Return {
+  static constexpr core::NodeId absent{9};
+  static constexpr core::Hlc newest{1000};
+  static constexpr core::Stamp seen{{900}, absent};
+  static constexpr core::Stamp unseen{{1100}, absent};
+  static constexpr std::uint64_t far_ms = 2 * testing::loaded_until_ms;
+
+  Filled ours{3};
+  stability::MembershipHistory history;
+  core::Bytes base = numbered_key(50);
+
+  explicit Return(stability::RemovalReason reason = stability::RemovalReason::absent) {
+    history.add({.id = absent, .until = {10}, .reason = reason, .newest = newest});
+  }
+  void hold_field(const core::Stamp& generation, const core::Stamp& stamp) {
+    core::Record field{{.stamp = stamp}};
+    core::append_generation(field.value, {generation});
+    ours.side.store[core::encode_element(base, core::Kind::field, "old")] = field;
+  }
+  OfferReply answer(std::vector<merkle::KeyHead> heads) {
+    auto terms = above_all;
+    terms.history = &history;
+    OfferJob job{ours.index(), {.heads = std::move(heads)}, terms};
+    testing::serve(job, ours.side, noon);
+    return job.take_reply();
+  }
+};
+using Indexes = std::vector<std::uint32_t>;
+
+TEST_CASE("a record that no member has seen is requested, and one that they have seen leaves") {
+  const std::vector<merkle::KeyHead> heads{{numbered_key(50), {.stamp = Return::seen}},
+                                           {numbered_key(51), {.stamp = Return::unseen}}};
+  const auto reply = Return{}.answer(heads);
+  CHECK(reply.leave == Indexes{0});
+  CHECK(reply.requested == Indexes{1});
+  CHECK(Return{stability::RemovalReason::forgotten}.answer(heads).leave == Indexes{0, 1});
+}
+
+TEST_CASE_FIXTURE(Return, "an offline PERSIST does not bring back a value that the members lack") {
+  core::RecordHead head{.stamp = seen};
+  head.amend(core::ChangeKind::ttl_change, unseen);
+  CHECK(answer({{base, head}}).leave == Indexes{0});
+}
+
+TEST_CASE_FIXTURE(Return,
+                  "an unseen TTL leaves if we hold older data of its generation without one") {
+  const core::Stamp generation{{500}, {}};
+  const merkle::KeyHead ttl{core::encode_key_ttl(base, generation),
+                            {.stamp = unseen, .expiry_ms = far_ms}};
+  hold_field({{400}, {}}, seen);
+  CHECK(answer({ttl}).requested == Indexes{0});
+  hold_field(generation, unseen);
+  CHECK(answer({ttl}).requested == Indexes{0});
+  hold_field(generation, seen);
+  CHECK(answer({ttl}).leave == Indexes{0});
+}
+
+TEST_CASE_FIXTURE(Return,
+                  "an unseen element is requested with its TTL record, however old that is") {
+  const merkle::KeyHead ttl{core::encode_key_ttl(base, {{500}, {}}),
+                            {.stamp = seen, .expiry_ms = far_ms}};
+  const merkle::KeyHead field{core::encode_element(base, core::Kind::field, "new"),
+                              {.stamp = unseen}};
+  CHECK(answer({ttl}).leave == Indexes{0});
+  CHECK(answer({ttl, field}).requested == Indexes{0, 1});
+}
+
 TEST_CASE("records above the horizon always stay") {
   const Filled ours{3};
   const merkle::KeyHead at{numbered_key(50), testing::tombstone(1000, 1).head};

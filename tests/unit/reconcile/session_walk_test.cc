@@ -102,9 +102,9 @@ TEST_CASE("a node that is behind pushes an old record only if the peer cannot re
   REQUIRE(one.hear(differ(true)));
   one.answer_list({one.ours.item(numbered_key(1)), one.ours.item(numbered_key(2))});
   const auto offer = sent<Offer>(one.effects).at(0);
-  CHECK_FALSE(one.hear(OfferReply{.request = offer.request, .unreadable = {1}}));
+  CHECK_FALSE(one.hear(OfferReply{.request = offer.request, .requested = {1}}));
   one.effects.clear();
-  REQUIRE(one.hear(OfferReply{.request = offer.request, .unreadable = {0}}));
+  REQUIRE(one.hear(OfferReply{.request = offer.request, .requested = {0}}));
   const auto fetch = only<Fetch>(one.effects).at(0);
   CHECK(fetch.keys == std::vector{numbered_key(0)});
   auto records = one.ours.side.fetch(fetch.keys);

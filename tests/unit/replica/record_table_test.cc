@@ -55,6 +55,25 @@ TEST_CASE_FIXTURE(Fixture, "a turn sees its own changes, the index only written 
   CHECK(table.live_records()[0] == 1);
 }
 
+TEST_CASE_FIXTURE(Fixture,
+                  "a peer's write is remembered after a restart, although it was replaced") {
+  const auto theirs = stamped(10, "a", 7);
+  merge_in(theirs);
+  write(1);
+  CHECK(store.tables.empty());  // The record itself is found at startup.
+  write_local(stamped(20, "b", 8));
+  write(2);
+  const StoredWrites restarted{StoredWrites::read(testing::FakeSnapshot{store}).value()};
+  CHECK(restarted.newest({7}) == theirs.head.stamp.hlc);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a write that a peer's record has replaced counts as stored") {
+  auto theirs = stamped(20, "b", 8);
+  theirs.context = {{core::Hlc::from_ms(10), {7}}};
+  merge_in(theirs);
+  CHECK(table.stored_writes().newest({7}) == core::Hlc::from_ms(10));
+}
+
 TEST_CASE_FIXTURE(Fixture, "merging keeps the larger record and returns the outcome") {
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::taken);
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::known);

@@ -1,0 +1,84 @@
+#include "replica/state/stored_writes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/little_endian.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+namespace {
+
+// In Table::audit, this letter and an id lead to a timestamp.
+constexpr core::BytesView stored_write_prefix = "w";
+
+}
+
+core::Result<std::vector<core::Stamp>> StoredWrites::read(const ports::Snapshot& store) {
+  std::vector<core::Stamp> saved;
+  const auto walked = store.walk(
+      ports::Table::audit, stored_write_prefix, [&](core::BytesView key, core::BytesView value) {
+        if (!key.starts_with(stored_write_prefix)) return false;
+        const core::NodeId origin{core::from_little_endian(key.substr(1, 8))};
+        saved.push_back({{core::from_little_endian(value.substr(0, 8))}, origin});
+        return true;
+      });
+  if (!walked) return std::unexpected(walked.error());
+  return saved;
+}
+
+StoredWrites::StoredWrites(const std::vector<core::Stamp>& saved) {
+  for (const auto& write : saved) {
+    if (auto* const writer = raise(write)) writer->saved = write.hlc;
+  }
+}
+
+StoredWrites::Writer* StoredWrites::raise(const core::Stamp& write) {
+  if (!write.origin) return nullptr;
+  if (writers_.size() >= limits::heard_writers_max && !writers_.contains(write.origin))
+    return nullptr;
+  auto& writer = writers_[write.origin];
+  writer.newest = std::max(writer.newest, write.hlc);
+  return &writer;
+}
+
+void StoredWrites::save(const core::Stamp& write) {
+  const auto* const writer = raise(write);
+  if (writer != nullptr && write.hlc > writer->saved) unsaved_.insert(write.origin);
+}
+
+void StoredWrites::on_loaded(const core::Stamp& write) { raise(write); }
+
+void StoredWrites::on_change(const ports::Change& change) {
+  if (change.is_derived() || change.kind == ports::Change::Kind::loser) return;
+  // Merging a tombstone twice does no harm. And a full disk accepts deletes while it refuses
+  // earlier values, which would then seem to have arrived.
+  if (change.is_write() && !change.after.tombstone) raise(change.after.stamp);
+  if (!change.before) return;
+  const auto& gone = change.before->stamp;
+  // A later record of the same origin stands in for it at the next startup.
+  if (!change.is_write() || change.after.stamp.origin != gone.origin) save(gone);
+}
+
+void StoredWrites::on_context(const core::Context& context) {
+  for (const auto& replaced : context) {
+    if (replaced.hlc > newest(replaced.origin)) save(replaced);
+  }
+}
+
+void StoredWrites::end_batch(ports::Batch& batch) {
+  for (const auto origin : std::exchange(unsaved_, {})) {
+    auto& writer = writers_.at(origin);
+    writer.saved = writer.newest;
+    batch.tables.push_back({ports::Table::audit,
+                            core::Bytes{stored_write_prefix} + core::little_endian(origin.value),
+                            core::little_endian(writer.saved.value)});
+  }
+}
+
+core::Hlc StoredWrites::newest(core::NodeId origin) const {
+  const auto found = writers_.find(origin);
+  return found == writers_.end() ? core::Hlc{} : found->second.newest;
+}
+
+}
