@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <format>
+#include <set>
 
+#include "core/key.h"
 #include "types/stub.h"
 
 namespace starling::sim {
@@ -32,11 +34,24 @@ std::optional<std::string> what_differs(const node::Status& one, const node::Sta
   return std::nullopt;
 }
 
-// A repair sends an expired string without its value, so only some hosts may have that value.
-Contents comparable(Contents contents, core::Hlc horizon, core::Hlc now) {
+// The keys whose expired value some host has dropped, or has never received.
+std::set<core::Bytes> stubbed_keys(const std::vector<HostState>& all, core::Hlc now) {
+  std::set<core::Bytes> keys;
+  for (const auto& one : all) {
+    for (const auto& [key, record] : one.contents) {
+      const bool may_be_stub = core::is_element(key) || record.head.is_expired(now.ms());
+      if (may_be_stub && types::is_stub(key, record)) keys.insert(key);
+    }
+  }
+  return keys;
+}
+
+Contents comparable(Contents contents, core::Hlc horizon, const std::set<core::Bytes>& stubbed) {
   std::erase_if(contents,
                 [&](const auto& entry) { return has_passed(horizon, entry.second.head); });
-  for (auto& [key, record] : contents) types::stub_if_expired(key, record, now.ms());
+  for (auto& [key, record] : contents) {
+    if (stubbed.contains(key)) record.value = {};
+  }
   return contents;
 }
 
@@ -58,9 +73,10 @@ std::optional<std::string> what_differs(const std::vector<HostState>& all, std::
   if (auto difference = what_differs(statuses, members, apart)) return difference;
   const auto horizon = statuses.front().horizon;
   const auto now = std::ranges::min_element(statuses, {}, &node::Status::hlc)->hlc;
-  const auto expected = comparable(all.front().contents, horizon, now);
+  const auto stubbed = stubbed_keys(all, now);
+  const auto expected = comparable(all.front().contents, horizon, stubbed);
   for (const auto& [status, contents] : all) {
-    if (comparable(contents, horizon, now) != expected)
+    if (comparable(contents, horizon, stubbed) != expected)
       return status.name + " holds different records";
   }
   return std::nullopt;

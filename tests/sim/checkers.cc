@@ -87,8 +87,9 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
   if (types::is_stub(key, record)) {
     const bool was_written = std::ranges::any_of(history.writes(), [&](const Write& write) {
       return write.intent.key == key && write.rank && write.rank->stamp == record.head.stamp &&
-             write.fate != Fate::refused && record.head.kind != core::ChangeKind::ttl_change &&
-             merkle::value_hash(value_of(write.id)) == record.head.value_hash;
+             write.fate != Fate::refused &&
+             merkle::value_hash(value_of(write.id, write.intent.is_padded)) ==
+                 record.head.value_hash;
     });
     if (was_written) return std::nullopt;
   }
@@ -169,6 +170,19 @@ Violations check_kept(const Contents& before, const Contents& after,
   return violations;
 }
 
+Violations check_stubs(std::size_t host, const ports::Batch& changes, core::Hlc now) {
+  Violations violations;
+  for (const auto& change : changes.records.writes()) {
+    // Only its generation tells when an element expires. TypeBook notices a missing value.
+    if (core::is_element(change.key) || change.after.is_expired(now.ms())) continue;
+    if (!types::is_stub(change.key, change.record())) continue;
+    violations.push_back(
+        {always::no_live_record_dropped,
+         std::format("host {} stores a stub of {}", host, text_of_key(change.key))});
+  }
+  return violations;
+}
+
 Violations check_counts(const node::Status& status, const Contents& contents) {
   core::BySpace held{};
   for (const auto& [key, record] : contents) {
@@ -243,12 +257,13 @@ Violations check_roots(const merkle::DigestKey& key, const std::vector<View>& vi
   return violations;
 }
 
-Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRecord> given) {
+Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRecord> given,
+                       const std::set<core::NodeId>& absent) {
   if (giver.is_current) return {};
   const auto below = std::ranges::find_if(given, [&](const auto& one) {
     return one.record.head.stamp.hlc <= giver.horizon &&
            (one.record.head.tombstone || !one.record.value.empty()) &&
-           !one.record.head.is_amended();
+           !one.record.head.is_amended() && !absent.contains(one.record.head.stamp.origin);
   });
   if (below == given.end()) return {};
   return {{"a host behind sends nothing old",

@@ -60,7 +60,12 @@ bool is_settled(const View& view);
 
 // A host that is behind must not send records at or below the horizon. `given`: the records of one
 // message in a repair.
-Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRecord> given);
+// That does not apply to the writes of ids that were removed as `absent`: the members judge these.
+Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRecord> given,
+                       const std::set<core::NodeId>& absent = {});
+
+// A string is stored without its value only after it has expired.
+Violations check_stubs(std::size_t host, const ports::Batch& changes, core::Hlc now);
 // The records with values that a frame carries in a repair.
 std::span<const ports::KeyedRecord> given_records(const node::Frame& frame);
 

@@ -1,6 +1,8 @@
 #include "sim/clients.h"
 
+#include <algorithm>
 #include <chrono>
+#include <format>
 #include <iterator>
 #include <memory>
 #include <utility>
@@ -18,6 +20,7 @@ Clients::Clients(Timeline& timeline, const Plan& plan, core::Prng prng, Callback
     for (std::size_t i = 0; i < knobs_.clients_per_host; ++i) {
       clients_.push_back({{clients_.size() + 1}, host});
     }
+    if (knobs_.sessions) clients_.push_back({{clients_.size() + 1}, host, true});
   }
 }
 
@@ -26,14 +29,17 @@ void Clients::start() {
 }
 
 void Clients::act_later(std::size_t client) {
-  const auto longest = static_cast<std::uint64_t>(2 * knobs_.think_time.count());
+  const auto think_time =
+      clients_[client].has_sessions ? knobs_.sessions->think_time : knobs_.think_time;
+  const auto longest = static_cast<std::uint64_t>(2 * think_time.count());
   const core::Duration pause{static_cast<std::int64_t>(prng_.below(longest))};
   timeline_.after(pause, [this, client] { act(client); });
 }
 
 void Clients::act(std::size_t client) {
   if (is_stopped_) return;
-  if (!up_[clients_[client].host] || timeline_.time() < rests_until_) return act_later(client);
+  if (!up_[clients_[client].host] || are_resting()) return act_later(client);
+  if (clients_[client].has_sessions) return use_session(client);
   const auto dice = prng_.below(100);
   if (prng_.chance(knobs_.erases_per_100, 100)) return erase(client);
   if (dice < 62) return set(client, 1);
@@ -45,14 +51,34 @@ void Clients::act(std::size_t client) {
   leave(client);
 }
 
+// Creates a session, or renews, ends or reads a recent one.
+void Clients::use_session(std::size_t client) {
+  const auto dice = prng_.below(100);
+  if (dice < 75) {
+    ++sessions_;
+    return set(client, 1);
+  }
+  if (dice < 90) return amend(client);
+  dice < 95 ? erase(client) : get(client);
+}
+
 // From a moment to longer than the run.
-std::uint64_t Clients::some_ttl_ms() {
+std::uint64_t Clients::some_ttl_ms(std::size_t client) {
+  // Few sessions last, so that the live ones fit on a small disk.
+  if (clients_[client].has_sessions)
+    return 500 + prng_.below(prng_.chance(1, 100) ? 86'400'000 : 2'000);
   if (!prng_.chance(knobs_.expiring_per_100, 100)) return 0;
   const std::uint64_t longest[] = {50, 2'000, 20'000, 3'600'000};
   return 1 + prng_.below(longest[prng_.below(4)]);
 }
 
-core::Bytes Clients::some_key() {
+core::Bytes Clients::some_key(std::size_t client) {
+  if (clients_[client].has_sessions) {
+    const auto age = prng_.chance(2, 3) ? 0 : std::min(sessions_, prng_.below(30));
+    auto name = std::format("session-{}", sessions_ - age);
+    name.resize(std::max(name.size(), knobs_.sessions->key_bytes), '.');
+    return core::encode_key(name);
+  }
   // Half of all calls use the same few keys, so that deletes, re-creations and new expiry times
   // collide.
   const auto keys = prng_.chance(1, 2) ? std::min<std::size_t>(knobs_.keys, 5) : knobs_.keys;
@@ -66,7 +92,8 @@ core::Bytes Clients::some_key() {
 std::uint64_t Clients::begin_value(const Intent& intent) {
   for (;;) {
     const auto write = history_.begin(intent);
-    if (value_of(write).size() <= knobs_.value_bytes_max) return write;
+    const auto bytes_max = intent.is_padded ? 200 : knobs_.value_bytes_max;
+    if (value_of(write).size() <= bytes_max) return write;
     history_.refused(write);
   }
 }
@@ -86,17 +113,19 @@ void Clients::set(std::size_t client, std::size_t keys) {
   call.ack = some_level();
   Call record{client, clients_[client].host, {}, {}};
   std::vector<Put> puts;
+  const bool is_padded = clients_[client].has_sessions;
   for (std::size_t i = 0; i < keys; ++i) {
-    auto key = some_key();
-    const auto write = begin_value({.host = record.host, .key = key, .level = call.ack});
-    puts.push_back({key, write, some_ttl_ms()});
+    auto key = some_key(client);
+    const auto write =
+        begin_value({.host = record.host, .key = key, .level = call.ack, .is_padded = is_padded});
+    puts.push_back({key, write, some_ttl_ms(client)});
     record.writes.push_back(write);
     call.keys.push_back(std::move(key));
   }
-  call.body = [this, puts](node::RecordAccess& transaction) -> core::Bytes {
+  call.body = [this, puts, is_padded](node::RecordAccess& transaction) -> core::Bytes {
     for (const auto& [key, write, ttl_ms] : puts) {
       const auto expiry_ms = ttl_ms == 0 ? 0 : transaction.now_ms() + ttl_ms;
-      transaction.put(key, value_of(write), expiry_ms);
+      transaction.put(key, value_of(write, is_padded), expiry_ms);
       history_.ran(write);
     }
     return {};
@@ -113,7 +142,7 @@ void Clients::erase(std::size_t client) {
 // Changes the TTL: a new one, none, or one that has ended already.
 void Clients::amend(std::size_t client) {
   const bool has_ended = prng_.chance(1, 10);
-  const auto ttl_ms = has_ended ? 0 : some_ttl_ms();
+  const auto ttl_ms = has_ended ? 0 : some_ttl_ms(client);
   change(client, {.is_amendment = true},
          [has_ended, ttl_ms](node::RecordAccess& transaction, const core::Bytes& key) {
            const auto expiry_ms = ttl_ms == 0 ? 0 : transaction.now_ms() + ttl_ms;
@@ -126,9 +155,9 @@ void Clients::change(std::size_t client, Intent intent, Change body) {
   call.is_write = true;
   call.ack = some_level();
   call.needs_room = !intent.is_erase;
-  auto key = some_key();
+  auto key = some_key(client);
   // With siblings it is a write of the value, which the history would not recognise.
-  while (intent.is_amendment && is_ruled(key)) key = some_key();
+  while (intent.is_amendment && is_ruled(key)) key = some_key(client);
   call.keys = {key};
   Call record{client, clients_[client].host, {}, {}};
   intent.host = record.host;
@@ -152,7 +181,7 @@ void Clients::change(std::size_t client, Intent intent, Change body) {
 void Clients::get(std::size_t client) {
   const auto host = clients_[client].host;
   node::LocalCall call;
-  const auto key = some_key();
+  const auto key = some_key(client);
   call.keys = {key};
   call.body = [key](node::RecordAccess& transaction) -> core::Bytes {
     const auto* record = transaction.get(key);
@@ -211,7 +240,7 @@ void Clients::keep_writing(const SteadyWrites& steady, std::size_t turn) {
 }
 
 void Clients::scan(std::size_t client) {
-  const auto [id, host] = clients_[client];
+  const auto [id, host, has_sessions] = clients_[client];
   callbacks_.deliver(host, node::LocalScan{remember(id, {client, host, {}, {}}), core::all_keys(),
                                            1 + prng_.below(50)});
 }

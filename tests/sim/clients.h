@@ -32,6 +32,7 @@ class Clients {
   void start();
   void stop() { is_stopped_ = true; }
   void rest_until(core::Instant time) { rests_until_ = time; }
+  bool are_resting() const { return timeline_.time() < rests_until_; }
   // The clients of this host make no further calls until it restarts.
   void stop_on(std::size_t host) { up_[host] = false; }
   // A single read that belongs to no client.
@@ -70,6 +71,7 @@ class Clients {
   struct Client {
     node::ClientId id;
     std::size_t host;
+    bool has_sessions = false;  // It uses no other keys.
   };
   struct Call {
     std::size_t client;  // clients_.size() for a read that belongs to no client.
@@ -80,6 +82,7 @@ class Clients {
 
   void act_later(std::size_t client);
   void act(std::size_t client);
+  void use_session(std::size_t client);
   void set(std::size_t client, std::size_t keys);
   void erase(std::size_t client);
   void amend(std::size_t client);
@@ -93,8 +96,8 @@ class Clients {
   // For the next call. Keeps its record until the answer.
   node::ReplyTo remember(node::ClientId client, Call record);
   std::uint64_t begin_value(const Intent& intent);
-  core::Bytes some_key();
-  std::uint64_t some_ttl_ms();
+  core::Bytes some_key(std::size_t client);
+  std::uint64_t some_ttl_ms(std::size_t client);
   node::Ack some_level();
 
   Timeline& timeline_;
@@ -107,6 +110,7 @@ class Clients {
   std::map<std::size_t, bool> up_;
   std::map<std::uint64_t, Call> calls_;  // By ticket.
   std::uint64_t tickets_ = 0;
+  std::uint64_t sessions_ = 0;  // The number of the newest one.
   std::uint64_t acknowledged_ = 0;
   std::uint64_t refused_ = 0;
   core::Instant rests_until_;

@@ -21,6 +21,23 @@ constexpr Terms all_terms[] = {
      "changes of a TTL that a node refuses, because it has increments without their value"},
     {Exemption::first_sync, "first_sync", all_profiles, "Refused writes", 25, Basis::calls,
      "calls on a host that has joined with an empty disk, and has not caught up yet"},
+    {Exemption::small_disk, "small_disk", all_profiles, "Refused writes", 2, Basis::calls,
+     "writes that a host refuses while dead records fill its small disk"},
+    {Exemption::absent_host_returns, "absent_host_returns", all_profiles, "Forgotten host", 10,
+     Basis::hosts, "new ids of hosts that the members had a reason to remove as absent"},
+    {Exemption::field_stays_expired, "field_stays_expired", all_profiles, "Extended TTL", 0.1,
+     Basis::typed_commands,
+     "elements that hosts saw expire, and stubbed or purged before they heard of a longer TTL"},
+    {Exemption::outlives_purged_delete, "outlives_purged_delete", all_profiles, "Beyond the window",
+     1, Basis::writes,
+     "records of an absent id that reach a node for the first time after it has purged a later "
+     "delete or TTL; counted for each node and each check"},
+    {Exemption::offline_change_listed, "offline_change_listed", all_profiles, "Rescued writes", 0.1,
+     Basis::writes, "TTL changes and increments of an absent id that are on a rescue list"},
+    {Exemption::interrupted_transfer, "interrupted_transfer", accident_and_overlapping,
+     "Beyond the window", 0.1, Basis::writes,
+     "records of an absent id that are listed as unsent, if a member had stored them or a later "
+     "one"},
     {Exemption::power_loss, "power_loss", all_profiles, "Power loss", 0.1, Basis::writes,
      "fast writes in the batches that a power loss took; the next read of a key on that host"},
     {Exemption::lost_disk, "lost_disk", accident_and_overlapping, "Lost disk", 1, Basis::writes,
@@ -118,12 +135,19 @@ constexpr Terms all_terms[] = {
      "a proof needs up to four repairs, each of which gets only one link's share of the line"},
 };
 
-constexpr Exemption only_beyond_window[] = {
-    Exemption::rescue_list,           Exemption::purged_before_join,
-    Exemption::ttl_of_forgotten_host, Exemption::removed_outside,
-    Exemption::confirmed_by_copy,     Exemption::deleted_meanwhile,
-    Exemption::ttl_from_outside,      Exemption::write_before_catching_up,
-    Exemption::gap_after_join,        Exemption::extended_ttl};
+constexpr Exemption only_beyond_window[] = {Exemption::rescue_list,
+                                            Exemption::purged_before_join,
+                                            Exemption::ttl_of_forgotten_host,
+                                            Exemption::removed_outside,
+                                            Exemption::confirmed_by_copy,
+                                            Exemption::deleted_meanwhile,
+                                            Exemption::ttl_from_outside,
+                                            Exemption::write_before_catching_up,
+                                            Exemption::gap_after_join,
+                                            Exemption::extended_ttl,
+                                            Exemption::outlives_purged_delete,
+                                            Exemption::offline_change_listed,
+                                            Exemption::interrupted_transfer};
 
 struct Sample {
   std::string_view name;

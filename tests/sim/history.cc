@@ -12,6 +12,7 @@ namespace starling::sim {
 namespace {
 
 constexpr char mark = '|';
+constexpr std::size_t padding_bytes = 900;
 
 // Most values are small, some are stored in blob files, and a few need several messages.
 std::size_t length_of(std::uint64_t write) {
@@ -47,17 +48,19 @@ std::string rank_text(const Rank& rank) {
   return rank.amended != core::Stamp{} ? text + " amended at " + stamp_text(rank.amended) : text;
 }
 
-core::Bytes value_of(std::uint64_t write) {
+core::Bytes value_of(std::uint64_t write, bool is_padded) {
   auto value = std::to_string(write) + mark;
   const auto filler = static_cast<char>('a' + core::mix(write) % 26);
   value.append(length_of(write), filler);
+  if (is_padded) value.append(padding_bytes, mark);
   return value;
 }
 
 std::optional<std::uint64_t> write_of(core::BytesView value) {
   std::uint64_t write = 0;
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), write);
-  if (parsed.ec != std::errc{} || value_of(write) != value) return std::nullopt;
+  if (parsed.ec != std::errc{}) return std::nullopt;
+  if (value_of(write) != value && value_of(write, true) != value) return std::nullopt;
   return write;
 }
 

@@ -55,6 +55,7 @@ struct Intent {
   bool is_erase = false;
   node::Ack level = node::Ack::fast;
   bool is_amendment = false;
+  bool is_padded = false;  // The value is that of a session.
 };
 
 enum class Fate {
@@ -76,7 +77,7 @@ struct Write {
   Excuse excuse{};                    // Why it may be missing in the end.
 };
 
-core::Bytes value_of(std::uint64_t write);
+core::Bytes value_of(std::uint64_t write, bool is_padded = false);
 // The id of the write that made this value; none if no client wrote it.
 std::optional<std::uint64_t> write_of(core::BytesView value);
 

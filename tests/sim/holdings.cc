@@ -75,18 +75,35 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   }
 }
 
+// A purged delete cannot stop a write that it had not seen. If it had, the node that made the
+// delete has stored the write before, and gets no excuse. Amending a string does not make it
+// unseen.
+Excuse Holdings::excuse_if_unseen(const Node& node, const core::Bytes& key,
+                                  const core::RecordHead& head, const core::Stamp& purged) {
+  const auto made = core::is_element(key) ? head.made() : head.stamp;
+  if (!absent_.contains(made.origin) || node.ever_stored.contains(made)) return {};
+  survivors_.insert({key, {made, purged}});
+  return Exemption::outlives_purged_delete;
+}
+
 void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
   const auto& node = nodes_[id];
   const auto version = version_of(change);
-  if (version.head.tombstone || version.head.is_reset() ||
+  if (version.head.tombstone || version.head.is_reset() || change.before == version.head ||
       !is_dead(node.newest, node.horizon, change.key, version)) {
     return;
   }
   const auto held = std::min(node.horizon, node.completeness);
   const bool is_deleted = is_dead(node.newest, {}, change.key, version);
+  auto excuse =
+      excuse_if(!is_dead(node.newest, held, change.key, version), Exemption::extended_ttl);
+  const core::Bytes base{core::key_for_users(change.key)};
+  if (!is_deleted ||
+      (node.newest.contains(base) && has_passed(node.horizon, node.newest.at(base).head))) {
+    if (const auto unseen = excuse_if_unseen(node, change.key, version.head, {})) excuse = unseen;
+  }
   add(is_deleted ? "nothing dead comes back" : "nothing expired comes back", id, change.key,
-      version.rank, {},
-      excuse_if(!is_dead(node.newest, held, change.key, version), Exemption::extended_ttl));
+      version.rank, {}, excuse);
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -126,7 +143,7 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
       core::is_element(key) && (is_dead(node.newest, node.horizon, key, element) ||
                                 std::ranges::any_of(changes.records.writes(), ends_it));
   if (has_passed(node.horizon, head)) {
-    if (has_passed(node.completeness, head)) {
+    if (has_passed(node.completeness, head) || node.may_purge_early) {
       node.purged.insert(key);
       if (node.newest.contains(key))
         node.unsynced.push_back({batch, key, node.newest.at(key), true});
@@ -199,17 +216,26 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
-    add("nothing older comes back", id, change.key, newest->second.rank,
-        " is followed by " + rank_text(version.rank));
+    const auto& [rank, may_go, later, generation] = newest->second;
+    add("nothing older comes back", id, change.key, rank,
+        " is followed by " + rank_text(version.rank),
+        has_passed(node.horizon, later) ? excuse_if_unseen(node, change.key, head, rank.stamp)
+                                        : Excuse{});
   }
   if (const auto former = node.given_up.extract(change.key)) {
     const auto& [rank, why] = former.mapped();
     if (version.rank < rank && !has_no_value) {
+      const auto unseen = why == Exemption::purged_before_join
+                              ? excuse_if_unseen(node, change.key, head, rank.stamp)
+                              : Excuse{};
       add("nothing older comes back", id, change.key, rank,
-          " is followed by " + rank_text(version.rank), why);
+          " is followed by " + rank_text(version.rank), unseen.value_or(why));
     }
   }
   newest_stamp_ = std::max(newest_stamp_, head.made().hlc);
+  node.ever_stored.insert({head.stamp, head.made()});
+  if (const auto made = head.made(); made.hlc > node.horizon)
+    node.newest_from[made.origin] = std::max(node.newest_from[made.origin], made.hlc);
   newest->second = version;
   node.purged.erase(change.key);
   node.unsynced.push_back({batch, change.key, version});
@@ -355,6 +381,7 @@ void Holdings::on_renewed(core::NodeId id, core::NodeId heir) {
   ours.is_destroyed = false;
   if (is_known) ours.acknowledged_by_copy = newest_stamp_;
   ours.given_up = theirs.given_up;
+  ours.ever_stored = theirs.ever_stored;
   ours.newest = theirs.newest;
   ours.durable = theirs.durable;
   ours.rescued = theirs.rescued;
@@ -500,6 +527,14 @@ std::map<core::Bytes, Rank> Holdings::rescued() const {
     }
   }
   return all;
+}
+
+bool Holdings::has_reached_members(const core::Stamp& made) const {
+  return std::ranges::any_of(nodes_, [&](const auto& entry) {
+    const auto found = entry.second.newest_from.find(made.origin);
+    return !absent_.contains(entry.first) && found != entry.second.newest_from.end() &&
+           found->second >= made.hlc;
+  });
 }
 
 bool Holdings::has_in_roster(core::NodeId id, core::NodeId member) const {

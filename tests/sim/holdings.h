@@ -67,6 +67,11 @@ class Holdings {
   void on_accomplice(core::NodeId node) { accomplices_.insert(node); }
   // Some node stores a sibling of this key. This book knows no more of siblings.
   void on_sibling(core::BytesView key) { with_siblings_.emplace(key); }
+  // The members have removed this id as absent. What it never sent may arrive below the horizon.
+  void on_absent(core::NodeId node) { absent_.insert(node); }
+  const std::set<core::NodeId>& absent() const { return absent_; }
+  // The node is low on disk space, so it may purge before it has caught up.
+  void on_low_disk(core::NodeId node) { nodes_[node].may_purge_early = true; }
   // The disk of the node is lost for good.
   void on_destroyed(core::NodeId node);
 
@@ -90,6 +95,15 @@ class Holdings {
   // It has yet to show that it holds all up to its horizon, and up to its join.
   bool is_behind(core::NodeId node) const;
   core::Hlc horizon_of(core::NodeId node) const;
+  // Records of absent ids that have arrived after a later delete or TTL was purged, by their keys.
+  struct Survivor {
+    core::Stamp made;
+    core::Stamp purged;  // The newest record that it has outlived; none for an ended element.
+  };
+  const std::multimap<core::Bytes, Survivor>& survivors() const { return survivors_; }
+  // Whether a node that was never removed has stored this change, or a later one of its origin,
+  // above its horizon.
+  bool has_reached_members(const core::Stamp& made) const;
   const Violations& violations() const { return violations_; }
 
  private:
@@ -119,6 +133,9 @@ class Holdings {
     std::deque<Mark> marks;
     core::NodeId twin_of;  // Set if this entry is kept under another id than the node's own.
     bool is_destroyed = false;
+    bool may_purge_early = false;
+    std::set<core::Stamp> ever_stored;
+    std::map<core::NodeId, core::Hlc> newest_from;  // By origin; only what came above the horizon.
     // Another disk has acknowledged under this id, at most up to here.
     core::Hlc acknowledged_by_copy;
     // Versions that have left `newest`, and why an older one may follow.
@@ -138,6 +155,8 @@ class Holdings {
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
+  Excuse excuse_if_unseen(const Node& node, const core::Bytes& key, const core::RecordHead& head,
+                          const core::Stamp& purged);
   void check_not_dead(core::NodeId id, const testing::Write& change);
   // A delete or TTL among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -149,6 +168,8 @@ class Holdings {
   std::map<core::NodeId, Node> nodes_;
   std::set<core::Bytes> with_siblings_;
   std::set<core::NodeId> accomplices_;
+  std::set<core::NodeId> absent_;
+  std::multimap<core::Bytes, Survivor> survivors_;
   std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.
   std::multimap<core::Bytes, std::pair<Rank, Exemption>> forgotten_;
   core::Hlc newest_stamp_;  // Of all records so far.

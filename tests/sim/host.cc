@@ -132,7 +132,7 @@ void Host::start() {
   node_options.sketch_cells = config::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
   node_options.window.keep_ms = static_cast<std::uint64_t>(knobs_.keep_deletes / 1ms);
-  if (knobs_.keep_deletes_bytes) node_options.window.bytes_max = *knobs_.keep_deletes_bytes;
+  if (const auto budget = knobs_.budget_bytes()) node_options.window.bytes_max = *budget;
   node_options.recent_records_bytes = knobs_.recent_records_bytes;
   if (knobs_.has_streams) {
     node_options.outline_records = 2;
@@ -589,6 +589,12 @@ void Host::set_room(std::optional<std::uint64_t> bytes) {
 std::uint64_t Host::room_for(std::uint64_t bytes) {
   // Without large values it must not be full.
   return std::max(bytes + disk_needs_bytes * 11 / 10, disk_needs_bytes * 5 / 2);
+}
+
+// A disk stays full until a quarter more than the reserve is free. The rest is for the node's own
+// notes and the tree.
+bool Host::can_hold(std::uint64_t record_bytes) const {
+  return !room_ || record_bytes + disk_needs_bytes * 7 / 4 <= *room_;
 }
 
 bool Host::has_room_for(const ports::Batch& changes) const {

@@ -137,6 +137,8 @@ class Host {
   void set_room(std::optional<std::uint64_t> bytes);
   // A little more than the store needs, if it holds so much.
   static std::uint64_t room_for(std::uint64_t bytes);
+  // Whether the disk would not be full with these records alone.
+  bool can_hold(std::uint64_t record_bytes) const;
   std::uint64_t bytes_used() const { return disk_.bytes() + outdated_bytes_; }
 
   // ---- keys -------------------------------------------------------------------------------------

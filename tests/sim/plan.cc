@@ -546,6 +546,82 @@ void add_steady_writes(core::Prng prng, Plan& plan) {
   }
 }
 
+// ---- dead data ----------------------------------------------------------------------------------
+
+// The sessions of a run amount to about twice a small disk, and their heads exceed the budget.
+void add_sessions(core::Prng& prng, Plan& plan) {
+  constexpr std::int64_t calls = 1'000;
+  auto& sessions = plan.knobs.sessions.emplace();
+  sessions.think_time = plan.fault_period * static_cast<std::int64_t>(plan.hosts) / calls;
+  sessions.key_bytes = prng.chance(1, 3) ? 400 : 0;
+  plan.knobs.think_time *= 2;  // So that the run takes no longer than others.
+  if (prng.chance(1, 4)) return;
+  sessions.budget_bytes = std::uint64_t{2'048} << prng.below(5);
+  if (plan.has(FaultKind::full_disks) || prng.chance(1, 4)) return;
+  plan.knobs.value_bytes_max = 200;
+  const auto count = prng.chance(1, 3) ? plan.hosts : 1 + prng.below(plan.hosts / 2);
+  for (const auto host : some_hosts(prng, plan.hosts, count))
+    plan.small_disks[host] = 300'000 + prng.below(150'000);
+}
+
+// An accident needs its hosts. And a hub that was removed would not find hosts that have moved.
+bool may_close(std::size_t host, const Plan& plan) {
+  return std::ranges::none_of(plan.faults, [&](const Fault& fault) {
+    if (fault.moves && plan.fixed_hub() == host) return true;
+    return fault.is_accident() &&
+           (plan.hosts < 3 || is_attack(fault.kind) || std::ranges::contains(fault.hosts, host));
+  });
+}
+
+// One or two hosts close during the other faults. After those, months pass and the clients rest,
+// often for long enough that the members remove the hosts and purge. Then the hosts return.
+void add_closure(core::Prng& prng, Plan& plan) {
+  auto hosts = some_hosts(prng, plan.hosts, plan.hosts >= 5 && prng.chance(1, 2) ? 2 : 1);
+  std::erase_if(hosts, [&](std::size_t host) { return !may_close(host, plan); });
+  if (hosts.empty()) return;
+  const auto closes_at = between(prng, 10s, plan.fault_period / 2);
+  const bool was_offline = prng.chance(2, 3);
+  if (was_offline) {
+    const auto from = between(prng, closes_at * 2 / 3, closes_at);
+    plan.faults.push_back({FaultKind::halves, from, closes_at - from + 3s, hosts});
+  }
+  core::Duration rest = 2s;
+  if (const auto dice = prng.below(4); dice == 0) {
+    rest = automatic_removal_within;
+  } else if (dice < 3) {
+    plan.knobs.forget_after = 60s;
+    rest = 150s;
+  }
+  plan.faults.push_back({.kind = FaultKind::idle,
+                         .from = plan.fault_period,
+                         .lasts = rest,
+                         .hosts = some_hosts(prng, plan.hosts, plan.hosts),
+                         .skips = between(prng, 30 * 24h, 180 * 24h)});
+  const auto opens_at = plan.fault_period + rest + 2s;
+  plan.faults.push_back({.kind = FaultKind::closure,
+                         .from = closes_at,
+                         .lasts = opens_at - closes_at,
+                         .hosts = hosts,
+                         .hands_over = prng.chance(1, 2)});
+  plan.fault_period = opens_at + 10s;
+  if (prng.chance(1, 2)) return;
+  constexpr FaultKind interruptions[] = {FaultKind::power_loss, FaultKind::kill,
+                                         FaultKind::isolation};
+  plan.faults.push_back({interruptions[prng.below(std::size(interruptions))],
+                         opens_at + between(prng, 1ms, 6s),
+                         between(prng, 200ms, 4s),
+                         {prng.chance(1, 2) ? hosts.front() : prng.below(plan.hosts)}});
+}
+
+void add_dead_data(core::Prng prng, Plan& plan) {
+  plan.has_dead_data = true;
+  if (plan.is_calm || plan.steady || plan.profile == Profile::overlapping || !prng.chance(1, 3))
+    return;
+  add_sessions(prng, plan);
+  if (prng.chance(3, 4)) add_closure(prng, plan);
+  std::ranges::stable_sort(plan.faults, {}, &Fault::from);
+}
+
 // ---- copies and the tombstone window ------------------------------------------------------------
 
 void draw_host_checks(core::Prng prng, Plan& plan) {
@@ -676,6 +752,8 @@ const char* name_of(FaultKind kind) {
       return "a suspend";
     case FaultKind::drift:
       return "drift";
+    case FaultKind::closure:
+      return "a closure";
   }
   return "?";
 }
@@ -750,10 +828,14 @@ Plan make_plan(const PlanOptions& options) {
     // A new key ends the links of its host, which is then alone for a moment.
     if (plan.is_calm) plan.changes_keys = false;
   }
+  if (plan.profile && options.has_dead_data)
+    add_dead_data(core::Prng{options.seed}.fork("dead data"), plan);
   draw_host_checks(core::Prng{options.seed}.fork("host checks"), plan);
   add_window(core::Prng{options.seed}.fork("window"), options.window, plan);
   return plan;
 }
+
+bool Plan::has(FaultKind kind) const { return std::ranges::contains(faults, kind, &Fault::kind); }
 
 core::Duration Plan::ample_window() const {
   constexpr auto recovery = 10min;
@@ -770,8 +852,7 @@ Window Plan::window() const {
 }
 
 core::Duration Plan::window_min() const {
-  const bool has_tight_disk = std::ranges::contains(faults, FaultKind::full_disks, &Fault::kind);
-  return knobs.keep_deletes_bytes || has_tight_disk ? 0s : knobs.keep_deletes;
+  return knobs.budget_bytes() || may_run_out_of_space() ? 0s : knobs.keep_deletes;
 }
 
 // A host whose clock was far ahead sets its writes aside, whatever the window.
@@ -796,11 +877,12 @@ std::optional<std::size_t> Plan::fixed_hub() const {
 
 std::string Plan::command() const {
   return std::format(
-      "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}", seed, hosts, name_of(window()),
-      profile ? std::format(" --faults {}", name_of(*profile)) : "",
+      "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}{}", seed, hosts,
+      name_of(window()), profile ? std::format(" --faults {}", name_of(*profile)) : "",
       std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : ""),
       steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
-      knobs.has_streams ? " --streams" : "", knobs.history.is_on ? "" : " --no-history");
+      knobs.has_streams ? " --streams" : "", knobs.history.is_on ? "" : " --no-history",
+      profile && !has_dead_data ? " --no-dead-data" : "");
 }
 
 std::string Plan::text() const {
@@ -838,6 +920,20 @@ std::string Plan::text() const {
                     past.bytes_max / 1024, past.busy_rows, past.points,
                     past.host_without ? std::format(", off on host {}", *past.host_without) : "");
   }
+  if (const auto& sessions = knobs.sessions) {
+    text += std::format("  sessions: one call in {:.0f} ms on each host{}",
+                        ms_of(sessions->think_time), sessions->key_bytes > 0 ? ", long keys" : "");
+    if (const auto budget = knobs.budget_bytes()) text += std::format(", budget {} bytes", *budget);
+    text += '\n';
+  }
+  if (!small_disks.empty()) {
+    text += "  small disks:";
+    for (const auto& [host, bytes] : small_disks)
+      text += std::format(" {}={}kB", host, bytes / 1000);
+    text += '\n';
+  }
+  if (knobs.forget_after != 0s)
+    text += std::format("  forget_after: {} s\n", whole_seconds_of(knobs.forget_after));
   if (knobs.pairs.is_on) {
     text += std::format("  pairs: {}, a host that is alone {}\n",
                         knobs.pairs.has_sites ? "two sites" : "no sites",
@@ -855,6 +951,7 @@ std::string Plan::text() const {
     for (const auto host : fault.hosts) text += std::format(" {}", host);
     if (fault.step_ms != 0) text += std::format(" by {:+} ms", fault.step_ms);
     if (fault.drift_ppm != 0) text += std::format(" by {:+} ppm", fault.drift_ppm);
+    if (fault.hands_over) text += ", handing over";
     if (fault.is_noticed) text += ", failing the host check";
     if (fault.skips != 0s) text += std::format(", skipping {} min", fault.skips / 1min);
     text += std::format(", for {:.1f} s{}\n", ms_of(fault.lasts) / 1000,

@@ -2,7 +2,9 @@
 // The plan of a run: parameters of the simulated world, and faults with their times. All of it is
 // drawn from the seed before the run begins. `text` prints a plan for people.
 
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -59,6 +61,7 @@ enum class FaultKind {
   old_date,  // The host boots with an old date. NTP corrects it when the fault ends.
   suspend,   // The host sleeps for the first half of the fault, and wakes without a network.
   drift,     // The clock gains or loses time. NTP corrects it when the fault ends.
+  closure,   // `hosts` are switched off, and no other fault starts them. Months pass meanwhile.
   // ---- acts that make two sites, which are joined again after the fault ------------------------
   mutual_forget,  // `hosts` and the others are cut off from each other, and forget each other.
   copied_image,   // The first of `hosts` runs apart on a copy of host 0, and invites the second.
@@ -107,10 +110,11 @@ struct Fault {
   std::int64_t step_ms = 0;
   bool moves = false;      // The hosts return at other addresses.
   bool swap = false;       // These are the former addresses of each other.
-  core::Duration skips{};  // For night and suspend: time that passes without being simulated.
+  core::Duration skips{};  // For idle, night and suspend: time that passes without being simulated.
   std::int64_t drift_ppm = 0;
   bool is_noticed = false;  // For a copy of a disk: it fails the host check at its first start.
   std::optional<Forgery> forgery{};  // For expel, in at most one fault of a plan.
+  bool hands_over = false;  // For closure: the hosts shut down cleanly. Otherwise they lose power.
 
   // Whether the fault model calls it an accident. Otherwise it is an ordinary fault.
   bool is_accident() const;
@@ -134,6 +138,14 @@ struct PairKnobs {
   bool answers_alone = false;
   bool has_sites =
       false;  // Hosts alternate between two sites, and half of these writes ask for both.
+};
+
+// An application on each host creates and renews sessions, most of which expire within seconds.
+struct SessionKnobs {
+  core::Duration think_time{};
+  std::size_t key_bytes = 0;  // Long keys make even the heads of dead records fill a disk.
+  // Scales `keep_deletes_bytes` down like the disks, unless the window has a budget of its own.
+  std::optional<std::uint64_t> budget_bytes{};
 };
 
 struct Knobs {
@@ -161,6 +173,7 @@ struct Knobs {
   core::Duration typed_think_time{};  // Of the clients that use typed keys; zero: there are none.
   HistoryKnobs history{};
   PairKnobs pairs{};
+  std::optional<SessionKnobs> sessions{};
   // A few hundred records are enough for streams, and to fill the filter of stored keys.
   bool has_streams = false;
   // Host i is on the LAN i % lans. Links between LANs are metered, whatever their delay.
@@ -168,6 +181,10 @@ struct Knobs {
   core::Duration forget_after{};
   core::Duration keep_deletes{};
   std::optional<std::uint64_t> keep_deletes_bytes{};  // None: the default, which no run reaches.
+
+  std::optional<std::uint64_t> budget_bytes() const {
+    return keep_deletes_bytes || !sessions ? keep_deletes_bytes : sessions->budget_bytes;
+  }
 };
 
 // The tombstone window of a plan.
@@ -188,10 +205,11 @@ struct PlanOptions {
   std::size_t hosts_max = 9;
   bool is_steady = false;
   bool is_star = false;
-  bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
-  bool has_pairs = false;    // Likewise.
-  bool has_streams = false;  // Likewise.
-  bool is_metered = false;   // Some or all links are.
+  bool has_history = false;    // Its batches shift the timing, so a seed has another run with it.
+  bool has_pairs = false;      // Likewise.
+  bool has_streams = false;    // Likewise.
+  bool is_metered = false;     // Some or all links are.
+  bool has_dead_data = false;  // A plan with a profile may get sessions, small disks and a closure.
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};
   std::optional<Window> window = Window::none;  // Without a value, it is drawn.
@@ -209,6 +227,10 @@ struct SteadyWrites {
 // The date at the start of the timeline.
 inline constexpr std::int64_t wall_begin_ms = 1'700'000'000'000;
 
+// Skipped time alone removes no member: the others must also run for a while without it. This
+// leaves time for that, and for the purge that follows.
+inline constexpr core::Duration automatic_removal_within = std::chrono::minutes{4};
+
 // Larger clusters run only as scenes.
 inline constexpr std::size_t plan_hosts_max = 200;
 
@@ -219,16 +241,20 @@ struct Plan {
   std::size_t spares = 0;   // Further hosts, started when an act needs one.
   std::size_t thieves = 0;  // Hosts of attackers, numbered after the spares.
   core::Duration fault_period{};
-  bool is_calm = false;      // No faults: then no repair may be needed.
-  bool changes_keys = true;  // Each host changes its key now and then.
-  bool is_star = false;      // Hosts 0 and 1 are offices; the others form sites behind routers.
+  bool is_calm = false;        // No faults: then no repair may be needed.
+  bool changes_keys = true;    // Each host changes its key now and then.
+  bool is_star = false;        // Hosts 0 and 1 are offices; the others form sites behind routers.
+  bool has_dead_data = false;  // As in PlanOptions.
   Knobs knobs;
+  std::map<std::size_t, std::uint64_t> small_disks;  // Their sizes, by host. The live data fits.
   std::optional<SteadyWrites> steady;
   std::vector<Fault> faults;  // By start time; all end within `fault_period`.
   // Routers and firewalls are no faults: they stay after `fault_period`, and the hosts must agree.
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 
+  bool has(FaultKind kind) const;
+  bool may_run_out_of_space() const { return !small_disks.empty() || has(FaultKind::full_disks); }
   // A window of this length outlasts the faults, and the recovery from them.
   core::Duration ample_window() const;
   Window window() const;

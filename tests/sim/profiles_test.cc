@@ -25,6 +25,7 @@ std::vector<Plan> plans_of(Profile profile) {
                                .is_steady = (seed & 1) != 0,
                                .is_star = (seed & 2) != 0,
                                .has_pairs = (seed & 4) != 0,
+                               .has_dead_data = true,
                                .profile = profile}));
   }
   return plans;
@@ -94,8 +95,12 @@ TEST_CASE("all faults end in time and name hosts that exist, and the profiles om
 }
 
 TEST_CASE("the replay line names the profile") {
-  const auto plan = make_plan(
-      {.seed = 7, .hosts = 3, .is_star = true, .has_history = true, .profile = Profile::accident});
+  const auto plan = make_plan({.seed = 7,
+                               .hosts = 3,
+                               .is_star = true,
+                               .has_history = true,
+                               .has_dead_data = true,
+                               .profile = Profile::accident});
   CHECK(plan.command() ==
         "tools/dev sim --seed 7 --nodes 3 --window none --faults accident --star");
   for (const auto profile : profiles) CHECK(profile_called(name_of(profile)) == profile);

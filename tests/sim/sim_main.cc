@@ -65,6 +65,7 @@ int usage() {
       "                    [--metered]: the hosts are on two LANs, or each on its own\n"
       "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
+      "                    [--no-dead-data]: no sessions, small disks or closures\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--show counted]: also prints violations that are only counted\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
@@ -261,7 +262,8 @@ bool play(const starling::sim::Scene& scene, const starling::sim::SceneOptions& 
 }
 
 int main(int count, char** arguments) {
-  starling::sim::PlanOptions options{.has_history = true, .window = std::nullopt};
+  starling::sim::PlanOptions options{
+      .has_history = true, .has_dead_data = true, .window = std::nullopt};
   const starling::sim::Scene* scene = nullptr;
   starling::sim::SceneOptions of_scene;
   Series series;
@@ -275,6 +277,10 @@ int main(int count, char** arguments) {
     }
     if (name == "--no-history") {
       options.has_history = false;
+      continue;
+    }
+    if (name == "--no-dead-data") {
+      options.has_dead_data = false;
       continue;
     }
     if (name == "--votes" || name == "--queues") {

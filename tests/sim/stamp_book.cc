@@ -23,6 +23,13 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
   auto newest = newest_[host];
   for (const auto& change : testing::writes_of(changes)) {
     const auto& head = change.after.head;
+    // A stub keeps the head of its record, and may later become a tombstone with the same stamp.
+    // Neither is issued. TypeBook checks that such a tombstone has a reason.
+    if (!change.is_ours && change.before == head) continue;
+    if (core::is_element(change.key)) {
+      if (!head.tombstone) elements_.insert({head.stamp, change.key});
+      if (head.tombstone && elements_.contains({head.stamp, change.key})) continue;
+    }
     const Issued issued{batch, head.made(), content_of(change.key, head)};
     if (head.made().origin != id || (shared_.contains(id) && !change.is_ours)) {
       on_seen_elsewhere(issued);

@@ -51,6 +51,7 @@ class StampBook {
   // The host that lost it, by stamp and content: a stamp that was never sent may be issued again.
   std::map<std::pair<core::Stamp, core::Bytes>, std::size_t> vanished_;
   std::set<core::NodeId> shared_;
+  std::set<std::pair<core::Stamp, core::Bytes>> elements_;  // That were written with a value.
   Violations violations_;
 };
 

@@ -7,6 +7,7 @@
 
 #include "core/key.h"
 #include "support/writes.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -164,7 +165,9 @@ bool TypeBook::has_all_commands(std::size_t host, const Key& key) const {
       if (entry->has_run && &keys_.at(entry->key) == &key) return false;
     }
   }
-  return are_all_equal_ || (!has_accidents_ && !key.is_corrupt &&
+  // If its generation runs again, a host with a stub has the command but not its value.
+  const bool has_stubs = std::ranges::any_of(key.entries, &Entry::is_stubbed);
+  return are_all_equal_ || (!has_accidents_ && !key.is_corrupt && !has_stubs &&
                             std::ranges::all_of(key.pieces, [host](const Piece& piece) {
                               return piece.batches.empty() || piece.batches.contains(host);
                             }));
@@ -316,6 +319,7 @@ void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
 void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::Write& change) {
   auto& [name, key] = *keys_.find(core::key_for_users(change.key));
   key.stamps[host][change.key] = change.after.head.stamp;
+  if (note_dropped_value(host, key, change)) return;
   bool is_own = change.is_ours;
   for (auto* entry : calls_[host]) {
     if (!entry->has_run || entry->key != name) continue;
@@ -339,6 +343,24 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::W
     key.stored[host] |= entry.amount;
     unsynced_[host].emplace_back(batch, &entry);
   }
+}
+
+// Returns true for a tombstone that has the stamp of a written element. It replaces a stub whose
+// generation runs again, or an expired element on a host that is behind.
+bool TypeBook::note_dropped_value(std::size_t host, Key& key, const testing::Write& change) {
+  const auto& head = change.after.head;
+  if (!core::is_element(change.key)) return false;
+  const auto write = std::ranges::find_if(key.entries, [&](const Entry& entry) {
+    return entry.act == Act::put && is_in(entry, change.key, change.after);
+  });
+  if (write == key.entries.end()) return false;
+  write->is_stubbed |= types::is_stub(change.key, change.after);
+  if (!head.tombstone) return false;
+  if (!write->is_stubbed && !write->is_voided && !behind_[host]) {
+    violations_.push_back({"stamps unique", text_of(*write) + " has become a tombstone"});
+  }
+  write->is_voided = true;
+  return true;
 }
 
 // The call of this entry has written the piece.
@@ -448,6 +470,12 @@ void TypeBook::on_discarded(std::size_t host) {
 void TypeBook::excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside) {
   for (auto& [name, key] : keys_) {
     for (auto& entry : key.entries) entry.is_outside = entry.stamp && is_outside(entry.made);
+  }
+}
+
+void TypeBook::note_unsent(const std::function<bool(const core::Stamp&)>& is_unsent) {
+  for (auto& [name, key] : keys_) {
+    for (auto& entry : key.entries) entry.is_unsent = entry.stamp && is_unsent(entry.made);
   }
 }
 

@@ -55,6 +55,7 @@ struct Command {
   Item item{};
   Writes amount = 0;   // Of `put` and `add`.
   bool stays = false;  // Each replacement of the key writes this member, and nothing removes it.
+  std::size_t digits = 1;  // Leading zeros pad the value of a field to this length.
 };
 
 inline constexpr std::uint64_t no_end = ~std::uint64_t{0};
@@ -122,6 +123,9 @@ class TypeBook {
   // Commands with these stamps were made outside the cluster: what they removed may be there.
   void excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside);
 
+  // The same for commands of an id that was removed as absent, if it may not have sent them.
+  void note_unsent(const std::function<bool(const core::Stamp&)>& is_unsent);
+
   // ---- the end ----------------------------------------------------------------------------------
   std::vector<core::Bytes> keys() const;
   // All hosts hold the same, and no command follows.
@@ -178,6 +182,9 @@ class TypeBook {
     core::Stamp made{};       // Of an increment or a TTL: its own stamp.
     bool is_removed = false;  // From some store.
     bool is_journaled = false;
+    bool is_unsent = false;                  // See note_unsent().
+    bool is_stubbed = false;                 // Some host has stored its element without the value.
+    bool is_voided = false;                  // Some host has stored a tombstone with its stamp.
     std::vector<const Piece*> ttl_pieces{};  // Of `expire`.
     Hosts received_by{};
     // The numbers of the `expire` commands that its host had wholly stored; or partly received.
@@ -219,6 +226,7 @@ class TypeBook {
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
+  bool note_dropped_value(std::size_t host, Key& key, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
   void note_if_withdrawn(const ports::Kept& conflict, const ports::Batch& changes);

@@ -15,6 +15,8 @@ using types::Type;
 
 // In the order in which they are tried.
 constexpr std::array typed_exemptions{Exemption::hidden_type,
+                                      Exemption::field_stays_expired,
+                                      Exemption::offline_change_listed,
                                       Exemption::corrupt_record,
                                       Exemption::ttl_from_outside,
                                       Exemption::rescue_list,
@@ -297,6 +299,7 @@ class TypeBook::Judge {
 
   bool must_count(const Entry& write) const {
     return is_certain(write) && !may_have_expired(write) && !may_be_withdrawn(write) &&
+           !may_stay_expired(write) &&
            !any([&](const Entry& other) { return may_replace(other, write); });
   }
 
@@ -390,7 +393,9 @@ class TypeBook::Judge {
   }
 
   bool is_certain(const Entry& entry) const {
+    const bool is_listed_change = entry.is_set_aside && entry.is_unsent && !entry.is_replacement();
     return entry.has_run && keepers_of(entry).any() &&
+           !(is_listed_change && grants(Exemption::offline_change_listed)) &&
            !(entry.is_set_aside && grants(Exemption::rescue_list));
   }
 
@@ -429,6 +434,16 @@ class TypeBook::Judge {
       return write.act == Act::add && write.item.type <= Type::hash && one.key == value &&
              write.maybe_visible != 0;
     });
+  }
+
+  // Hosts saw the write expire and dropped its value, before they heard of a longer TTL.
+  bool may_stay_expired(const Entry& write) const {
+    if (!grants(Exemption::field_stays_expired) || !may_seem_ended(write, now_ms_)) return false;
+    const auto is_unsent_ttl = [](const Entry& one) {
+      return one.act == Act::expire && one.is_unsent;
+    };
+    const bool was_purged = write.is_removed && !write.is_unsent && any(is_unsent_ttl);
+    return (write.is_stubbed && write.is_voided) || was_purged;
   }
 
   static std::vector<Item> scopes_of(const Entry& write) {

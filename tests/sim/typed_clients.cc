@@ -15,6 +15,9 @@ using Act = Command::Act;
 using types::Type;
 
 constexpr std::array typed_kinds{Type::string, Type::hash, Type::set, Type::zset};
+constexpr std::size_t session_field_bytes = 400;
+// This outlasts every closure, so a host can extend a session that has expired everywhere else.
+constexpr std::uint64_t remembered_for_ms = std::uint64_t{400} * 86'400'000;
 constexpr std::uint64_t ticket_of_commands = 1;
 constexpr std::uint64_t ticket_of_snapshot = 2;
 
@@ -33,9 +36,9 @@ Writes writes_in(Type type, const replica::Element& element) {
 // False: the command did nothing.
 bool perform(node::RecordAccess& records, const Command& command, const KeyView& view,
              std::uint64_t expiry_ms) {
-  const auto& [key, act, item, amount, stays] = command;
+  const auto& [key, act, item, amount, stays, digits] = command;
   const auto& [type, name] = item;
-  const auto text = std::to_string(amount);
+  const auto text = std::format("{:0{}}", amount, digits);
   if (type == Type::string && act != Act::add) {
     if (act == Act::expire) return records.amend(key, expiry_ms);
     if (act == Act::erase) return records.erase(key);
@@ -86,7 +89,9 @@ void TypedClients::act(std::size_t host) {
   if (is_stopped_) return;
   if (!up_.contains(host) || timeline_.time() < rests_until_) return act_later(host);
   std::vector<Order> orders;
-  const auto slot = prng_.below(slots_.size());
+  auto slot = prng_.below(slots_.size());
+  if (knobs_.sessions && prng_.chance(1, 3))
+    slot = random_slots + static_cast<std::size_t>(Application::session);
   add_orders(orders, slot);
   if (prng_.chance(1, 6))
     add_orders(orders, (slot + 1 + prng_.below(slots_.size() - 1)) % slots_.size());
@@ -149,6 +154,13 @@ std::vector<TypedClients::Order> TypedClients::orders_of_application(std::size_t
       return {{write(Act::put), ttl_ms, true}, {write(Act::add)}};
     case Application::session:
       if (prng_.chance(1, 8)) return {Order{{key, Act::erase}}};
+      if (knobs_.sessions) {
+        auto large = write(Act::put, {Type::hash, some_name});
+        large.digits = session_field_bytes;
+        // The user leaves, so the key is not used again.
+        if (prng_.chance(1, 6)) slots_[slot].writes = writes_of_key_max;
+        return {{large}, {{key, Act::expire}, prng_.chance(1, 12) ? remembered_for_ms : ttl_ms}};
+      }
       return {{write(Act::put, {Type::hash, some_name})},
               {{key, Act::expire}, ttl_ms, prng_.chance(1, 4)}};
     default:

@@ -6,6 +6,7 @@
 
 #include "merkle/hash.h"
 #include "sim/sibling_book.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 
@@ -29,6 +30,7 @@ Version::Version(core::BytesView key, const core::Record& record)
   const auto split = core::split_element(key);
   const auto parts = types::split_value(split, record.value);
   generation = parts.generation.id;
+  if (types::is_stub(key, record)) return;
   if (split.is_share) {
     const auto share = types::Share::decode(parts.payload).value();
     amount = writes_in(share.added);

@@ -22,8 +22,6 @@ constexpr core::Duration an_operator_looks_after = 8s;  // After the end of the 
 constexpr core::Duration keys_last = 7s;                // Then the next host changes its key.
 constexpr core::Duration invite_again_after = 500ms;
 constexpr core::Duration nodes_look_after = 500ms;  // At the addresses of their hosts.
-constexpr core::Duration space_comes_within = 60s;
-constexpr std::size_t large_value_bytes = 100;
 
 std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uint64_t>(act); }
 
@@ -53,6 +51,9 @@ std::string Outcome::text() const {
     text += std::format("  {} versions skipped, {} proofs without equal roots\n",
                         stats.versions_skipped, stats.coverage_proofs);
   }
+  if (stats.recovered_after > 0s)
+    text += std::format("  the recovery took {:.0f} s before that\n",
+                        seconds_of(stats.recovered_after));
   if (plan.knobs.pairs.is_on) {
     text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
   }
@@ -95,6 +96,7 @@ World::World(Plan plan, bool story)
                                            prng_.fork("host" + std::to_string(i))));
     host_of_address_[at(i).place()] = i;
   }
+  for (const auto& [host, bytes] : plan_.small_disks) at(host).set_room(bytes);
   for (const auto& [from, to] : plan_.shut) {
     network_.shut(from, to);
     if (!plan_.shut.contains({to, from})) continue;
@@ -117,7 +119,7 @@ Outcome World::run() {
   clients_.start();
   if (plan_.steady) clients_.keep_writing(*plan_.steady);
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
-  if (!may_change_ids()) typed_.book().expect_no_accidents();
+  if (!may_change_ids() && !plan_.has(FaultKind::closure)) typed_.book().expect_no_accidents();
   if (plan_.is_within_window()) typed_.book().expect_long_window();
   typed_.start();
   look_at_directories();
@@ -136,7 +138,7 @@ Outcome World::run() {
   if (plan_.steady) run_steady();
   clients_.stop();
   typed_.stop();
-  make_room();
+  plan_.profile == Profile::ordinary ? await_recovery() : make_room();
   auto equal_after = await_equal();
   if (equal_after && leaving_) {
     remove_leaving_host();
@@ -195,7 +197,7 @@ void World::run_calm() {
 // ---- faults -------------------------------------------------------------------------------------
 
 void World::start(std::size_t host) {
-  if (hosts_[host]->is_up()) return;
+  if (hosts_[host]->is_up() || closed_.contains(host)) return;
   const bool needs_invitation = hosts_[host]->is_blank() && !founders_.contains(host);
   if (needs_invitation && (expelled_.contains(host) || !invite(host))) {
     return timeline_.after(invite_again_after, [this, host] { start(host); });
@@ -223,8 +225,10 @@ void World::start(std::size_t host) {
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
     ++outcome_.stats.ids_changed;
-    if (plan_.profile == Profile::ordinary)
-      add({{"ids stay", std::format("host {} took a new id without an accident", host)}});
+    if (plan_.profile == Profile::ordinary) {
+      add({{"ids stay", std::format("host {} took a new id without an accident", host),
+            excuse_for_new_id(host, former)}});
+    }
     on_renewed(host, former, former_book);
   }
   note_set_aside(host, former_contents);
@@ -340,7 +344,10 @@ void World::begin(const Fault& fault) {
       return stop(host);
     case FaultKind::idle:
       clients_.rest_until(began_ + fault.ends_at());
-      return typed_.rest_until(began_ + fault.ends_at());
+      typed_.rest_until(began_ + fault.ends_at());
+      return skip(fault.skips);
+    case FaultKind::closure:
+      return begin_closure(fault);
     case FaultKind::night:
       return begin_night(fault);
     case FaultKind::old_date:
@@ -418,6 +425,8 @@ void World::end(const Fault& fault) {
         start(each);
       }
       return ask_for_past(host);  // Before an interrupted sweep has ended.
+    case FaultKind::closure:
+      return end_closure(fault);
     case FaultKind::clock_step:
     case FaultKind::old_date:
       return step_clock(host, -fault.step_ms);
@@ -513,7 +522,8 @@ bool World::rot(std::size_t host) {
 void World::change_keys() {
   if (timeline_.time() >= began_ + plan_.fault_period) return;
   const auto host = outcome_.stats.keys_changed % hosts_.size();
-  if (is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
+  const bool is_due = closed_.empty() || !clients_.are_resting();  // Long rests must stay cheap.
+  if (is_due && is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
     hosts_[host]->change_key(operator_id, ++orders_);
     ++outcome_.stats.keys_changed;
   }
@@ -580,38 +590,6 @@ void World::heal() {
   read_rotten();
 }
 
-// All disks have room for a little more than what the hosts hold now. They stay like this.
-void World::fill_disks() {
-  std::uint64_t used = 0;
-  for (const auto& host : hosts_) used = std::max(used, host->bytes_used());
-  for (const auto& host : hosts_) host->set_room(Host::room_for(used));
-}
-
-// The operator deletes large values on one host. That must be enough for all, except for values for
-// which that host had no room: these are deleted where they are.
-void World::make_room() {
-  if (!std::ranges::contains(plan_.faults, FaultKind::full_disks, &Fault::kind)) return;
-  const auto is_any_full = [this] {
-    return std::ranges::any_of(statuses(), &node::Status::is_disk_full);
-  };
-  const auto timeout = timeline_.time() + space_comes_within;
-  while (is_any_full() && timeline_.time() < timeout) {
-    const auto first = home().value_or(0);
-    const auto known = contents_of(first);
-    for (std::size_t host = 0; host < hosts_.size(); ++host) {
-      for (const auto& [key, record] : contents_of(host)) {
-        if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
-        if (is_typed(key)) continue;
-        const bool is_known = known.contains(key) && known.at(key).head >= record.head;
-        if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
-      }
-    }
-    timeline_.run_until(timeline_.time() + 2s);
-  }
-  if (is_any_full()) add({{"deletes make room", "but a disk is still full"}});
-  for (const auto& host : hosts_) host->set_room({});
-}
-
 // Corruption is found by a read. Reads the corrupted keys again when the index is complete.
 void World::read_rotten() {
   timeline_.after(3s, [this] {
@@ -648,6 +626,8 @@ void World::separate_unpromised() {
 void World::add_in_hindsight(Violations violations) {
   for (auto& violation : violations) {
     if (!violation.excuse) violation.excuse = excuse_in_hindsight(violation);
+    if (violation.excuse && allows(*violation.excuse)) continue;
+    if (const auto excuse = excuse_after_absence(violation)) violation.excuse = excuse;
   }
   add(violations);
 }
@@ -725,7 +705,8 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
       return one.first == host ||
              std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
     });
-    add(with_excuse(check_gives(*status, given), excuse_if(is_rotten, Exemption::corrupt_record)));
+    add(with_excuse(check_gives(*status, given, holdings_.absent()),
+                    excuse_if(is_rotten, Exemption::corrupt_record)));
     if (plan_.is_calm && !has_repaired_values_) {
       has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
         if (may_differ_by_delete(host, one, frame.hlc)) return true;
@@ -1103,6 +1084,9 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   }
   const auto now = hosts_[host]->node_time();
   latest_time_ = std::max(latest_time_, now);
+  note_removals(everything);
+  if (at(host).node().disk().is_tight()) holdings_.on_low_disk(book_of(host));
+  add(check_stubs(host, everything, now));
   siblings_.on_batch(host, everything);
   for (const auto& change : everything.records.writes()) {
     if (core::space_of(change.key) == core::siblings)

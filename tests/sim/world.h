@@ -73,6 +73,7 @@ struct RunStats {
   std::uint64_t forged_rosters = 0;
   std::uint64_t sent_to_accomplice = 0;  // Frames with records.
   std::uint64_t set_aside = 0;           // Records on rescue lists, at the end.
+  std::uint64_t listed_as_unsent = 0;    // Those of them that an absent host has marked.
   std::uint64_t clock_commands = 0;      // How often the operator ran `starling node clock follow`.
   std::uint64_t anchored_keys = 0;       // Compared with another reading of the same versions.
   std::uint64_t roots_found = 0;         // Signed roots, after a power loss.
@@ -80,7 +81,8 @@ struct RunStats {
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
   std::uint64_t undos_at_once = 0;
   std::uint64_t undos_interrupted = 0;
-  core::Duration equal_after{};  // Time from the end of the faults.
+  core::Duration recovered_after{};  // From full disks or a removal. `equal_after` follows it.
+  core::Duration equal_after{};      // Time from the end of the faults.
 };
 
 struct Outcome {
@@ -172,6 +174,19 @@ class World final : private Receiver, private Surroundings {
   void store_setting();
   void start_application(std::size_t host);
   void store_default(std::size_t host);
+  // world_dead_data.cc
+  void begin_closure(const Fault& fault);
+  void end_closure(const Fault& fault);
+  void note_removals(const ports::Batch& changes);
+  bool is_absent(core::NodeId id) const { return holdings_.absent().contains(id); }
+  Excuse excuse_for_new_id(std::size_t host, core::NodeId former) const;
+  void fill_disks();
+  void make_room();
+  void delete_large_values();
+  bool does_live_data_fit();
+  void await_recovery();
+  void check_rescue_list_after_absence(std::size_t host);
+  Excuse excuse_after_absence(const Violation& violation) const;
   // world_excuses.cc
   bool allows(Exemption exemption) const;
   bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;
@@ -276,8 +291,6 @@ class World final : private Receiver, private Surroundings {
   void move(const std::vector<std::size_t>& hosts, bool swap);
   void connect_late(const Fault& fault);
   void open_channel(std::size_t host, std::size_t peer, std::uint64_t connection);
-  void fill_disks();
-  void make_room();
   void start(std::size_t host);
   void note_set_aside(std::size_t host, const Contents& before);
   // Begins a graceful stop.
@@ -364,7 +377,10 @@ class World final : private Receiver, private Surroundings {
   std::vector<std::uint64_t> addresses_had_;  // By host: how many it has had, but for swapped ones.
   std::vector<std::uint64_t> next_batch_;     // By host: the number of its next batch.
   std::set<std::size_t> stopping_;            // Hosts in a graceful stop.
-  std::set<std::size_t> doomed_;              // Hosts that lose power with their next reply.
+  std::set<std::size_t> closed_;              // Hosts that stay off until their closure ends.
+  std::set<std::size_t> were_closed_;
+  std::set<std::size_t> returned_;  // Hosts that have taken a new id after a removal as absent.
+  std::set<std::size_t> doomed_;    // Hosts that lose power with their next reply.
   std::vector<std::vector<core::NodeId>> roster_members_;  // By host: when it went down.
   std::size_t members_;                                    // Expected number at the end.
   Apart apart_;

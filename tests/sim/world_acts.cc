@@ -221,6 +221,11 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
   holdings_.on_renewed(former_book, book_of(host));
   roster_members_[host].clear();
   settle_twins();
+  // The members have already removed that id, so the operator has nothing to do.
+  if (is_absent(former)) {
+    returned_.insert(host);
+    return;
+  }
   if (is_held(former)) return;
   retire(former);
   timeline_.after(old_id_forgotten_after, [this] { forget_retired(); });

@@ -278,7 +278,8 @@ void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
   if (timeline_.time() > began_ + plan_.fault_period) return;
   const auto host = directories_seen_++ % hosts_.size();
-  add(check_metadata(host, stored_on(host)));
+  const bool is_long_rest = clients_.are_resting() && !closed_.empty();
+  if (!is_long_rest || directories_seen_ % 11 == 0) add(check_metadata(host, stored_on(host)));
   timeline_.after(directories_seen_every, [this] { look_at_directories(); });
 }
 
@@ -299,6 +300,8 @@ void World::check_types(const TypedSnapshots& early) {
   // One of two copies of a disk is outside, too, although its id is that of a member.
   book.excuse_removals(
       [this](const core::Stamp& stamp) { return is_outside(stamp) || is_forked(stamp); });
+  book.note_unsent(
+      [this](const core::Stamp& stamp) { return is_absent(stamp.origin) && is_outside(stamp); });
   for (const auto& host : hosts_) book.on_synced(host->index(), host->batches_written());
   const auto last = read_typed_keys();
   std::set<std::string> reported;  // What several answers show counts once.
@@ -391,19 +394,27 @@ void World::audit() {
   add(typed_.book().violations());
   add_in_hindsight(conflicts_.violations());
   auto set_aside = set_aside_;
+  auto unexplained = set_aside_;
   for (auto& host : hosts_) {
     set_aside.merge(host->set_aside());
+    // Beyond the window, a returning host lists the records that the members have deleted.
+    if (returned_.contains(host->index()) && !plan_.is_within_window()) {
+      if (!may_change_ids()) check_rescue_list_after_absence(host->index());
+    } else {
+      unexplained.merge(host->set_aside());
+    }
     if (host->is_up()) check_counters(host->index());
     check_node_time(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
   outcome_.stats.set_aside = set_aside.size();
-  if (!set_aside.empty() && !allows(Exemption::rescue_list)) {
-    add({{"rescue lists stay empty", std::format("{} records were set aside", set_aside.size())}});
-  } else if (!set_aside.empty() && !may_change_ids()) {
+  if (!unexplained.empty() && !allows(Exemption::rescue_list)) {
+    add({{"rescue lists stay empty",
+          std::format("{} records were set aside", unexplained.size())}});
+  } else if (!unexplained.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
-    const bool are_from_before_join =
-        std::ranges::all_of(set_aside, [this](const auto& one) { return is_outside(one.second); });
+    const bool are_from_before_join = std::ranges::all_of(
+        unexplained, [this](const auto& one) { return is_outside(one.second); });
     add({{"no write lost", "a rescue list has records, but no member, disk or clock has changed",
           excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});
   }

@@ -86,9 +86,7 @@ bool World::may_change_ids() const {
 
 // No fault of the network or of a clock is a reason, unless it has delayed the value of a counter.
 Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
-  const auto has = [this](FaultKind kind) {
-    return std::ranges::contains(plan_.faults, kind, &Fault::kind);
-  };
+  const bool is_returning = is_absent(hosts_[host]->id()) || returned_.contains(host);
   const auto refused_if = [](bool has_cause) {
     return excuse_if(has_cause, Exemption::refused_call);
   };
@@ -99,10 +97,12 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case loading:
       return Exemption::refused_call;
     case no_roster:  // The founder is starting until its first roster is on disk.
-      return refused_if(plan_.profile != Profile::ordinary ||
+      return refused_if(plan_.profile != Profile::ordinary || is_returning ||
                         std::ranges::count_if(hosts_, &Host::has_lived) == 1);
     case new_id:  // Also while it restarts after a join.
-      return refused_if(plan_.profile != Profile::ordinary);
+      return refused_if(plan_.profile != Profile::ordinary || is_returning);
+    case forgotten:  // It has handed over, and waits for its new id.
+      return refused_if(is_returning);
     case not_running:
       return refused_if(stopping_.contains(host));
     case corrupt:
@@ -110,9 +110,10 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case value_in_transit:
       return excuse_if(typed_.book().has_lacked_value(host), Exemption::value_in_transit);
     case disk_full:
-      return refused_if(has(FaultKind::full_disks));
+      if (plan_.small_disks.contains(host)) return Exemption::small_disk;
+      return refused_if(plan_.has(FaultKind::full_disks));
     case overloaded:
-      return refused_if(has(FaultKind::slow_disk));
+      return refused_if(plan_.has(FaultKind::slow_disk));
     default:
       return {};
   }

@@ -1,0 +1,214 @@
+// Dead data: hosts close for months and are removed as absent, and expired records fill small
+// disks. In an ordinary run the cluster must recover from both by itself.
+
+#include <algorithm>
+#include <chrono>
+#include <format>
+#include <ranges>
+
+#include "core/key.h"
+#include "membership/roster.h"
+#include "sim/world.h"
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration shutdown_within = 3s;  // Then the power is cut.
+constexpr core::Duration space_comes_within = 60s;
+constexpr core::Duration full_disk_recovers_within = 30min;
+// A removed host must hear of its removal, take a new id, and compare all records.
+constexpr core::Duration absent_host_returns_within = 3min;
+constexpr std::size_t large_value_bytes = 100;
+
+bool has_full_disk(const std::unique_ptr<Host>& host) {
+  return host->is_up() && host->node().disk().is_full();
+}
+
+bool has_low_disk(const std::unique_ptr<Host>& host) {
+  return host->is_up() && host->node().disk().is_tight();
+}
+
+}
+
+// ---- closures -----------------------------------------------------------------------------------
+
+void World::begin_closure(const Fault& fault) {
+  for (const auto host : fault.hosts) {
+    closed_.insert(host);
+    were_closed_.insert(host);
+    timeline_.after(fault.hands_over ? shutdown_within : 0s,
+                    [this, host] { take_down(host, FaultKind::power_loss); });
+    if (!fault.hands_over || !at(host).is_up()) continue;
+    clients_.stop_on(host);
+    typed_.stop_on(host);
+    stopping_.insert(host);
+    // Not within the host's own turn.
+    const auto then_stop = [this, host](const node::LocalReply&) {
+      timeline_.after(0s, [this, host] { stop(host); });
+    };
+    at(host).deliver(node::LocalAdmin{{operator_id, then_stop}, node::LocalAdmin::Act::hand_over});
+  }
+}
+
+void World::end_closure(const Fault& fault) {
+  for (const auto host : fault.hosts) {
+    closed_.erase(host);
+    start(host);
+  }
+}
+
+void World::note_removals(const ports::Batch& changes) {
+  for (const auto& [meta, bytes] : changes.meta) {
+    if (meta != ports::Meta::roster) continue;
+    const auto roster = membership::Roster::decode(bytes);
+    if (!roster) continue;
+    for (const auto& removed : roster->membership_history().forgotten()) {
+      if (removed.reason == stability::RemovalReason::absent) holdings_.on_absent(removed.id);
+    }
+  }
+}
+
+// Nights and partitions alone are no reason to remove a member.
+Excuse World::excuse_for_new_id(std::size_t host, core::NodeId former) const {
+  const bool has_reason =
+      were_closed_.contains(host) || plan_.knobs.forget_after != 0s || plan_.may_run_out_of_space();
+  return excuse_if(is_absent(former) && has_reason, Exemption::absent_host_returns);
+}
+
+// ---- disks --------------------------------------------------------------------------------------
+
+// All disks have room for a little more than what the hosts hold now. They stay like this.
+void World::fill_disks() {
+  std::uint64_t used = 0;
+  for (const auto& host : hosts_) used = std::max(used, host->bytes_used());
+  for (const auto& host : hosts_) host->set_room(Host::room_for(used));
+}
+
+// The operator deletes large values on one host. That must be enough for all, except for values for
+// which that host had no room: these are deleted where they are.
+void World::delete_large_values() {
+  const auto first = home().value_or(0);
+  const auto known = contents_of(first);
+  for (std::size_t host = 0; host < hosts_.size(); ++host) {
+    for (const auto& [key, record] : contents_of(host)) {
+      if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
+      if (is_typed(key)) continue;
+      const bool is_known = known.contains(key) && known.at(key).head >= record.head;
+      if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
+    }
+  }
+  timeline_.run_until(timeline_.time() + 2s);
+}
+
+// In runs with accidents, the operator frees disk space and then enlarges the disks.
+void World::make_room() {
+  if (!plan_.may_run_out_of_space()) return;
+  // Sessions expire by themselves, and a host that is behind may be unable to purge them.
+  if (!plan_.knobs.sessions) {
+    const auto timeout = timeline_.time() + space_comes_within;
+    while (std::ranges::any_of(hosts_, has_full_disk) && timeline_.time() < timeout)
+      delete_large_values();
+    if (std::ranges::any_of(hosts_, has_full_disk))
+      add({{"deletes make room", "but a disk is still full"}});
+  }
+  for (const auto& host : hosts_) host->set_room({});
+}
+
+// Whether every disk can hold the newest versions that have not expired.
+bool World::does_live_data_fit() {
+  Contents newest;
+  for (std::size_t host = 0; host < hosts_.size(); ++host) {
+    for (auto& [key, record] : contents_of(host)) {
+      if (auto& known = newest[key]; known.head < record.head) known = std::move(record);
+    }
+  }
+  std::uint64_t bytes = 0;
+  for (const auto& [key, record] : newest) {
+    if (record.head.is_live(latest_time_.ms()))
+      bytes += key.size() + record.value.size() + core::record_header_bytes_max;
+  }
+  return std::ranges::all_of(hosts_, [bytes](const auto& host) { return host->can_hold(bytes); });
+}
+
+// In ordinary runs, the operator deletes values only while the live data does not fit. A run gets
+// extra time only if a disk is low or a host was removed, and only until the hosts agree.
+void World::await_recovery() {
+  const auto began = timeline_.time();
+  if (plan_.has(FaultKind::full_disks)) {
+    while (!does_live_data_fit() && timeline_.time() < began + space_comes_within)
+      delete_large_values();
+  }
+  const auto healed = timeline_.time();
+  // A disk may become low only when its host receives what it has missed.
+  core::Duration limit = plan_.may_run_out_of_space() ? space_comes_within : 0s;
+  if (plan_.has(FaultKind::closure) && !holdings_.absent().empty())
+    limit = absent_host_returns_within;
+  if (limit == 0s) return;
+  bool was_low = false;
+  while (std::ranges::any_of(hosts_, has_full_disk) || !is_equal()) {
+    was_low |= std::ranges::any_of(hosts_, has_low_disk);
+    if (was_low) limit = full_disk_recovers_within;
+    if (timeline_.time() >= healed + limit) {
+      add({{was_low ? "full disks recover unaided" : "hosts recover unaided",
+            std::format("not within {:.0f} s: {}", seconds_of(limit),
+                        what_differs().value_or("a disk is full"))}});
+      break;
+    }
+    timeline_.run_until(timeline_.time() + 700ms);  // Not a multiple of any other period.
+  }
+  outcome_.stats.recovered_after = timeline_.time() - began;
+  // The undo at the end of the run brings deleted values back.
+  if (plan_.may_run_out_of_space()) {
+    for (const auto& host : hosts_) host->set_room({});
+  }
+}
+
+// ---- what an absence may cost -------------------------------------------------------------------
+
+// Unmarked entries are harmless, because other checks notice if one of them was not deleted.
+void World::check_rescue_list_after_absence(std::size_t host) {
+  for (const auto& listed : at(host).rescued().records) {
+    if (listed.mark != ports::Mark::unsent) continue;
+    ++outcome_.stats.listed_as_unsent;
+    const auto& head = listed.record.head;
+    const bool is_change =
+        head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
+    Excuse excuse;
+    if (is_absent(head.made().origin)) {
+      excuse = is_change ? Exemption::offline_change_listed
+                         : excuse_if(holdings_.has_reached_members(head.made()),
+                                     Exemption::interrupted_transfer);
+    }
+    add({{"no write waits on a rescue list",
+          std::format("host {} lists {} of {}", host, text_of_key(listed.key),
+                      rank_text(Rank{head})),
+          excuse}});
+  }
+}
+
+// Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
+Excuse World::excuse_after_absence(const Violation& violation) const {
+  const auto& [invariant, detail, excuse, key, stamp, other] = violation;
+  if (key.empty() || holdings_.absent().empty()) return {};
+  if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
+    return Exemption::offline_change_listed;
+  const auto explains = [&](const auto& entry) {
+    const auto& [place, survivor] = entry;
+    if (core::key_for_users(place) != core::key_for_users(key)) return false;
+    if (invariant == "no delete undone" || invariant == "no write lost" ||
+        invariant == "reads rise")
+      return place == key && stamp <= survivor.purged;
+    // The collection has lost its TTL, or has got an older one.
+    if (invariant == "no key becomes immortal" || invariant == "the later TTL holds") return true;
+    if (detail.ends_with(" is lost")) return core::is_ttl_record(place);
+    if (!detail.ends_with(", and counts")) return false;
+    return core::is_ttl_record(place) ||
+           (stamp.origin == survivor.made.origin && place.starts_with(key));
+  };
+  return excuse_if(std::ranges::any_of(holdings_.survivors(), explains),
+                   Exemption::outlives_purged_delete);
+}
+
+}
