@@ -145,6 +145,9 @@ inline constexpr std::size_t rumour_window_bytes = 1024 * 1024;
 // whole message arrives. With larger messages, a lossy 64 kbit/s link that is up for 5 s often
 // delivers nothing.
 inline constexpr std::size_t rumour_message_bytes = 2 * 1024;
+// The writes between a SET and its EXPIRE share a message (replica/write/unsent_values.h). This is
+// enough for a hundred clients at once, and occupies a link of 100 kbit/s for less than 3 s.
+inline constexpr std::size_t rumour_group_bytes_max = 32 * 1024;
 // Operations that wait for a value to be read.
 inline constexpr std::size_t pending_operations_max = 4096;
 // Default and maximum for the `sync` setting. A power failure can lose `fast` writes from this

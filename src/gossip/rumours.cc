@@ -55,16 +55,17 @@ void RumourLog::on_sync_begun() {
   if (!chunks_.empty() && !linked_.empty()) chunks_.back().close();
 }
 
-void RumourLog::add_write(const ports::Change& write, std::size_t call_bytes) {
-  if (!peers_.empty()) return add({core::Bytes{write.key}, write.record()}, call_bytes);
+void RumourLog::add_write(const ports::Change& write, std::size_t call_bytes, core::Hlc withheld) {
+  if (!peers_.empty()) return add({core::Bytes{write.key}, write.record()}, call_bytes, withheld);
   gone_ = write.after.made().hlc;
 }
 
-void RumourLog::add(ports::KeyedRecord record, std::size_t call_bytes) {
+void RumourLog::add(ports::KeyedRecord record, std::size_t call_bytes, core::Hlc withheld) {
   if (peers_.empty()) {
     gone_ = record.record.head.made().hlc;
     return;
   }
+  if (withheld != core::Hlc{} && replace_withheld(record, withheld)) return;
   if (record.record.head.is_amended() && record.record.value.size() > limits::value_resent_max &&
       !core::is_share(record.key) && !(needs_value_ && needs_value_(record))) {
     record.record.value = {};
@@ -160,6 +161,54 @@ bool RumourLog::supersede(ports::KeyedRecord& record) {
   chunk.bytes += bytes - freed;
   bytes_ += bytes - freed;
   return true;
+}
+
+// Returns false if the log does not have the withheld version.
+bool RumourLog::replace_withheld(ports::KeyedRecord& record, core::Hlc withheld) {
+  const auto first = std::ranges::lower_bound(chunks_, withheld, {}, &Chunk::newest);
+  if (first == chunks_.end()) return false;
+  const auto& records = *first->records;
+  const auto older = std::ranges::find_if(records, [&](const ports::KeyedRecord& one) {
+    return one.record.head.made().hlc == withheld && one.key == record.key;
+  });
+  if (older == records.end()) return false;
+
+  // A call can write much more after the caller has checked the size, and then write this key
+  // again. Peers would reject so large a message.
+  auto bytes = size_of(record);
+  for (auto chunk = first; chunk != chunks_.end(); ++chunk) bytes += chunk->bytes;
+  if (bytes > 4 * core::limits::rumour_group_bytes_max) return false;
+
+  const auto place = static_cast<std::size_t>(older - records.begin());
+  const auto growth = size_of(record) - size_of(*older);
+  join_chunks_from(first);
+  auto& chunk = chunks_.back();
+  chunk.newest = record.record.head.made().hlc;
+  chunk.records.replace(place, std::move(record));
+  chunk.successors.clear();
+  chunk.bytes += growth;
+  bytes_ += growth;
+  return true;
+}
+
+// Appends all later chunks to this one. None of them has been sent.
+void RumourLog::join_chunks_from(std::deque<Chunk>::iterator first) {
+  if (std::next(first) == chunks_.end()) return;
+  auto& joined = *first;
+  for (auto later = std::next(first); later != chunks_.end(); ++later) {
+    for (auto& record : std::move(later->records).take()) joined.records.append(std::move(record));
+    joined.newest = later->newest;
+    joined.coalesced_until = std::max(joined.coalesced_until, later->coalesced_until);
+    joined.removed += later->removed;
+    joined.bytes += later->bytes;
+  }
+  for (auto& [id, peer] : peers_) {
+    STARLING_ASSERT(peer.told <= joined.first);
+    // skip_small_remainder() may have left the earlier part to repair.
+    peer.next = std::min(peer.next, joined.first);
+    peer.answered = std::min(peer.answered, joined.first);
+  }
+  chunks_.erase(std::next(first), chunks_.end());
 }
 
 void RumourLog::append(ports::KeyedRecord record) {

@@ -60,9 +60,11 @@ class RumourLog {
   void set_peers(std::span<const core::NodeId> peers);
   // Adds a local write that is already in the store. Stamps must increase. For the first record of
   // a call, `call_bytes` is the size of the call. A call that fits in one message is never split.
-  void add(ports::KeyedRecord record, std::size_t call_bytes = 0);
+  // `withheld`: the stamp of an earlier version that no peer has been sent, and that this record
+  // must replace. All messages from that version on become one, so the caller limits their size.
+  void add(ports::KeyedRecord record, std::size_t call_bytes = 0, core::Hlc withheld = {});
   // The same. Copies the record only if there are peers.
-  void add_write(const ports::Change& write, std::size_t call_bytes);
+  void add_write(const ports::Change& write, std::size_t call_bytes, core::Hlc withheld);
   // An amendment to a large value is sent without the value, unless this returns true.
   using NeedsValue = std::function<bool(const ports::KeyedRecord&)>;
   void resend_values_if(NeedsValue needs_value) { needs_value_ = std::move(needs_value); }
@@ -182,6 +184,8 @@ class RumourLog {
   };
 
   bool supersede(ports::KeyedRecord& record);
+  bool replace_withheld(ports::KeyedRecord& record, core::Hlc withheld);
+  void join_chunks_from(std::deque<Chunk>::iterator first);
   void append(ports::KeyedRecord record);
   std::deque<Chunk>::iterator chunk_at(std::uint64_t sequence);
   std::deque<Chunk>::const_iterator chunk_at(std::uint64_t sequence) const;

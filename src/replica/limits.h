@@ -9,6 +9,12 @@ namespace starling::replica::limits {
 
 using namespace std::chrono_literals;
 
+// ---- values that get a TTL (write/unsent_values.h) ---------------------------------------------
+// How long a rumour waits for the client's next command: many round trips, even on a busy host.
+inline constexpr std::chrono::milliseconds ttl_wait = 10ms;
+// A group is sent only when it stops growing. This bounds the delay, yet allows for a slow sync.
+inline constexpr std::uint64_t rumour_group_ms_max = 100;
+
 // ---- runs -------------------------------------------------------------------------------------
 // A node wakes for each cut, once a second. After a longer pause than this, that timer is more
 // than a second overdue, and the node may have been resumed from a snapshot.

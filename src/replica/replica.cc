@@ -136,7 +136,13 @@ void Replica::settle_written() {
   auto answer = *std::exchange(written_, std::nullopt);
   writer.on_written();
   const auto changes = storage.records.take_written();
-  for (const auto& change : changes.writes()) {
+  for (const auto& change : changes.all()) {
+    // A withheld value needs its successor, even if that has been removed again within the batch.
+    if (change.kind == ports::Change::Kind::withdrawn && change.is_ours) {
+      const auto withheld = writer.unsent().take_withheld(change.after.made().hlc);
+      if (withheld != core::Hlc{}) on_written_here_(change, 0, withheld);
+    }
+    if (!change.is_write()) continue;
     storage.stability.on_stored(change.after.made());
     if (core::space_of(change.key) == core::documents) {
       storage.max_ttl.on_document(change.key, change.after);
@@ -152,8 +158,8 @@ void Replica::settle_written() {
       prefix_waits.on_stored(change.key, change.after);
       continue;
     }
-    const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
-    on_written_here_(change, call_bytes);
+    const auto made = change.after.made().hlc;
+    on_written_here_(change, writer.take_call_bytes(made), writer.unsent().take_withheld(made));
   }
   if (expiry_watch_.is_on()) {
     for (const auto& change : changes.all()) {

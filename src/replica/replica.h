@@ -38,8 +38,10 @@ class Replica {
   struct Callbacks {
     Outbox::Emit emit;  // See outbox.h.
     // A record that this node wrote is in the store. Called in the order of stamps.
-    // `call_bytes`: see LocalWriter::take_call_bytes.
-    std::move_only_function<void(const ports::Change&, std::size_t call_bytes)> on_written_here;
+    // `call_bytes`: see LocalWriter::take_call_bytes. `withheld`: the stamp of an earlier version
+    // of the record that must not be sent (write/unsent_values.h), or zero.
+    std::move_only_function<void(const ports::Change&, std::size_t call_bytes, core::Hlc withheld)>
+        on_written_here;
     // The store has a changed record, from any writer, or has removed a live sibling. Called only
     // after set_observed(true).
     std::move_only_function<void(const ports::Change&)> on_changed;

@@ -92,6 +92,7 @@ class World {
   struct Rumour {
     ports::KeyedRecord record;
     std::size_t command;
+    core::Stamp made;  // It stays when a withheld value is replaced.
     std::array<bool, hosts> has_reached{};
   };
   using Views = std::array<View, 3>;  // By item.
@@ -104,10 +105,11 @@ class World {
   }
   static Views read(Host& host) {
     Views views;
-    host.call([&](Collection& key, Transaction& transaction) {
+    const auto read_all = [&](Collection& key, Transaction& transaction) {
       for (std::uint8_t at = 0; at < views.size(); ++at)
         views[at] = view_of(Item{at}, key, transaction);
-    });
+    };
+    host.call(read_all, false);
     return views;
   }
   static View read(Host& host, Item item) { return read(host)[static_cast<std::size_t>(item)]; }
@@ -129,7 +131,23 @@ class World {
   void hear(std::size_t host, std::uint64_t which) {
     for (std::size_t at = 0; at < rumours_.size(); ++at) {
       if ((which >> at % 64 & 1) == 0) continue;
-      rumours_[at].has_reached[host] |= hosts_[host].take({rumours_[at].record}, false);
+      deliver(rumours_[at], host, false);
+    }
+  }
+
+  // Returns whether the host has the record.
+  bool deliver(Rumour& rumour, std::size_t host, bool is_repair) {
+    const auto writer = log_[rumour.command].host;
+    if (writer != host) hosts_[writer].on_sent(rumour.made.hlc);
+    return rumour.has_reached[host] |= hosts_[host].take({rumour.record}, is_repair);
+  }
+
+  // As the rumour log does.
+  void replace_withheld(std::size_t host) {
+    for (const auto& [value, successor] : hosts_[host].take_withheld()) {
+      const auto rumour =
+          std::ranges::find(rumours_, core::Stamp{value, {host + 1}}, &Rumour::made);
+      if (!play_.sends_withheld) rumour->record.record = successor;
     }
   }
 
@@ -140,9 +158,9 @@ class World {
     if (reached <= complete_) return;
     complete_ = reached;
     for (std::size_t host = 0; host < hosts; ++host) {
-      for (auto& [record, command, has_reached] : rumours_) {
-        if (record.record.head.made().hlc > reached || has_reached[host]) continue;
-        require(has_reached[host] = hosts_[host].take({record}, true), "a repair refuses a record");
+      for (auto& rumour : rumours_) {
+        if (rumour.made.hlc > reached || rumour.has_reached[host]) continue;
+        require(deliver(rumour, host, true), "a repair refuses a record");
       }
       hosts_[host].on_complete(reached);
     }
@@ -164,11 +182,12 @@ class World {
     }
     const Commands bit = 1U << log_.size();
     auto made = describe(step, item, before);
-    auto written = host.call([&](auto& key, auto&) { run_command(item, made, bit, key); });
+    auto written = host.call([&](auto& key, auto&) { run_command(item, made, bit, key); }, false);
     if (written.empty() && step.act != Act::remove)  // That may name an absent field.
       return require(made.end_ms != 0 && is_concurrent_, "a command is refused without reason");
-    for (auto& record : written) {
-      rumours_.push_back({std::move(record), log_.size()});
+    replace_withheld(step.host);
+    for (const auto& record : written) {
+      rumours_.push_back({record, log_.size(), record.record.head.made()});
       rumours_.back().has_reached[step.host] = true;
     }
     const auto after = read(host, item);
@@ -227,7 +246,7 @@ class World {
       if (other.creates && other.act != Act::set && other.at_ms / 1000 == now_ms() / 1000)
         made.origins |= other.origins;
     }
-    for (const auto& [record, command, has_reached] : rumours_) {
+    for (const auto& [record, command, stamp, has_reached] : rumours_) {
       if (!has_reached[made.host] || record.record.head.expiry_ms <= now_ms()) continue;
       made.reuses = true;
       made.origins |= log_[command].origins;
@@ -240,7 +259,7 @@ class World {
     for (const auto at : numbers_in(earlier)) strings |= Commands{log_[at].act == Act::set} << at;
     Commands unheard = 0;
     Commands unheard_ttls = 0;
-    for (const auto& [record, command, has_reached] : rumours_) {
+    for (const auto& [record, command, stamp, has_reached] : rumours_) {
       if (has_reached[made.host]) continue;
       is_concurrent_ = true;
       unheard |= 1U << command;

@@ -53,6 +53,7 @@ struct Play {
   // None: the steps name their items. Then only those laws are judged that need no commands.
   std::optional<Item> item{};
   std::uint64_t max_ttl_seconds = 0;
+  bool sends_withheld = false;  // A mutant: peers get the values that their writers withhold.
 };
 // The law that the history breaks, at once or after repair; empty: none. Steps that are impossible
 // are left out.

@@ -44,7 +44,7 @@ replica::Clock& Host::clock() {
   return process_->clock;
 }
 
-std::vector<ports::KeyedRecord> Host::call(const Body& body) {
+std::vector<ports::KeyedRecord> Host::call(const Body& body, bool is_sent) {
   auto& transaction = replica().transaction;
   for (int runs = 0;; ++runs) {
     STARLING_ASSERT(runs < 3);
@@ -59,7 +59,14 @@ std::vector<ports::KeyedRecord> Host::call(const Body& body) {
   }
   transaction.commit();
   settle();
+  if (is_sent) on_sent(replica().writer.last_stamp());
   return std::exchange(written_, {});
+}
+
+void Host::on_sent(core::Hlc made) { replica().writer.unsent().on_sent(made); }
+
+std::map<core::Hlc, core::Record> Host::take_withheld() {
+  return std::exchange(process_->withheld, {});
 }
 
 bool Host::take(std::vector<ports::KeyedRecord> records, bool is_repair) {

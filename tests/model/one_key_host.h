@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -21,7 +22,11 @@ class Host {
 
   // Runs `body` on the key, as often as a call needs. Returns the records that it has written:
   // none if the call was refused.
-  std::vector<ports::KeyedRecord> call(const Body& body);
+  // They count as sent, unless `is_sent` is false: then call on_sent() before a peer gets one.
+  std::vector<ports::KeyedRecord> call(const Body& body, bool is_sent = true);
+  void on_sent(core::Hlc made);
+  // The records that peers must get instead of unsent values, by the stamps of those values.
+  std::map<core::Hlc, core::Record> take_withheld();
   // False: a record was refused.
   bool take(std::vector<ports::KeyedRecord> records, bool is_repair);
   // What a repair would offer.

@@ -110,6 +110,15 @@ TEST_CASE("long random histories of one key keep the laws of TTLs") {
   }
 }
 
+TEST_CASE("a number that gets its TTL before it is sent reaches no peer without that TTL") {
+  // The second host hears only the rumour of the SET, and its increment outlasts the value.
+  const Steps steps{{set}, {expire, 0, 1}, {add, 1, 0, 1}, {erase}};
+  for (const auto item : {number, field}) {
+    CHECK(broken_law({item}, steps) == "");
+    CHECK(broken_law({.item = item, .sends_withheld = true}, steps) != "");
+  }
+}
+
 TEST_CASE("without any one of the rules for TTLs, a law is broken" *
           doctest::test_suite("mutants")) {
   using core::Guard;

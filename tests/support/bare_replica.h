@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "core/time.h"
@@ -37,7 +38,10 @@ class BareReplica {
                 store,
                 clock,
                 {.emit = [this](replica::Request one) { left_.push_back(std::move(one)); },
-                 .on_written_here = [](const ports::Change&, std::size_t) {},
+                 .on_written_here =
+                     [this](const ports::Change& write, std::size_t, core::Hlc value) {
+                       if (value != core::Hlc{}) withheld.emplace(value, write.record());
+                     },
                  .on_changed = {},
                  .on_expired = {}}} {
     set_now(now);
@@ -58,6 +62,8 @@ class BareReplica {
     return all;
   }
 
+  // The records that must reach peers instead of earlier versions, by the stamps of those.
+  std::map<core::Hlc, core::Record> withheld;
   replica::Clock clock;
   replica::Replica replica;
 };

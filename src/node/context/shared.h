@@ -35,9 +35,8 @@ struct Shared {
                        out.at_once(Outgoing::effect_of(std::move(one)));
                      },
                  .on_written_here =
-                     [this](const ports::Change& write, std::size_t call_bytes) {
-                       rumours.add_write(write, call_bytes);
-                     },
+                     [this](const ports::Change& write, std::size_t call_bytes,
+                            core::Hlc withheld) { rumours.add_write(write, call_bytes, withheld); },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
         is_frozen_{persisted.frozen} {}

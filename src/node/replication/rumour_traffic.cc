@@ -537,9 +537,20 @@ void RumourTraffic::update_peers() {
   has_news_ = may_push_ = true;
 }
 
+// Rumours that are stamped below this timestamp may be sent now.
+core::Hlc RumourTraffic::update_send_bound() {
+  auto& unsent = replica_.writer.unsent();
+  // A client that waits for a peer sends no TTL meanwhile.
+  if (waits_.size() > 0 || second_holders_.is_waiting()) unsent.stop_waiting();
+  if (storage_.lifecycle() != replica::Lifecycle::serving) unsent.stop_waiting();
+  unsent.on_time(clock_.instant());
+  core::take_earlier(next_push_at_, unsent.next_deadline());
+  return std::min(replica_.writer.durable_below(), unsent.send_bound());
+}
+
 void RumourTraffic::push() {
   // Usually nothing has changed. Do not ask for each peer then.
-  const auto bound = replica_.writer.durable_below();
+  const auto bound = update_send_bound();
   const bool has_more = bound != pushed_below_ || log_.end() != pushed_end_ ||
                         forwarding_.log().newest() != pushed_forwarded_;
   if (!std::exchange(may_push_, false) && !has_more) return;
@@ -638,6 +649,7 @@ std::optional<gossip::Rumours> RumourTraffic::take_own(core::NodeId peer, core::
                                                        std::optional<core::Hlc> run_end) {
   auto own = log_.take(peer, bound, clock_.instant(), run_end);
   if (!own) return own;
+  replica_.writer.unsent().on_sent(gossip::newest_of(*own));
   // The log does not know what earlier processes have written.
   if (own->follows == core::Hlc{}) own->follows = replica_.writer.last_stamp_before_start();
   own->is_awaited = is_awaited(peer);

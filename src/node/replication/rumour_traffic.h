@@ -176,6 +176,7 @@ class RumourTraffic {
   // See OutageTracker::on_contact().
   std::optional<core::Cut> last_contact(core::NodeId except = {}) const;
   void note_link_ended(core::NodeId peer);
+  core::Hlc update_send_bound();
   void push();
   // After an outage or a pause, each key is sent once.
   void coalesce_backlog(core::NodeId peer);

@@ -374,10 +374,36 @@ void Sessions::perform(reconcile::Send&& send) {
   out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
 }
 
+// Starts a read whose records may go to a peer. Its callback must call end_read(), and pass each
+// record to note_read().
+void Sessions::begin_read(Outgoing::Continuation start) {
+  auto& unsent = replica_.writer.unsent();
+  unsent.begin_read();
+  if (!unsent.is_withholding()) return start();
+  storage_.outbox.after_written(std::move(start));
+}
+
+void Sessions::note_read(const core::Record& record) {
+  auto& writer = replica_.writer;
+  const auto& stamp = record.head.stamp;
+  if (stamp.origin != storage_.options.id) return;
+  writer.unsent().on_sent(std::min(stamp.hlc, writer.last_stamp()));  // It may be corrupt.
+}
+
 void Sessions::perform(reconcile::List&& list) {
+  begin_read([this, list = std::move(list)]() mutable { read(std::move(list)); });
+}
+
+void Sessions::perform(reconcile::Fetch&& fetch) {
+  begin_read([this, fetch = std::move(fetch)]() mutable { read(std::move(fetch)); });
+}
+
+void Sessions::read(reconcile::List&& list) {
   storage_.list(
       list.range, list.options,
       [this, want = list.options.want, done = std::move(list.done)](ports::Listing listing) {
+        replica_.writer.unsent().end_read();
+        for (const auto& one : listing.records) note_read(one.record);
         for (auto& one : listing.records)
           types::stub_if_expired(one.key, one.record, clock_.hlc().ms());
         const auto may_send = [this](const auto& one) {
@@ -391,8 +417,10 @@ void Sessions::perform(reconcile::List&& list) {
       });
 }
 
-void Sessions::perform(reconcile::Fetch&& fetch) {
+void Sessions::read(reconcile::Fetch&& fetch) {
   storage_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
+    replica_.writer.unsent().end_read();
+    for (const auto& [key, stored] : results) note_read(stored.record);
     reconcile::Fetch::Records found;
     found.reserve(results.size());
     bool needs_sync = false;

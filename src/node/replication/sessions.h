@@ -104,6 +104,10 @@ class Sessions {
   void on_compared_for_purge(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
+  void begin_read(Outgoing::Continuation start);
+  void read(reconcile::List&& list);
+  void read(reconcile::Fetch&& fetch);
+  void note_read(const core::Record& record);
   template <typename... Result>
   void answer(const reconcile::Done<Result...>& done, Result... result);
   void perform(reconcile::Effects effects);

@@ -263,8 +263,9 @@ class Collection {
   void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
   void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
                  core::ChangeKind kind = core::ChangeKind::write);
+  bool needs_ttl_record(core::BytesView key);
   void amend_value(core::BytesView key, core::BytesView ttl_place, std::uint64_t expiry_ms,
-                   bool is_number);
+                   bool may_have_increments);
 
   core::Hlc stamps_above() const;
   core::Stamp new_stamp(const core::Generation& generation);

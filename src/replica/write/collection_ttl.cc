@@ -318,12 +318,21 @@ void Collection::write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
   follow_ttl(generation, before);
 }
 
-// Amends the string or field at `key`. Another node may be incrementing it if it `is_number`.
+// Whether an increment can miss the TTL that the number at `key`, a string or field, is about to
+// get. Later increments copy that TTL themselves.
+bool Collection::needs_ttl_record(core::BytesView key) {
+  const auto value = head_at(key).value_or(core::RecordHead{});
+  if (entry_.counts.newest_share > value.stamp.hlc) return true;  // It may have one already.
+  return !transaction_.withhold(key);
+}
+
+// Amends the string or field at `key`. If it `may_have_increments`, here or on another node, they
+// get the TTL in a record, because they can outlast the value.
 void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
-                             std::uint64_t expiry_ms, bool is_number) {
+                             std::uint64_t expiry_ms, bool may_have_increments) {
   // Nobody has seen a value of this call without its TTL.
   if (!entry_.has_shares && transaction_.set_written_expiry(key, expiry_ms)) return;
-  const bool has_record = (is_number && core::holds(Guard::expire_of_number)) ||
+  const bool has_record = (may_have_increments && core::holds(Guard::expire_of_number)) ||
                           (entry_.has_ttl_records && head_at(ttl_place));
   const auto* const amended =
       transaction_.amend(key, expiry_ms, has_record ? last_change_of(ttl_place) : core::Hlc{});
@@ -348,8 +357,9 @@ void Collection::amend(std::uint64_t expiry_ms) {
   const auto* const string =
       entry_.has_live_string ? transaction_.hold(key_, ports::Want::values) : nullptr;
   if (string != nullptr) {
+    const bool is_number = types::Decimal::parse(string->record.value).has_value();
     amend_value(key_, core::encode_key_ttl(key_, known), expiry_ms,
-                types::Decimal::parse(string->record.value).has_value());
+                is_number && needs_ttl_record(key_));
     base_ = head_at(key_);
   }
   entry_.follow_within_call(base_, now_ms_, horizon());
@@ -381,7 +391,7 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
       const auto place = core::encode_field_ttl(key, id);
       if (id == value.stamp && id > entry_.floor) {
         const auto end_ms = types::earlier_end(expiry_ms, part.generation.deadline_ms);
-        amend_value(key, place, end_ms, is_number);
+        amend_value(key, place, end_ms, is_number && needs_ttl_record(key));
       } else if (awaits_value(id, known)) {
         transaction_.refuse(Refusal::value_in_transit);
       } else {

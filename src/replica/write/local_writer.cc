@@ -14,6 +14,7 @@
 #include "replica/limits.h"
 #include "replica/state/disk_admission.h"
 #include "stability/rules.h"
+#include "types/decimal.h"
 #include "types/element.h"
 #include "types/ttl_keys.h"
 
@@ -23,6 +24,15 @@ namespace {
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
   return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
+}
+
+// Whether the record is a string or a field that INCR or HINCRBY could add to.
+bool holds_number(core::BytesView key, const core::Record& record) {
+  if (record.head.tombstone) return false;
+  if (!core::is_element(key)) return types::Decimal::parse(record.value).has_value();
+  const auto element = core::split_element(key);
+  if (element.kind != core::Kind::field || !element.suffix.empty()) return false;
+  return types::Decimal::parse(types::split_value(element, record.value).payload).has_value();
 }
 
 }
@@ -90,7 +100,25 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
     record.context = context_of(pin, seen_, record.context);
   }
   for (const auto& place : places) records_.remove_pinned(place, record.head.stamp);
+  if (stability_.member_count() > 1) note_unsent(pin, record);
   records_.write_local(pin, std::move(record));
+}
+
+void LocalWriter::note_unsent(const RecordTable::Pin& pin, const core::Record& record) {
+  const auto& before = pin.stored().record.head;
+  unsent_.on_write(last_stamp_, core::footprint(pin.key(), record.value.size()));
+  if (before.stamp.origin == storage_.options.id) unsent_.on_replaced(before.stamp.hlc);
+  // If the previous value got its TTL from a separate command, this one probably will, too.
+  if (before.kind != core::ChangeKind::ttl_change || before.expiry_ms == 0) return;
+  if (!record.head.is_amended() && holds_number(pin.key(), record)) unsent_.expect_ttl(last_stamp_);
+}
+
+bool LocalWriter::can_withhold(const core::RecordHead& value, std::size_t call_bytes) const {
+  // Each amendment delays the value's message, so only the first one may do that.
+  if (value.is_amended()) return false;
+  if (!has_written(value.stamp) || !unsent_.is_unsent(value.stamp.hlc)) return false;
+  if (stability_.member_count() <= 1) return true;  // There are no rumours.
+  return unsent_.can_group(value.stamp.hlc, clock_.hlc(), call_bytes);
 }
 
 core::Bytes LocalWriter::increment(core::BytesView share, core::Kind kind, types::Amount amount,
@@ -366,8 +394,10 @@ void LocalWriter::after_leased(core::Cut cut, Outbox::Continuation step) {
 
 void LocalWriter::note_when_durable(core::Hlc bound) {
   if (!core::holds(core::Guard::durable_first)) durable_below_ = bound;
-  storage_.outbox.after_next_sync(
-      [this, bound] { durable_below_ = std::max(durable_below_, bound); });
+  storage_.outbox.after_next_sync([this, bound] {
+    durable_below_ = std::max(durable_below_, bound);
+    unsent_.on_durable(bound, clock_.instant());
+  });
 }
 
 bool LocalWriter::has_stored_up_to(core::Hlc bound) const {

@@ -19,6 +19,7 @@
 #include "replica/state/refusal.h"
 #include "replica/state/storage.h"
 #include "replica/write/runs.h"
+#include "replica/write/unsent_values.h"
 
 namespace starling::replica {
 
@@ -46,7 +47,9 @@ class LocalWriter {
   core::Bytes increment(core::BytesView share, core::Kind kind, types::Amount amount, core::Hlc at);
   // Call before each event, so that a node resumed from a snapshot starts a new run first.
   void begin_event() {
-    if (runs_.is_interrupted_at(clock_.present())) runs_.begin(clock_.hlc());
+    if (!runs_.is_interrupted_at(clock_.present())) return;
+    runs_.begin(clock_.hlc());
+    unsent_.on_sent(last_stamp_);  // The original of a snapshot may have sent them.
   }
   const Runs& runs() const { return runs_; }
   // This node is behind, and a current member lacks this record. Moves the record to the rescue
@@ -81,6 +84,12 @@ class LocalWriter {
   // Whether all members received the local write with this clock reading.
   bool is_delivered(core::Hlc write) const;
   const Deliveries& former_deliveries() const { return former_deliveries_; }
+
+  // ---- what no peer has seen --------------------------------------------------------------------
+  UnsentValues& unsent() { return unsent_; }
+  // Whether peers can be kept from ever seeing this value without the change that a call of
+  // `call_bytes` is about to make.
+  bool can_withhold(const core::RecordHead& value, std::size_t call_bytes) const;
 
   // ---- the way to the disk ----------------------------------------------------------------------
   // A call has written several records, which take `bytes` as rumours. `first`: its first reading.
@@ -124,6 +133,7 @@ class LocalWriter {
   void add_dots(core::Context& context, core::BytesView key,
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
+  void note_unsent(const RecordTable::Pin& pin, const core::Record& record);
   void renew_lease();
   void save_last_write();
   void maintain_heard();
@@ -136,6 +146,7 @@ class LocalWriter {
   const core::NodeId former_id_;
   const Deliveries former_deliveries_;
   Runs runs_;
+  UnsentValues unsent_;
   core::Hlc delivered_;
   bool has_incremented_ = false;
   bool is_refused_by_rules_ = false;

@@ -553,6 +553,15 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   return true;
 }
 
+bool Transaction::withhold(core::BytesView key) {
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr) return false;
+  if (slot->how == How::written) return true;  // Only the last version of a run is stored.
+  const auto call_bytes = bytes_ + own_.size() * core::record_header_bytes_max;
+  if (!writer_.can_withhold(slot->present().record.head, call_bytes)) return false;
+  return slot->is_withheld = true;
+}
+
 void Transaction::defer_delete(core::BytesView base) {
   if (auto* const slot = pin(base, Want::heads)) slot->has_deferred_delete = true;
 }
@@ -650,7 +659,9 @@ core::Hlc Transaction::apply() {
   }
   const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
   for (auto* const slot : own_) {
+    const auto before = slot->pin.stored().record.head.stamp.hlc;
     writer_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
+    if (slot->is_withheld) writer_.unsent().withhold(before, writer_.last_stamp());
   }
   if (element_slots_ == 0 && !own_.empty()) {
     // Moving a string usually leaves it the memory of its target.
@@ -659,7 +670,7 @@ core::Hlc Transaction::apply() {
     if (left.capacity() <= spare_value_bytes_max) spare_value_.swap(left);
   }
   if (element_slots_ > 0) {
-    for (auto& [pin, how, after, bytes, is_deferred] : slots_) {
+    for (auto& [pin, how, after, bytes, is_deferred, is_withheld] : slots_) {
       if (how == How::removed) {
         writer_.keep_context_of_removed(pin.key(), pin.stored().record);
         records_.remove_pinned(pin.key(), after.record.head.stamp);

@@ -142,6 +142,9 @@ class Transaction {
   core::Bytes take_spare_buffer() { return std::move(spare_value_); }
   // Changes the expiry that write() was given in this run. False: there was no write.
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
+  // Tries to ensure that no peer ever sees the value at `key` without the change that this run is
+  // about to make. Returns false if that is not possible, usually because the value has been sent.
+  bool withhold(core::BytesView key);
   // Notes a delete of an absent key. A tombstone is written only if this run goes on to add
   // elements. Without it, collections that two nodes store concurrently would be mixed.
   void defer_delete(core::BytesView base);
@@ -178,6 +181,7 @@ class Transaction {
     ports::ReadResult after{};
     std::size_t bytes = 0;
     bool has_deferred_delete = false;
+    bool is_withheld = false;  // The stored version: see withhold().
 
     const ports::ReadResult& present() const {
       return how == How::unchanged ? pin.stored() : after;
