@@ -1,6 +1,7 @@
 """Injects faults into a cluster by a plan, heals it, and judges the replies that its clients got.
 
     chaos.py [PLAN] [--minutes N] [--seed S] [--nodes N] [--rate OPS] [--field KIND] [--sanitized] [--json]
+    chaos.py month [--closed DAYS] [--nodes N] [--seed S]
     chaos.py --list
     chaos.py --check FILE          judges the recorded history of an earlier run again
 
@@ -36,8 +37,11 @@ def parse():
     parser.add_argument("plan", nargs="?", default="short", metavar="PLAN", help="name of a plan; default: short")
     parser.add_argument("--list", action="store_true", help="list the plans")
     parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: once, and 10 for apps")
+    parser.add_argument("--closed", type=int, metavar="DAYS",
+                        help=f"the length of month: one shop is closed for this many days; default: {month.days.CLOSED_DEFAULT}")
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
-    parser.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes, 3 to {NODES_MAX}; default: 5, 3 for apps, 12 for a walk")
+    parser.add_argument("--nodes", type=int, metavar="N",
+                        help=f"number of nodes, 3 to {NODES_MAX}; default: 5, 3 for apps, 7 for month, 12 for a walk")
     parser.add_argument("--rate", type=int, metavar="OPS", help="calls per second of all clients together; default: 1000 / nodes")
     parser.add_argument("--field", choices=BACKENDS, default=os.environ.get("STARLING_FIELD", "namespaces"),
                         help="run the nodes in network namespaces or in containers")
@@ -49,8 +53,13 @@ def parse():
     options = parser.parse_args()
     if options.nodes is not None and not 3 <= options.nodes <= NODES_MAX:
         parser.error(f"--nodes must be 3 to {NODES_MAX}")
-    if options.plan == plans.MONTH.name and (options.minutes or options.nodes or options.rate or options.sanitized or options.field == "compose"):
-        parser.error("the plan month has a fixed fleet and calendar, and runs in namespaces without sanitizers: tools/dev chaos month [--seed S]")
+    if options.plan == plans.MONTH.name and (options.minutes or options.rate or options.sanitized or options.field == "compose"):
+        parser.error("the plan month has its own calendar and clients, and runs in namespaces without sanitizers: "
+                     "tools/dev chaos month [--closed DAYS] [--nodes N] [--seed S]")
+    if options.plan == plans.MONTH.name and options.nodes is not None and options.nodes < month.days.HOSTS_MIN:
+        parser.error(f"the plan month needs at least {month.days.HOSTS_MIN} nodes")
+    if options.closed is not None and (options.plan != plans.MONTH.name or options.closed < month.days.CLOSED_MIN):
+        parser.error(f"--closed is for the plan month, and must be at least {month.days.CLOSED_MIN}")
     return options
 
 
@@ -106,7 +115,8 @@ def main():
         print(f"chaos: {plan.name} ({plan.about}), seed {options.seed}, {options.nodes} nodes, {options.field}", file=sys.stderr)
     try:
         if plan is plans.MONTH:
-            return judge_month(month.days.run(options.seed, options.folder, options.quiet), options.json)
+            trace = month.days.run(options.seed, options.nodes, options.closed or month.days.CLOSED_DEFAULT, options.folder, options.quiet)
+            return judge_month(trace, options.json)
         return show(Run(plan, options).go(), options.json)
     except NotAvailable as reason:
         print(json.dumps({"verdict": "not available", "plan": plan.name, "why": str(reason)}) if options.json

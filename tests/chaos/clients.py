@@ -2,6 +2,7 @@
 
 Each node has two clients: one with `fast` acknowledgements, and one with `durable` ones, which also calls WAIT.
 """
+import contextlib
 import itertools
 import random
 import threading
@@ -26,6 +27,7 @@ class Client(threading.Thread):
         self.dice = random.Random(f"{self.recorder.history.seed} {self.name}")
         self.connection, self.used_at = None, 0.0
         self.calls = 0
+        self.busy = threading.Lock()  # Held during a burst.
         self.failure = None  # An error of the test program, not of the node.
 
     def run(self):
@@ -33,8 +35,10 @@ class Client(threading.Thread):
             due = time.monotonic() + self.dice.random() / self.rate
             while not self.group.stopping.wait(max(0.0, due - time.monotonic())):
                 due = max(due + self.dice.expovariate(self.rate / BURST), time.monotonic() - 1.0)  # No rush after a long silence.
-                for _ in range(BURST):
-                    self._act()
+                self.group.may_call.wait()
+                with self.busy:
+                    for _ in range(BURST):
+                        self._act()
         except Exception as error:
             self.failure = error
         finally:
@@ -127,6 +131,8 @@ class Clients:
         """`mix`: {workload: weight}. `rate`: calls per second of all clients together."""
         self.recorder, self.field, self.mix = recorder, field, mix
         self.indexes, self.stopping, self.may_write = itertools.count(1), threading.Event(), True
+        self.may_call = threading.Event()
+        self.may_call.set()
         self.clients = [Client(self, node, level, rate / len(field.nodes) / len(LEVELS))
                         for node in field.nodes for level in LEVELS]
         for client in self.clients:
@@ -140,6 +146,16 @@ class Clients:
         for client in self.clients:
             if client.failure:
                 raise client.failure
+
+    @contextlib.contextmanager
+    def held(self):
+        """Waits for the operations under way, and lets no others begin."""
+        self.may_call.clear()
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.may_call.set)
+            for client in self.clients:
+                stack.enter_context(client.busy)
+            yield
 
     def calls_to(self, node):
         return sum(client.calls for client in self.clients if client.node == node)

@@ -73,8 +73,12 @@ static struct timespec shifted(struct timespec at, int64_t nanoseconds) {
   return at;
 }
 
+/* The C library reads a clock without a system call. Looking up its function may allocate, so it is done only once. */
+static _Atomic(__typeof__(&clock_gettime)) read_clock;
+__attribute__((constructor)) static void find_read_clock(void) { read_clock = dlsym(RTLD_NEXT, "clock_gettime"); }
+
 int clock_gettime(clockid_t clock, struct timespec* now) {
-  if (syscall(SYS_clock_gettime, clock, now) != 0) return -1;
+  if ((read_clock != NULL ? read_clock(clock, now) : syscall(SYS_clock_gettime, clock, now)) != 0) return -1;
   *now = shifted(*now, shift_of(clock));
   return 0;
 }

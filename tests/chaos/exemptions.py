@@ -38,4 +38,5 @@ CLOSE_WRITES = Exemption("clock order", 0.002, "writes", "Clock order")
 OLD_DATE_WRITE = Exemption("old date: write", 0.01, "writes", "Clock order")
 OLD_DATE_TTL = Exemption("old date: TTL", 0.02, "writes", "Old date")
 APART = Exemption("clocks apart", 0.001, "outages", "KI-301")
-OF_MONTH = [CLOSE_WRITES, OLD_DATE_WRITE, OLD_DATE_TTL, APART]
+BEYOND_WINDOW = Exemption("beyond the window", 0.001, "writes", "Restored, rejoining or copied hosts")
+OF_MONTH = [CLOSE_WRITES, OLD_DATE_WRITE, OLD_DATE_TTL, APART, BEYOND_WINDOW]

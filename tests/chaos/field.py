@@ -26,7 +26,7 @@ from containers import Containers
 from isolate import enter_own_network
 from namespaces import Namespaces
 from resp import ReplyError
-from shifted_clock import Clock
+from shifted_clock import Clock, Timeline
 from support import HarnessError
 
 BACKENDS = {"namespaces": Namespaces, "compose": Containers}
@@ -61,6 +61,7 @@ class Field:
         backend = BACKENDS[kind]()
         self.cluster = Cluster(folder, 0, bin_folder=bin_folder, backend=backend)
         self.nodes = []  # The names of all nodes, running or not.
+        self.timeline = None  # Skips time on all nodes, if they were started with `clocks`.
         self._weather, self._clocks, self._disk_mib = {}, {}, {}  # By node.
         self._has_data = set()  # Nodes that were ready on their current disk, and so need no invitation.
         self._expected_codes = {}  # By node: the exit codes that our signals explain.
@@ -79,14 +80,17 @@ class Field:
         self.stop()
 
     def start(self, count, settings, *, clocks=False, disk_mib=None):
-        """Starts a cluster of `count` nodes and waits until all are ready. clock() needs `clocks`. fill_disk() needs `disk_mib`,
-        which is either one disk size for all nodes or a list with a size or None for each."""
+        """Starts a cluster of `count` nodes and waits until all are ready. clock() and `timeline` need `clocks`. fill_disk() needs
+        `disk_mib`, which is either one disk size for all nodes or a list with a size or None for each."""
         if self.nodes or not 1 <= count <= NODES_MAX:
             raise HarnessError(f"a field starts once, with 1 to {NODES_MAX} nodes")
         self._require("partition")
         self._require("clock", clocks)
         self._require("fill_disk", disk_mib)
         self.cluster.settings = settings
+        if clocks:
+            self.cluster.folder.mkdir(parents=True, exist_ok=True)
+            self.timeline = Timeline(self.cluster.folder)
         for index in range(count):
             self._add(index, clocks, disk_mib[index] if isinstance(disk_mib, list) else disk_mib)
         first, *others = self.nodes
@@ -101,7 +105,7 @@ class Field:
         host.serve_on_own_address()
         if has_clock:
             self._clocks[host.name] = Clock(host.folder)
-            host.wrapper = self._clocks[host.name].wrapper()
+            host.wrapper = self.timeline.wrapper(self._clocks[host.name])
         self._weather[host.name] = weather.Weather(host, f"{self.cluster.backend.network}.{FIRST_ADDRESS}/26", self._how)
         self._disk_mib[host.name] = disk_mib
         self.nodes.append(host.name)

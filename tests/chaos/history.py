@@ -186,10 +186,17 @@ class History:
     began_unix: float = 0.0  # Wall clock at time 0: roots name their cuts in seconds of it.
     is_timed: bool = True  # The nodes must keep time limits.
     is_sanitized: bool = False  # The nodes need more memory than their budget.
+    gaps: list = dataclasses.field(default_factory=list)  # (unix time, seconds) that the nodes have skipped, but the run omits.
 
     def header(self):
         return {name: getattr(self, name)
                 for name in ("seed", "plan", "nodes", "clock_bound", "began_unix", "is_timed", "is_sanitized")}
+
+    def without_gaps(self, unix):
+        """Converts a node's time, in seconds since 1970, to `began_unix` plus the time of the run."""
+        for start, seconds in self.gaps:
+            unix = min(unix, max(start, unix - seconds))
+        return unix
 
     def events_of(self, what):
         return [event for event in self.events if event.what == what]
@@ -231,6 +238,15 @@ class Recorder:
 
     def now(self):
         return round(time.monotonic() - self._zero, 6)
+
+    def unix_now(self):
+        return self.history.began_unix + self.now()
+
+    def skip(self, seconds, omitted=0):
+        """Call this just before the nodes skip `seconds`. The time of the run advances by all but `omitted` of them."""
+        if omitted:
+            self.history.gaps.append((self.unix_now(), omitted))
+        self._zero -= seconds - omitted
 
     def operation(self, operation):
         with self._lock:

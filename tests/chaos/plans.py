@@ -27,13 +27,14 @@ class Step:
     faults: tuple
     seconds: float = 8
     must_progress: bool = False  # The faults last until `check` has succeeded and deletes were purged.
+    outlasts_window: bool = False  # Once the faults have had an effect, the tombstone window passes. Then `seconds` begin.
 
     def __str__(self):
         return " + ".join(map(str, self.faults))
 
 
-def step(*faults, seconds=8.0, must_progress=False):
-    return Step(faults, seconds, must_progress)
+def step(*faults, seconds=8.0, must_progress=False, outlasts_window=False):
+    return Step(faults, seconds, must_progress, outlasts_window)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,7 +64,7 @@ class Plan:
     def expected_seconds(self):
         """An estimate for one round in containers, with the start, the heals and the end."""
         if self is MONTH:
-            return 300
+            return 540
         if self.application_minutes:
             return round(60 * self.application_minutes + 150)
         return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 90 * step.must_progress + 3 + self.nodes for step in self.steps))
@@ -78,7 +79,8 @@ SHORT = (
 )
 
 # It has a calendar instead of steps: see month/README.md.
-MONTH = Plan("month", "30 shortened days of an office and its shops behind NAT: nightly power cuts, old dates, no operator", (), (38, 45, 55), nodes=7)
+MONTH = Plan("month", "a shortened month of an office and its shops behind NAT: nightly power cuts, old dates, a small disk, no operator",
+             (), (38, 45, 55), nodes=7)
 
 PLANS = (
     Plan("short", "seven kinds of faults in a minute; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 39, 55), is_timed=False),
@@ -125,8 +127,8 @@ PLANS = (
     Plan("clone", "two nodes run with one id", (step(fault("clone", 2), seconds=20),), (50,), warm=40),
     Plan("corrupt", "bits of a table file flip while the node is down, four times", (step(fault("corrupt_sst"), seconds=3),) * 4, (12,)),
     # ---- membership
-    Plan("forget", "a member is forgotten while it is away, then returns", (step(fault("forget", expel=True), seconds=55),), (38, 86),
-         warm=40),
+    Plan("forget", "a member is forgotten while it is away, then returns",
+         (step(fault("forget", expel=True), seconds=55, outlasts_window=True),), (38, 86), warm=40),
     # ---- all together
     # One node is never killed: a restart would hide that its calls get slower.
     Plan("apps", "six applications on 3 nodes, with kills and partitions that outlast their TTLs; costs must not grow",
@@ -142,7 +144,8 @@ PLANS = (
           step(fault("delay", 1.0, ms=100, jitter_ms=50, reorder_ratio=0.2), seconds=12),
           step(fault("kill"), HALVES, seconds=12), step(fault("pause"), fault("loss", 1.0, ratio=0.1), seconds=8),
           step(fault("wipe"), seconds=3), step(fault("put_back"), seconds=8), step(fault("restore"), seconds=8),
-          step(fault("clone", 2), seconds=12), step(fault("forget"), seconds=20), step(fault("forget", expel=True), seconds=90)),
+          step(fault("clone", 2), seconds=12), step(fault("forget"), seconds=20),
+          step(fault("forget", expel=True), seconds=75, outlasts_window=True)),
          (74,), walk=True, nodes=12),
 )
 

@@ -27,6 +27,9 @@ from watch import Watcher
 CALM = 1.0  # Seconds of load between convergence and the next fault.
 SANITIZER_REPORT = re.compile(r"^.*(?:(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: ).*$", re.M)
 METER_EVERY = 2.0
+WINDOW = 30 * 86_400  # The default of keep_deletes, in seconds.
+SKIP_EVERY = 60.0  # Seconds between skips of the window, at least. Purging takes about that long.
+FAST_TICK, FAST_PAUSE = 0.1, 0.004  # Seconds skipped and seconds waited, as in month/fleet.py.
 TICK = 0.2
 TELL_EVERY = 10.0  # Seconds between progress lines when stderr is not a terminal.
 
@@ -44,17 +47,18 @@ class Run:
         self.clients = self.watcher = self.nemesis = self.recorder = self.field = None
         self.next_told, self.next_look, self.operations_told = 0.0, 0.0, (0.0, 0)
         self.dead = set()
+        self.next_skip = 0.0
 
     def go(self, field=None):
         """The report. NotAvailable, or HarnessError where the nodes cannot even be started.
         `field` replaces the one that the options name."""
-        clocks = "clock" in self.plan.kinds
-        if clocks and self.options.sanitized:
+        can_skip = not self.options.sanitized
+        if "clock" in self.plan.kinds and not can_skip:
             raise NotAvailable("a sanitizer does not work with a preloaded clock")
+        window = {} if can_skip else {"keep_deletes": "5s"}
         with field or Field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
-                self.field.start(self.options.nodes, {"keep_deletes": "0s", **dict(self.plan.settings)}, clocks=clocks,
-                                 disk_mib=self.plan.disk_mib)
+                self.field.start(self.options.nodes, window | dict(self.plan.settings), clocks=can_skip, disk_mib=self.plan.disk_mib)
                 try:
                     self._play()
                 except HarnessError as error:
@@ -120,7 +124,7 @@ class Run:
     def _play_workloads(self):
         mix = workloads.mix(self.recorder.history, self.plan.large)
         self.clients = Clients(self.recorder, self.field, mix, self.options.rate)
-        self._for(self.plan.warm)
+        self._warm_up()
         for step in self._steps(60 * (self.options.minutes or 0)):
             self._step(step)
         self.clients.stop()
@@ -129,7 +133,7 @@ class Run:
     def _play_applications(self, seconds):
         calm, records = min(60, seconds / 5), max(sample.root_count for sample in self.watcher.last())
         self.clients = Clients(self.recorder, self.field, applications.mix(self.recorder.history), self.options.rate)
-        self._for(self.plan.warm)
+        self._warm_up()
         self._meter("first", calm)
         for step in self._steps(seconds - 2 * calm):
             self._step(step)
@@ -137,6 +141,12 @@ class Run:
         self.clients.stop()
         self._read_finals()
         self._drain(records)
+
+    def _warm_up(self):
+        """Ages the first deletes, so that they are purged during the rest of the warm-up, or else during the first faults."""
+        self._for(CALM)
+        self._skip_window_if_due()
+        self._for(self.plan.warm - CALM)
 
     def _meter(self, phase, seconds):
         for _ in range(1 + math.ceil(seconds / METER_EVERY)):
@@ -150,6 +160,7 @@ class Run:
         """Deletes the keys that have no TTL. Then the nodes must return to the number of records with which they began."""
         with contextlib.suppress(OSError, ReplyError), self.field.connect(self.field.nodes[0], TIMEOUT) as connection:
             connection.command("DEL", *applications.lasting_keys(self.clients.mix))
+        self._purge_everything()
 
         def not_empty():
             return [sample for sample in self.watcher.last() if not sample.root or sample.root_count > records]
@@ -161,11 +172,11 @@ class Run:
     def _steps(self, seconds):
         """The steps of the plan, once or repeated for the requested time. A walk shuffles them for each round."""
         steps = self.plan.steps
-        until = self.recorder.now() + seconds if seconds else None
+        until = time.monotonic() + seconds if seconds else None
         while True:
             for step in self.dice.sample(steps, len(steps)) if self.plan.walk else steps:
                 yield step
-                if until and self.recorder.now() >= until:
+                if until and time.monotonic() >= until:
                     return
             if not until:
                 return
@@ -173,6 +184,9 @@ class Run:
     def _step(self, step):
         began = self.recorder.now()
         self.nemesis.begin(step)
+        if step.outlasts_window:
+            self._require(self.nemesis.may_end, f"{step} has an effect")
+            self._skip_window()
         self._for(step.seconds)
         if step.must_progress:
             self._await_progress(step)
@@ -193,20 +207,41 @@ class Run:
             self._require(is_equal, f"the nodes are equal after {step}")
             self.clients.may_write = True
         self._require(lambda: self._try_tidy_up(began), "all nodes answer the operator")
+        self._skip_window_if_due()
         self._for(CALM)
 
     def _await_progress(self, step):
         """While the faults last, each node must find all others equal, and the horizon must pass this moment."""
-        began = time.time()
+        began = self.recorder.unix_now()
+        self._skip_window()
+        until = time.monotonic() + health.PURGED_WITHIN
         words = ("check", "--all", "--within", f"{health.CHECKED_WITHIN}s")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             checks = {node: pool.submit(self.field.cli, node, *words, timeout=2 * health.CHECKED_WITHIN) for node in self.field.nodes}
         for node, check in checks.items():
             if (done := check.result()).returncode:
                 self.recorder.event("stalled", fault=str(step), text=f"check on {node}: {done.stdout.strip()}")
-        if not self._until(lambda: all(sample.horizon >= began for sample in self.watcher.last()),
-                           began + health.PURGED_WITHIN - time.time()):
+        if not self._until(lambda: self._has_horizon_passed(began), until - time.monotonic()):
             self.recorder.event("stalled", fault=str(step), text=f"no delete was purged within {health.PURGED_WITHIN:g} s")
+
+    def _has_horizon_passed(self, unix):
+        return all(sample.horizon >= unix for sample in self.watcher.last())
+
+    def _purge_everything(self):
+        """Lets all TTLs and then the window run out. The horizon must pass every write so far."""
+        if not self.field.timeline:
+            self._for(workloads.TTL_MAX + 1)
+            return
+        began = self.recorder.unix_now()
+        self._skip_window()
+        until = self.recorder.now() + 2 * health.PURGED_WITHIN
+        while not self._has_horizon_passed(began):
+            if self.recorder.now() > until:
+                self.recorder.event("stalled", fault="the last purge", text="the horizon has not passed the last writes")
+                return
+            with contextlib.suppress(HarnessError):
+                self.nemesis.forget_unused_ids()  # One that was still suspect after the last fault.
+            self._fast_forward(5)
 
     def _try_tidy_up(self, since):
         try:
@@ -227,10 +262,9 @@ class Run:
         return False
 
     def _read_finals(self):
-        """Waits until all TTLs have ended and all nodes are equal, then reads every key on every node."""
-        is_equal = self._is_equal_from_now(after=1)
-        self._for(workloads.TTL_MAX + 1)
-        self._until(is_equal, TIMEOUT)
+        """Waits until all TTLs have ended, the deletes are purged and all nodes are equal. Then reads every key on every node."""
+        self._purge_everything()
+        self._until(self._is_equal_from_now(after=1), TIMEOUT)
         self._until(self._release_entries, TIMEOUT)
         self.recorder.event("final")
         for node in self.field.nodes:
@@ -256,10 +290,39 @@ class Run:
 
     def _is_equal_from_now(self, after=0):
         lead = max(sample.lead for sample in self.watcher.last())
-        cut = math.ceil(self.recorder.history.began_unix + self.recorder.now() + lead + after)
+        cut = math.ceil(self.recorder.unix_now() + lead + after)
         return lambda: self.watcher.equal_cut(self.field.nodes) >= cut
 
     # ---- time ---------------------------------------------------------------------------------
+    def _skip_window(self):
+        """Skips the tombstone window on all nodes. The history omits most of it, because nothing happens once all TTLs have ended."""
+        if not self.field.timeline:
+            return
+        recorded, omitted = math.ceil(workloads.TTL_MAX + 2), WINDOW + 60
+        with self.clients.held():
+            self.recorder.skip(recorded + omitted, omitted)
+            self.field.timeline.skip(recorded + omitted)
+        self.next_skip = time.monotonic() + SKIP_EVERY
+
+    def _skip_window_if_due(self):
+        """Only while there is no fault. The nodes may take the skip for a suspend, so they must become equal again."""
+        if self.field.timeline and time.monotonic() >= self.next_skip:
+            self._skip_window()
+            self._require(self._is_equal_from_now(), "the nodes are equal after a skip of time")
+
+    def _fast_forward(self, seconds):
+        """Only while no client runs. Each tick waits for all nodes, so a busy machine causes no timeouts."""
+        until = self.recorder.now() + seconds
+        with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(self.field.connect(node, TIMEOUT)) for node in self.field.nodes]
+            while self.recorder.now() < until:
+                self.recorder.skip(FAST_TICK)
+                self.field.timeline.skip(FAST_TICK)
+                for connection in connections:
+                    connection.pipeline([("PING",)])
+                time.sleep(FAST_PAUSE)
+        self._for(until - self.recorder.now())  # If a node is down.
+
     def _for(self, seconds):
         self.nemesis.tick()
         self._until(lambda: False, seconds)

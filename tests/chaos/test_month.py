@@ -64,6 +64,15 @@ class Strings(Case):
         self.finds(None, *closed)
         self.finds("lost", *closed, audit(14 * DAY, {self.KEY: "a"}))
 
+    def test_only_an_unsent_write_of_a_removed_shop_may_outlive_a_later_delete(self):
+        unsent, removal = Write(10, "shop1", "set", self.KEY, "b"), Condition(5, "shop1", "removed", until=90 * DAY)
+        delete, end = Write(DAY, "office", "set", self.KEY, None), audit(99 * DAY, {self.KEY: "b"})
+        self.finds(None, unsent, delete, removal, end, excused=exemptions.BEYOND_WINDOW)
+        self.finds("undone", unsent, delete, end)
+        self.finds("undone", unsent, delete, Condition(20, "shop1", "removed", until=90 * DAY), end)
+        self.finds("undone", unsent, removal, Write(91 * DAY, "office", "set", self.KEY, None), end)
+        self.finds("lost", unsent, Write(DAY, "office", "set", self.KEY, "c"), removal, end)
+
     def test_a_stored_default(self):
         self.finds("lost", Write(0, "shop1", "default", "setting:1", "default"))
 
@@ -116,6 +125,13 @@ class Nodes(Case):
         self.finds("set aside", audit(1, {}, rescued=1))
         self.finds("refused", Failure(1, "refused", "SET on shop1: TRYAGAIN"))
 
+    def test_a_removed_shop_returns_under_one_new_id(self):
+        story = audit(1, {}), Condition(1, "shop1", "removed", until=5), audit(6, {}, ids={"shop1": "second"})
+        self.finds(None, *story)
+        self.finds("new id", *story, audit(7, {}, ids={"shop1": "third"}))
+        self.finds("new id", *story, audit(7, {}, ids={"office": "second"}))
+        self.finds("set aside", *story, audit(7, {}, ids={"shop1": "second"}, rescued=1))
+
     def test_a_cause_must_match_in_host_time_and_topic(self):
         away = Condition(100, "shop1", "away", until=200)
         self.finds(None, away, Notice(150, "office", "log", "membership", "shop1: suspect -> dead"))
@@ -127,6 +143,15 @@ class Nodes(Case):
         self.finds(None, away, Notice(600, "office", "log", "horizon", "held back by shop1"))
         self.finds("false alarm", away, Notice(60, "office", "log", "horizon", "held back by shop1"))
         self.finds("false alarm", away, Notice(600, "office", "log", "horizon", "held back by shop2"))
+
+    def test_only_the_small_disk_may_be_low_and_only_during_the_closure(self):
+        closure = Condition(0, "shop2", "filling", until=100)
+        for rule, at, host in ((None, 50, "shop2"), ("false alarm", 50, "shop1"), ("false alarm", 200, "shop2")):
+            self.finds(rule, closure, Notice(at, host, "log", "disk", "the disk is 87 % full"))
+
+    def test_a_night_is_no_cause_for_a_removal(self):
+        for rule, at in ((None, 8 * DAY), ("false alarm", DAY)):
+            self.finds(rule, Condition(0, "shop1", "away"), Notice(at, "office", "log", "roster", "shop1 was removed automatically"))
 
     def test_a_night_without_power_is_no_cause_for_a_purge_warning(self):
         night = [Condition(0, host, "away", until=DAY) for host in HOSTS]

@@ -70,7 +70,7 @@ class Watcher:
                 self._note(Sample(self.recorder.now(), node, False))
             else:
                 late = time.monotonic() - planned
-                self._note(sample_of(self.recorder.now(), node, status, late))
+                self._note(sample_of(self.recorder, node, status, late))
         if connection:
             connection.close()
 
@@ -92,13 +92,16 @@ class Watcher:
                 self._roots.popitem(last=False)
 
 
-def sample_of(at, node, status, late):
+def sample_of(recorder, node, status, late):
+    def seconds(stamp):
+        return recorder.history.without_gaps(int(stamp.partition("+")[0]) / 1000)
+
     counters, root = status["counters"], status["root"] or {}
-    return Sample(at, node, True, cut=status["cut"] or 0, root=root.get("digest", ""), root_count=root.get("count", 0),
+    cut = int(recorder.history.without_gaps(status["cut"] or 0))
+    return Sample(recorder.now(), node, True, cut=cut, root=root.get("digest", ""), root_count=root.get("count", 0),
                   keys=status["keys"], rss=status["resident_bytes"], sessions_open=status["sessions_open"],
                   sessions_total=counters["sessions_repaired"] + counters["sessions_failed"],
                   conflicts=counters["same_stamp_conflicts"], corrupt=counters["corrupt_records"],
                   rollbacks=counters["counter_rollbacks"],
                   refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"],
-                  horizon=int(status["horizon"].partition("+")[0]) / 1000,
-                  lead=max(0.0, int(status["hlc"].partition("+")[0]) / 1000 - time.time()))
+                  horizon=seconds(status["horizon"]), lead=max(0.0, seconds(status["hlc"]) - recorder.unix_now()))

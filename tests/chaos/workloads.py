@@ -63,7 +63,7 @@ class Workload:
 
     def note_expiry(self, read, unix_ms):
         if unix_ms > 0:
-            read.expiry = round(unix_ms / 1000 - self.history.began_unix, 3)
+            read.expiry = round(self.history.without_gaps(unix_ms / 1000) - self.history.began_unix, 3)
 
 
 # ---- keys that are written again and again ----------------------------------------------------

@@ -32,6 +32,8 @@ PLAN = Plan("kubernetes", "pods are killed, moved and scaled", walk=True, is_tim
 class PodField:
     """The part of field.Field that a run of PLAN uses."""
 
+    timeline = None  # The clocks of pods cannot skip.
+
     def __init__(self, release):
         self.release, self.space, self.watch = release, release.space, PodWatch(release)
         self.nodes = [pod.name for pod in release]

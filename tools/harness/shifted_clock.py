@@ -1,6 +1,10 @@
 """Clocks that a test can set, for real daemons: see tests/chaos/clock_shift.c."""
+import functools
 import mmap
+import os
+import pathlib
 import subprocess
+import tempfile
 import time
 
 from support import TOP
@@ -17,13 +21,21 @@ def shared_numbers(path, count):
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 
+@functools.cache
+def compiled_library():
+    with tempfile.TemporaryDirectory() as folder:
+        library = pathlib.Path(folder, "clock.so")
+        subprocess.run(["cc", "-shared", "-fPIC", "-O2", "-o", library, TOP / "tests/chaos/clock_shift.c"], check=True)
+        return library.read_bytes()
+
+
 class Clock:
     """The clocks of the nodes that start under wrapper(). At first they are right, but not reported as synchronised."""
 
     def __init__(self, folder):
         self.library, self.offset = folder / "clock.so", folder / "offset"
-        source = TOP / "tests/chaos/clock_shift.c"
-        subprocess.run(["cc", "-shared", "-fPIC", "-O2", "-o", self.library, source], check=True)
+        self.library.unlink(missing_ok=True)  # A running daemon may have mapped it.
+        self.library.write_bytes(compiled_library())
         self.numbers = shared_numbers(self.offset, 3)
 
     def set_ahead(self, nanoseconds):
@@ -58,4 +70,7 @@ class Timeline:
         self.skipped[0] += round(seconds * SECOND_NS)
 
     def wrapper(self, clock):
-        return [*clock.wrapper(), f"CLOCK_SKIP={self.path}"]
+        path = clock.offset.with_name(self.path.name)  # A container sees only the folder of its host.
+        if not path.exists():
+            os.link(self.path, path)
+        return [*clock.wrapper(), f"CLOCK_SKIP={path}"]

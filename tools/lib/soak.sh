@@ -25,7 +25,7 @@ stars      computing  15  random simulations of two offices and their shops, 12 
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
-month      chaos      15  an office and its shops over three months, with nightly power cuts and stale clocks
+month      chaos      30  an office and its shops, with nightly power cuts, stale clocks, a small disk and a closed shop
 tsan       chaos      10  daemons under TSan, with faults and load on all data types
 walk       chaos      30  random faults on 12 nodes, in compose
 kubernetes chaos      70  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
@@ -48,7 +48,7 @@ TEXT
 # "package" packs the programs of a release, and "page_alone" starts no daemon.
 not_sanitized='costly_inputs memory memory_by_command small_memory
   healthy_load hot_key
-  clock_ahead clocks compatibility health hung_disk
+  clock_ahead clocks compatibility dead_data health hung_disk
   package page_alone'
 
 # soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
@@ -86,7 +86,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" && $1 != "month" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
-    month) for run in 0 1 2; do echo "tools/dev chaos month --seed $((seed + run))"; done ;;
+    month) printf 'tools/dev chaos month %s\n' "--seed $seed" "--seed $((seed + 1)) --closed 90 --nodes 5" "--seed $((seed + 2))" ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     # Its minutes do not include the image, the start of the cluster and the end of the last scenario.

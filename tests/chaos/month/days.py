@@ -8,28 +8,51 @@ import sys
 import support
 from cluster import Cluster
 from month.fleet import Aborted, Fleet
-from month.trace import DAY, HOUR, STOCK, Audit, End, Notice, Trace
+from month.trace import DAY, HOUR, STOCK, Audit, Condition, End, Notice, Trace
+from month.visitors import Visitors
 from month.workload import Workload
 from namespaces import Namespaces
 from resp import ReplyError
 from shifted_clock import Timeline
 
-DAYS = 30
-CLOSED_DAYS = range(9, 23)  # Of one shop.
-NEW_SHOP_DAY = 16
-SUSPEND_DAYS = (4, 19)
-LONG_DAYS = (12, 26)  # They outlast the ten minutes after which a node warns about purges.
-PURGE_DAYS = (1, 3, 6, 8, 23, 28, DAYS)  # The hosts stay on until they have purged that day's deletes.
+HOSTS_MIN = 5  # The office, three shops with a part to play, and the new shop.
+SMALL_DISK_MIB = 128
+QUIET_DAYS = 31  # The hosts stay on without customers for longer than the default tombstone window.
+CLOSED_MIN, CLOSED_DEFAULT = 14, 21  # By then the heads of dead records exceed their budget, but not twice.
+VISITORS_A_DAY, VISITORS_OFF_SEASON = 5000, 50
+# During the closure, one day stands for several: in season, as many as the small disk has ample space for.
+SPAN_IN_SEASON, SPAN_OFF_SEASON = 3, 15
+REMOVAL_WAITS_MAX, REMOVAL_WAIT = 2, 720  # A node removes a member only after it has missed it for some minutes.
+RETURN_WITHIN = 1800
 TRACE_FILE = "trace.jsonl"
 
 
-def run(seed, folder, is_quiet):
+class Calendar:
+    """The numbers of the business days on which something happens. They do not count the quiet months in between."""
+
+    def __init__(self, closed_for):
+        self.closed = range(9, 9 + closed_for)
+        self.last = self.closed.stop + 7
+        self.new_shop = self.closed.stop - 6
+        self.suspends = (4, self.closed.stop - 3)
+        self.long = self.last - 4
+        self.purges = (1, 3, 6, 8, self.closed.stop, self.last - 2, self.last)  # A quiet month follows, and then a purge.
+
+    def span(self, day, is_in_season):
+        """The number of days that this one stands for."""
+        if day not in self.closed:
+            return 1
+        events = (self.new_shop, *self.suspends, self.closed.stop)
+        return min(SPAN_IN_SEASON if is_in_season else SPAN_OFF_SEASON, *(event - day for event in events if event > day))
+
+
+def run(seed, hosts, closed_for, folder, is_quiet):
     """Plays the month, and returns its Trace. Saves it in `folder`, with the logs."""
-    trace = Trace(seed)
+    trace = Trace(seed, f"--closed {closed_for} --nodes {hosts}")
     with Cluster(count=0, backend=Namespaces()) as site, in_memory(site.folder) as scratch:
         fleet = Fleet(site, Timeline(scratch), trace)
         try:
-            Month(fleet, random.Random(seed)).play(is_quiet)
+            Month(fleet, random.Random(seed), hosts, Calendar(closed_for)).play(is_quiet)
         except Aborted:
             pass
         except ReplyError as error:
@@ -55,34 +78,53 @@ def in_memory(folder):
 
 
 class Month:
-    def __init__(self, fleet, dice):
-        self.fleet, self.dice, self.now = fleet, dice, fleet.timeline.now
+    def __init__(self, fleet, dice, hosts, calendar):
+        self.fleet, self.dice, self.calendar, self.now = fleet, dice, calendar, fleet.timeline.now
         self.workload = Workload(fleet, dice)
+        self.visitors = Visitors(fleet, dice)
         self.office = fleet.add("office", is_behind_nat=False)
-        self.shops = [fleet.add(f"shop{number}", is_behind_nat=True) for number in range(1, 6)]
+        self.shops = [fleet.add(f"shop{number}", is_behind_nat=True, disk_mib=SMALL_DISK_MIB if number == 2 else None)
+                      for number in range(1, hosts - 1)]
+        self.removal_waits = 0
         self.worker, self.laptop, self.seasonal = self.shops[:3]
         self.worker.node.settings["queues.allow_pops"] = [""]
 
     def play(self, is_quiet):
-        for day in range(1, DAYS + 1):
-            if not is_quiet:
-                print(f"day {day} of {DAYS}", file=sys.stderr, flush=True)
+        day = 1
+        while day <= self.calendar.last:
             if day == 1:
                 self._found()
             else:
                 self._close()
-                self.fleet.timeline.skip((day - 1) * DAY - self.now())
-                self._open([shop for shop in self.shops if shop is not self.seasonal or day not in CLOSED_DAYS])
+                self.fleet.timeline.skip(DAY - self.now() % DAY)
+                self._open([shop for shop in self.shops if shop is not self.seasonal or day not in self.calendar.closed])
             self._audit()
+            is_in_season = day in self.calendar.closed and self._is_member(self.seasonal)
+            self.laptop.note("filling", self.calendar.closed.start <= day <= self.calendar.closed.stop)
+            span = self.calendar.span(day, is_in_season)
+            self._receive_visitors(span, VISITORS_A_DAY if is_in_season else VISITORS_OFF_SEASON)
             self._trade(day)
             self._audit()
             for machine in self.fleet.running():
                 machine.run_doctor()
+            if not is_quiet:
+                self._tell(day)
+            day += span
         self.fleet.trace.add(End(self.now(), self.fleet.circumstances))
+
+    def _tell(self, day):
+        status, used = self.office.ask("STATUS"), shutil.disk_usage(self.laptop.node.data_dir).used
+        print(f"business day {day} of {self.calendar.last}, day {int(self.now() // DAY) + 1}: {status['roster_members']} members, "
+              f"{status['dead_bytes'] >> 20} MiB of dead data, {used >> 20} of {SMALL_DISK_MIB} MiB used on {self.laptop.name}",
+              file=sys.stderr, flush=True)
+
+    def _is_member(self, shop):
+        return any(member["name"] == shop.name and member["in_roster"] for member in self.office.ask("MEMBERS")["members"])
 
     # ---- joining ------------------------------------------------------------------------------
     def _found(self):
         self._boot_office()
+        self.fleet.wait_until_ready([self.office])
         self.workload.install(self.office)
         for shop in self.shops:
             self._join(shop)
@@ -92,36 +134,57 @@ class Month:
         shop.node.settings["peers.join"] = self.office.node.invitation()
         shop.note("new", True)
         shop.boot(clock_error)
-        self.fleet.wait_for_start(shop, is_first=True)
+        self.fleet.wait_for_start(shop)
         self.fleet.wait_for(lambda: not self.workload.is_loading(shop), "refused", f"the first sync of {shop.name}", interval=0.1)
         self.workload.store_defaults(shop)
         self.workload.serve_customer(shop)
         shop.get_time_from_ntp()
         self._count("joins")
 
+    def _wait_for_return(self, shop):
+        """A shop that was removed as absent must become a member again by itself, under a new id."""
+        old_id = shop.ask("STATUS")["id"]
+        removal = self.fleet.trace.add(Condition(shop.audited_at, shop.name, "removed"))
+        shop.note("returning", True)
+        shop.disconnect()
+        shop.set_online(True)
+        shop.get_time_from_ntp()
+        self.fleet.wait_for(lambda: shop.has_new_id(old_id) and self._is_member(shop), "unequal", f"the return of {shop.name}",
+                            interval=0.1, timeout=RETURN_WITHIN)
+        shop.connect()
+        self.fleet.wait_until_equal(self.fleet.running())
+        removal.until = self.now()
+        shop.note("returning", False)
+        shop.note("new", True)
+        self._count("returns after a removal")
+
     # ---- mornings and evenings ----------------------------------------------------------------
     def _boot_office(self):
         self.office.boot()
         self.office.get_time_from_ntp()
-        self.fleet.wait_for_start(self.office)
 
     def _open(self, shops):
         """The shops boot, and sell. Their routers come up, and only later does NTP answer."""
         self.fleet.ahead = 0  # A night is long enough to use up any lead.
         for shop in shops:
-            shop.set_online(self.dice.random() < 0.5)
+            # After its closure, the shop first sells offline. If it was removed, it restarts as soon as it hears that.
+            shop.set_online(self.dice.random() < 0.5 and self.now() - shop.stopped_at < 2 * DAY)
             shop.boot(self._choose_clock_error(shop))
             self._count("boots before the router", not shop.is_online)
         if not self.office.connection:
             self._boot_office()
+        self.fleet.wait_until_ready([self.office, *shops])
         for shop in shops:
-            self.fleet.wait_for_start(shop)
             self.workload.store_defaults(shop)
         self._sell(rounds=2, pause=3)
+        removed = [shop for shop in shops if not self._is_member(shop)]
         for shop in shops:
-            shop.set_online(True)
-            if self.dice.random() < 0.25:
-                shop.get_time_from_ntp()
+            if shop not in removed:
+                shop.set_online(True)
+                if self.dice.random() < 0.25:
+                    shop.get_time_from_ntp()
+        if self.seasonal in removed:
+            self._wait_for_return(self.seasonal)
         self.fleet.wait_until_equal([machine for machine in self.fleet.running() if "apart" not in machine.conditions])
         self._sell(rounds=2, pause=3)
         for shop in shops:
@@ -158,18 +221,47 @@ class Month:
 
     # ---- business hours -----------------------------------------------------------------------
     def _trade(self, day):
-        if day == NEW_SHOP_DAY:
-            self.shops.append(self.fleet.add("shop6", is_behind_nat=True))
+        if day == self.calendar.new_shop:
+            self.shops.append(self.fleet.add(f"shop{len(self.shops) + 1}", is_behind_nat=True))
             self._join(self.shops[-1], self.dice.choice((0, -90 * DAY)))
-        if day in SUSPEND_DAYS:
+        if day in self.calendar.suspends:
             self._suspend(self.laptop)
         self._sell(rounds=3, pause=10)
-        if day in LONG_DAYS:
-            self._sell(rounds=21, pause=30)
-            if day in CLOSED_DAYS:
-                self._expect_purge_warnings()
-        if day in PURGE_DAYS:
+        if day == self.calendar.long:
+            self._sell_long()
+        if day in self.calendar.closed:
+            self._expect_purge_warnings()
+            self._bound_dead_data()
+        if day in self.calendar.purges:
+            self._stay_quiet(QUIET_DAYS * DAY)
             self._wait_for_purge()
+
+    def _receive_visitors(self, days, a_day):
+        """The office writes the sessions of these days at once, which then pass."""
+        self.visitors.arrive(self.office, days * a_day)
+        self._stay_quiet((days - 1) * DAY + Visitors.GONE_AFTER)
+        self.visitors.expect_none()
+        self._count("visitors", days * a_day)
+
+    def _stay_quiet(self, seconds):
+        self.fleet.wait_until_equal(self.fleet.running())
+        self.fleet.skip(seconds)
+        self.fleet.wait_until_equal(self.fleet.running())
+
+    def _budgets_used(self):
+        status = self.office.ask("STATUS")
+        return status["dead_bytes"] / status["keep_deletes_bytes"]
+
+    def _bound_dead_data(self):
+        """The cluster must stop waiting for the closed shop at twice the budget. The third one is slack for a day's work."""
+        until = self.now() + REMOVAL_WAIT
+        while self._budgets_used() > 2.1 and self.removal_waits < REMOVAL_WAITS_MAX:
+            self.fleet.pass_time(10)
+            if self.now() > until:
+                self.removal_waits += 1
+                break
+        if self._budgets_used() > 3:
+            self.fleet.fail("garbage", "the dead data of the office exceeds three times its budget")
 
     def _sell(self, rounds, pause):
         for _ in range(rounds):
@@ -177,6 +269,10 @@ class Month:
                 self.workload.serve_customer(machine)
             self.workload.run_jobs(self.worker, 6)
             self.fleet.pass_time(pause)
+
+    def _sell_long(self):
+        """Outlasts the ten minutes after which a node warns about purges."""
+        self._sell(rounds=21, pause=30)
 
     def _suspend(self, shop):
         """The shop sleeps for two hours, and wakes before its network does."""
@@ -192,6 +288,16 @@ class Month:
         self._count("suspends")
 
     def _expect_purge_warnings(self):
+        """Once in a run, when the closed shop keeps the dead data above its budget."""
+        def is_overdue():
+            return self._budgets_used() > 1.2 and self._is_member(self.seasonal)
+
+        if self.fleet.circumstances["overdue purges"] or not is_overdue():
+            return
+        self._sell_long()
+        if not is_overdue():
+            return
+        self._count("overdue purges")
         warned = {notice.host for notice in self.fleet.trace.all(Notice) if notice.topic == "horizon" and self.seasonal.name in notice.text}
         for machine in self.fleet.running():
             if machine.name not in warned:

@@ -10,6 +10,7 @@ from datetime import datetime
 from field import TIMEOUT
 from month.trace import DAY, Condition, Failure, Notice
 from node import are_in_sync
+from resp import ReplyError
 from shifted_clock import SECOND_NS, Clock
 
 # Time advances by one tick whenever all daemons have answered, so a busy machine slows it down instead of causing timeouts.
@@ -30,7 +31,6 @@ class Machine:
     def __init__(self, node, timeline, trace):
         self.node, self.name, self.timeline, self.trace = node, node.name, timeline, trace
         self.clock = Clock(node.folder)
-        node.settings["keep_deletes"] = "0s"  # The default would outlast the month, and no purge would be tested.
         node.wrapper = timeline.wrapper(self.clock)
         node.log_path.touch()
         self.log = open(node.log_path, errors="replace")
@@ -79,12 +79,12 @@ class Machine:
         self.note("away", not (is_online and self.connection))
 
     def power_off(self, how):
-        self._disconnect()
+        self.disconnect()
         self.node.kill(how)
         self.read_log()
 
     def suspend(self):
-        self._disconnect()
+        self.disconnect()
         self.node.kill(signal.SIGSTOP)
 
     def resume(self):
@@ -93,7 +93,15 @@ class Machine:
         self.node.kill(signal.SIGCONT)
         self.connect()
 
-    def _disconnect(self):
+    def has_new_id(self, old_id):
+        """Whether the daemon is ready under another id. It closes its connections while it changes the id."""
+        with contextlib.suppress(OSError, ReplyError), self.node.connect(TIMEOUT) as connection:
+            status = json.loads(connection.command("STARLING", "STATUS"))
+            return status["id"] != old_id and status["ready"] and not status["refuses_writes"]
+        time.sleep(0.05)  # A start needs the processor, so little time may be skipped meanwhile.
+        return False
+
+    def disconnect(self):
         self.connection.close()
         self.connection, self.stopped_at = None, self.timeline.now()
         self.note("away", True)
@@ -129,8 +137,8 @@ class Fleet:
         self.ahead = 0.0  # How far any daemon's time can be ahead of the true time.
         self.circumstances = collections.Counter()
 
-    def add(self, name, is_behind_nat):
-        node = self.site.add(name, 11 + len(self.machines), is_behind_nat=is_behind_nat)
+    def add(self, name, is_behind_nat, disk_mib=None):
+        node = self.site.add(name, 11 + len(self.machines), is_behind_nat=is_behind_nat, disk_mib=disk_mib)
         self.machines.append(Machine(node, self.timeline, self.trace))
         return self.machines[-1]
 
@@ -151,6 +159,13 @@ class Fleet:
         for machine in self.machines:
             machine.read_log()
 
+    def skip(self, seconds):
+        """Skips hours or days while the hosts stay on. That is long enough to use up any lead."""
+        for machine in self.running():
+            machine.read_log()
+        self.timeline.skip(seconds)
+        self.ahead = 0
+
     def _tick(self):
         self.timeline.skip(TICK)
         try:
@@ -162,21 +177,34 @@ class Fleet:
             self.abort("died", f"{machine.name} does not answer ({error}): {machine.node.log_tail(3)}")
         time.sleep(TICK_PAUSE)
 
-    def wait_for(self, condition, rule, what, interval=1.0):
+    def wait_for(self, condition, rule, what, interval=1.0, timeout=WAIT_MAX):
         """Passes time until the condition holds. A timeout violates `rule`, and ends the run."""
-        until = self.timeline.now() + WAIT_MAX
+        until = self.timeline.now() + timeout
         while not condition():
             if self.timeline.now() > until:
-                self.abort(rule, f"not within {WAIT_MAX} s: {what}")
+                self._note_refusals()
+                self.abort(rule, f"not within {timeout} s: {what}")
             self.pass_time(interval)
 
-    def wait_for_start(self, machine, is_first=False):
-        """Waits in real time, because a start needs the processor. A first start is over when the socket is open."""
+    def _note_refusals(self):
+        """A node that refuses writes, as on a full disk, is the likely cause of a timeout."""
+        for machine in self.running():
+            if reason := machine.ask("STATUS")["refuses_writes"]:
+                self.fail("refused", f"{machine.name} refuses writes: {reason}")
+
+    def wait_for_start(self, machine):
+        """Waits until the socket is open. That happens in real time, because a start needs the processor."""
         until = time.monotonic() + TIMEOUT
-        while not (machine.connect() and (is_first or machine.ask("STATUS")["ready"])):
+        while not machine.connect():
             if not machine.node.is_running() or time.monotonic() > until:
                 self.abort("refused", f"{machine.name} does not start: {machine.node.log_tail(3)}")
             time.sleep(0.01)
+
+    def wait_until_ready(self, machines):
+        for machine in machines:
+            self.wait_for_start(machine)
+        for machine in machines:
+            self.wait_for(lambda: machine.ask("STATUS")["ready"], "refused", f"{machine.name} is ready", interval=0.5, timeout=TIMEOUT)
 
     def wait_until_equal(self, machines):
         """Waits for one root, at cuts that include every write so far."""

@@ -26,7 +26,7 @@ def as_text(report):
     for rule, texts in report.findings.items():
         lines += [f"{len(texts)} × {rule}: {MEANING[rule]}", *(f"    {text}" for text in list(texts.values())[:5])]
     if report.verdict != "passed":
-        lines.append(f"repeat: tools/dev chaos month --seed {report.trace.seed}")
+        lines.append(f"repeat: tools/dev chaos month --seed {report.trace.seed} {report.trace.options}")
     return "\n".join([*lines, facts["summary"]])
 
 

@@ -4,13 +4,14 @@ import math
 import re
 
 import exemptions
-from month.trace import QUEUE, Audit, Condition, End, Failure, Notice, Write, when
+from month.trace import DAY, QUEUE, Audit, Condition, End, Failure, Notice, Write, when
 
 TOLERANCE = 1.0  # Seconds by which right clocks may differ.
 NOTICE_DELAY = 30  # Seconds for which a node may report a condition that has ended.
 PURGE_WARNING_AFTER = 540  # The daemon's ten minutes count from the last acknowledgement.
+REMOVED_AFTER = 2 * DAY  # No night is that long.
 SHARES_MAX = 2  # Records of one host for one counter.
-HOST = re.compile(r"\b(?:office|shop\d)\b")
+HOST = re.compile(r"\b(?:office|shop\d+)\b")
 
 
 class Report:
@@ -19,6 +20,7 @@ class Report:
         self.findings = collections.defaultdict(dict)  # rule -> key or other subject -> its first violation, in words
         self.excused = {limit: set() for limit in exemptions.OF_MONTH}  # The ids of the writes or conditions that each covers.
         self.explained = collections.Counter()  # cause -> warnings
+        self.removals = [one for one in trace.all(Condition) if one.kind == "removed"]
         self.totals = {"writes": len(trace.all(Write)), "outages": sum(one.kind == "away" for one in trace.all(Condition))}
 
     def add(self, rule, at, subject, text):
@@ -90,7 +92,19 @@ def check_string(report, audit, writes, value):
         losers = [write for write in writes if write.at > winner.at]
         if all(can_lose(loser, winner) for loser in losers):
             return excuse_losers(report, audit, losers, winner)
+        if value is not None and outlives_purged_delete(report, winner, losers):
+            report.excuse(exemptions.BEYOND_WINDOW, winner)
+            return None
     return "lost" if writes[-1].value else "undone", f"is {value} after {describe(writes[-1])}"
+
+
+def outlives_purged_delete(report, write, later):
+    """Whether a removed host has brought an unsent write, and the members had purged the delete that would have beaten it."""
+    for removal in report.removals:
+        if removal.host == write.host and removal.at <= write.at:
+            others = [one for one in later if one.host != write.host]
+            return len(others) == len(later) and others[-1].value is None and others[-1].at < (removal.until or math.inf)
+    return False
 
 
 def can_lose(later, earlier):
@@ -143,15 +157,18 @@ def check_queue(_report, _audit, writes, waiting):
 
 # ---- nodes --------------------------------------------------------------------------------------
 def check_nodes(report):
-    ids = {}
+    ids, may_renew = {}, {removal.host: removal for removal in report.removals}
     articles = len({write.key for write in report.trace.all(Write) if write.key.startswith("article:")})
     for audit in report.trace.all(Audit):
         for host, present in audit.ids.items():
+            if host in may_renew and may_renew[host].until and may_renew[host].until <= audit.at:
+                ids[host] = present
+                del may_renew[host]
             if ids.setdefault(host, present) != present:
                 report.add("new id", audit.at, host, f"{host} was {ids[host]}, and is now {present}")
         if audit.rescued:
             report.add("set aside", audit.at, "", f"{audit.rescued} records are on rescue lists")
-        if audit.stock_records > articles * (1 + SHARES_MAX * len(ids)):
+        if audit.stock_records > articles * (1 + SHARES_MAX * (len(ids) + len(report.removals))):
             report.add("garbage", audit.at, "", f"{articles} counters on {len(ids)} hosts have {audit.stock_records} records")
 
 
@@ -186,6 +203,14 @@ def cause_of(notice, conditions):
             return "a clock is over a week behind"
         case "log", "catch-up" if any(one.kind == "apart" and notice.host in (one.host, "office") for one in conditions):
             return "hosts that are apart cannot catch up"
+        case _, "identity" | "membership" | "member" | "roster" | "sync" | "catch-up" if holds("returning", {*named, notice.host}):
+            return "a removed host returns"
+        case "log", "roster" if "removed automatically" in notice.text and holds("away", named, REMOVED_AFTER):
+            return "an absent member is removed"
+        case _, "disk" if holds("filling", {notice.host}):
+            return "a small disk is low on space"
+        case "doctor", "member" if holds("filling", named) and "disk space" in notice.text:
+            return "a small disk is low on space"
         case "doctor", "sync" if holds("new", {notice.host}):
             return "a new host has not met all members"
         case _ if notice.text.startswith("RocksDB is a debug build"):

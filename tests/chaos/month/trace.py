@@ -51,7 +51,9 @@ class Condition:
     """A state of a host that can justify a warning."""
     at: float
     host: str
-    kind: str  # away (off, suspended or offline), apart (over a week behind) or new (has not met all members)
+    # away (off, suspended or offline), apart (over a week behind), new (has not met all members), returning (takes a new id),
+    # filling (has a small disk, during the closure and on the day after) or removed (as absent; lasts from its last audit until its return)
+    kind: str
     until: float | None = None
 
 
@@ -71,8 +73,9 @@ class End:
 
 
 class Trace:
-    def __init__(self, seed):
-        self.seed, self.entries = seed, []
+    def __init__(self, seed, options=""):
+        """`options`: what a repetition needs on its command line, apart from the seed."""
+        self.seed, self.options, self.entries = seed, options, []
 
     def add(self, entry):
         self.entries.append(entry)
@@ -82,13 +85,13 @@ class Trace:
         return [entry for entry in self.entries if isinstance(entry, kind)]
 
     def save(self, path):
-        lines = [self.seed, *([type(entry).__name__, vars(entry)] for entry in self.entries)]
+        lines = [[self.seed, self.options], *([type(entry).__name__, vars(entry)] for entry in self.entries)]
         path.write_text("".join(json.dumps(line) + "\n" for line in lines))
 
     @staticmethod
     def load(path):
         kinds = {kind.__name__: kind for kind in (Write, Audit, Notice, Condition, Failure, End)}
-        seed, *lines = map(json.loads, path.read_text().splitlines())
-        trace = Trace(seed)
+        header, *lines = map(json.loads, path.read_text().splitlines())
+        trace = Trace(*header)
         trace.entries = [kinds[name](**fields) for name, fields in lines]
         return trace
