@@ -1,4 +1,4 @@
-"""`forget_after` removes members that stay away, and their hosts return by themselves with a token. After `leave` or
+"""`forget_after` removes members that stay away, and their hosts return by themselves. After `leave` or
 `forget`, only a store without writes of its own does so."""
 import contextlib
 import pathlib
@@ -58,7 +58,7 @@ def partition(cluster):
         for node in (a, b):
             drop("127.0.0.1", node.address)  # Unlike links, requests to seeds start at this address.
         d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
-        old = {node: node.status()["id"] for node in (c, d)}
+        old = c.status()["id"]
         wait_for_members(a, 2)
         contains(a.log(), "offline for longer than forget_after")
         wait_until(lambda: "forget_after cannot remove edge-a, edge-b" in c.cli("doctor").stdout, 60, "doctor's warning", 0.5)
@@ -71,8 +71,11 @@ def partition(cluster):
             node.redis("SET", node.name, 1)
             node.redis("INCR", "counter")
         cluster.heal()
-        for node in (c, d):
-            wait_for_return(node, old[node])
+        wait_for_return(c, old)
+        # The members admit edge-d from the roster of edge-c, or by its token if it asks first. Then its first id times out.
+        wait_for_status(d, lambda status: status["id"] in {member["id"] for member in a.members().values()}, "admission")
+        for node in cluster.nodes:
+            wait_for_members(node, 4)
         for status in cluster.wait_equal():
             equal((status["roster_members"], status["rescued_records"]), (4, 0))
         equal(sorted(b.redis("KEYS", "*")), [b"counter", b"edge-a", b"edge-c", b"edge-d"])

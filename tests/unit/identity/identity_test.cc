@@ -335,6 +335,41 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
   }
 }
 
+TEST_CASE("the return key of an absent id proves a new id, and nothing else") {
+  using enum VoucherKind;
+  const auto absent = key_a().id();
+  const auto next = sha256("next");
+  const auto sign = [&](const NodeKey& key, VoucherKind kind, core::NodeId signer,
+                        const core::Bytes& subject) {
+    return make_voucher(key, {kind, signer, subject}).value();
+  };
+  const auto follow = [&](const core::Bytes& chain, const core::Bytes& return_key) {
+    return follow_vouchers(chain, next, {id_of_key(next)}, [&](const Voucher& voucher) {
+      if (voucher.signer != absent) return VoucherFacts{};
+      return VoucherFacts{.is_signer_listed = true,
+                          .is_signer_removed = true,
+                          .has_return_key = !return_key.empty(),
+                          .is_return_key = voucher.signer_key == return_key};
+    });
+  };
+  const auto direct = sign(key_a(), new_id, absent, next);
+  const auto rotated =
+      sign(key_b(), new_id, absent, next) + sign(key_a(), key_change, absent, key_b().hash());
+  const auto renewed =
+      sign(key_b(), new_id, key_b().id(), next) + sign(key_a(), new_id, absent, key_b().hash());
+  for (const auto& chain : {direct, rotated, renewed}) {
+    CHECK(follow(chain, key_a().hash()).keys == std::vector{next});
+    CHECK(follow(chain, key_a().hash()).inviter == absent);
+    // The key was revoked, or replaced before the removal.
+    for (const auto& other : {core::Bytes{}, sha256("newer")}) {
+      CHECK(follow(chain, other).keys.empty());
+      CHECK(follow(chain, other).is_removed);
+    }
+  }
+  for (const auto kind : {key_change, invitation, token})
+    CHECK(follow(sign(key_a(), kind, absent, next), key_a().hash()).keys.empty());
+}
+
 TEST_CASE("a first key that was replaced proves no new id") {
   const auto next = sha256("next");
   const auto chain =

@@ -183,6 +183,28 @@ TEST_CASE("a stranger is refused, and both operators are told why") {
     CHECK(has(a.refusals, LinkRefusal::forgotten));
     CHECK(has(b.refusals, LinkRefusal::forgotten, true));
   }
+  SUBCASE("it was removed as absent, and knows only the inviter of the member that says so") {
+    Node c{loop, 2, invited_by(a.key, key_of(2).hash())};
+    b.accept(a);
+    c.forgotten[b.key.id()] = b.key.hash();
+    bool must_wait = false;
+    SUBCASE("it may return") {}
+    SUBCASE("it must wait") { must_wait = true; }
+    c.security.readmission_of = [&](core::NodeId) {
+      return node::Readmission{b.key.hash(), must_wait};
+    };
+    b.pool.dial(c.address);
+    REQUIRE(run_until(loop, [&] { return !b.refusals.empty(); }));
+    CHECK(has(b.refusals, must_wait ? LinkRefusal::return_later : LinkRefusal::absent, true));
+  }
+  SUBCASE("its release is outdated") {
+    b.accept(a);
+    a.accept(b);
+    a.security.is_outdated = [](std::string_view) { return true; };
+    b.pool.dial(a.address);
+    REQUIRE(run_until(loop, [&] { return !b.refusals.empty(); }));
+    CHECK(has(b.refusals, LinkRefusal::other_version, true));
+  }
   SUBCASE("it uses the id of a member with another key") {
     Node c{loop, 2, {}, b.key.id().value};
     c.accept(a);

@@ -1,0 +1,139 @@
+// The table "Returning on the old key" in src/membership/README.md, and the upgraded flag.
+
+#include <doctest/doctest.h>
+
+#include "membership/roster.h"
+#include "support/rosters.h"
+
+namespace starling::membership::return_keys_test {
+namespace {
+
+using stability::RemovalReason;
+using starling::testing::make_roster;
+
+const core::Bytes last_key(32, 'k');
+const Contact shop{.id = {2}, .name = "shop", .key = last_key};
+
+Roster removing(Roster roster, const Contact& member, RemovalReason reason) {
+  auto history = roster.membership_history();
+  history.forget(member.id, {50}, reason);
+  REQUIRE(roster.follow(history));
+  roster.add_return_key(member);
+  return roster;
+}
+
+struct Rosters {
+  Roster before = make_roster({{{1}, "office"}, shop, {{3}, "thief"}});
+  Roster after = removing(before, shop, RemovalReason::absent);
+
+  // Checks that the order of the merge makes no difference.
+  bool may_return_after_merge(const Roster& other) const {
+    const auto one = after.with(other);
+    const auto two = other.with(after);
+    CHECK(one.hash_of_keys() == two.hash_of_keys());
+    CHECK(one.with(after).hash_of_keys() == one.hash_of_keys());
+    return !one.return_key(shop.id).empty();
+  }
+};
+
+Roster not_upgraded(const Roster& roster) {
+  auto contents = roster.contents();
+  contents.is_upgraded = false;
+  return Roster::from(contents).value();
+}
+
+}
+
+TEST_CASE_FIXTURE(Rosters, "the key of an absent member is stored, and spreads with its removal") {
+  CHECK(after.return_key(shop.id) == last_key);
+  CHECK(may_return_after_merge(before));
+  CHECK(Roster::decode(after.encode()).value() == after);
+  const auto parts = parts_that_differ(before.parts(), after.parts());
+  CHECK(before.rebuild(after.contents(parts), parts, after.parts()).value() == after);
+}
+
+TEST_CASE_FIXTURE(Rosters, "a host that has left, or that an operator has removed, has no key") {
+  using enum RemovalReason;
+  for (const auto reason : {left, forgotten, expelled}) {
+    CHECK(removing(before, shop, reason).return_key(shop.id).empty());
+    CHECK(removing(after, shop, reason).return_key(shop.id).empty());
+    CHECK_FALSE(may_return_after_merge(removing(before, shop, reason)));
+  }
+}
+
+TEST_CASE_FIXTURE(Rosters, "a return key is revoked if another member knows a different key") {
+  auto rotated = shop;
+  rotated.key = core::Bytes(32, 'n');
+  before.set_keys(rotated);
+  CHECK_FALSE(may_return_after_merge(before));
+  CHECK_FALSE(may_return_after_merge(removing(before, rotated, RemovalReason::absent)));
+}
+
+TEST_CASE_FIXTURE(Rosters, "a return key admits only one successor") {
+  auto history = before.membership_history();
+  history.add({.id = {9}, .former = shop.id});
+  REQUIRE(before.follow(history));
+  CHECK_FALSE(may_return_after_merge(before));
+  CHECK(removing(before, shop, RemovalReason::absent).return_key(shop.id).empty());
+}
+
+TEST_CASE_FIXTURE(Rosters, "a roster that has missed an expulsion contributes no return key") {
+  before.add_expulsion({.id = {3}, .by = {1}, .mark = 77});
+  CHECK_FALSE(may_return_after_merge(before));
+  // The thief can repeat its expulsion there, but does not know the mark.
+  after.add_expulsion({.id = {3}, .by = {1}, .mark = 78});
+  CHECK(after.return_key(shop.id).empty());
+  after = removing(after, {.id = {4}, .key = last_key}, RemovalReason::absent);
+  CHECK(before.with(after).valid_return_keys().empty());
+}
+
+TEST_CASE_FIXTURE(Rosters, "a host that is removed after an expulsion may return") {
+  auto aware = before;
+  aware.add_expulsion({.id = {3}, .by = {1}, .mark = 77});
+  after = removing(aware, shop, RemovalReason::absent);
+  CHECK(may_return_after_merge(before));
+}
+
+TEST_CASE_FIXTURE(Rosters, "revoking a token revokes the return keys, and adding one does not") {
+  TokenTable tokens;
+  REQUIRE(tokens.add({7, last_key, last_key}));
+  before.set_tokens(tokens);
+  after.set_tokens(tokens);
+  CHECK(may_return_after_merge(before));
+  REQUIRE(tokens.revoke(7));
+  before.set_tokens(tokens);
+  CHECK_FALSE(may_return_after_merge(before));
+  after.set_tokens(tokens);
+  CHECK(after.return_key(shop.id).empty());
+}
+
+TEST_CASE_FIXTURE(Rosters, "a roster is stored as release 0.4 reads it, until it is upgraded") {
+  const auto mixed = removing(not_upgraded(before), shop, RemovalReason::absent);
+  CHECK(mixed.encode().front() == 7);
+  CHECK(Roster::decode(mixed.encode()).value() == mixed);
+  CHECK(mixed.return_key(shop.id).empty());
+
+  const auto upgraded = mixed.with(before);
+  CHECK(upgraded.is_upgraded());
+  CHECK(upgraded.with(mixed).is_upgraded());
+  CHECK(upgraded.encode().front() == 8);
+  CHECK(upgraded.hash_of_keys() != mixed.hash_of_keys());
+  const auto parts = parts_that_differ(mixed.parts(), upgraded.parts());
+  CHECK(mixed.rebuild(upgraded.contents(parts), parts, upgraded.parts()).value() == upgraded);
+}
+
+TEST_CASE_FIXTURE(Rosters, "a joining node brings nothing that release 0.4 would drop") {
+  auto history = after.membership_history();
+  history.add(
+      {.id = shop.id, .reason = {}, .received = {60}, .newest = {70}, .returns_after = {80}});
+  REQUIRE(after.follow(history));
+  CHECK(Roster::decode(after.encode()).value() == after);
+  const auto mixed = not_upgraded(make_roster({{{1}, "office"}}));
+  CHECK(mixed.with(Roster::of_forgotten(after, mixed)).encode().front() == 7);
+  const auto upgraded = make_roster({{{1}, "office"}});
+  const auto kept = Roster::of_forgotten(after, upgraded);
+  CHECK(kept.membership_history().find(shop.id)->newest == core::Hlc{70});
+  CHECK(kept.valid_return_keys().empty());
+}
+
+}

@@ -1,0 +1,145 @@
+// Hosts that return on their old keys, and the end of an upgrade.
+
+#include <doctest/doctest.h>
+
+#include "core/little_endian.h"
+#include "fake_host.h"
+#include "introductions.h"
+
+namespace starling::node::returning_test {
+namespace {
+
+using namespace std::chrono_literals;
+using stability::RemovalReason;
+using testing::entry;
+using testing::FakeHost;
+using testing::hear;
+using testing::introduction;
+using testing::moved;
+using testing::settled_past;
+
+const core::Bytes shop_key(32, 'k');
+
+Persisted past_with(const membership::RosterContents& contents) {
+  auto persisted = settled_past();
+  persisted.roster = membership::Roster::from(contents).value().encode();
+  return persisted;
+}
+
+// Nodes 1 and 2 have removed node 3.
+membership::RosterContents without_shop(core::Hlc returns_after = {}) {
+  return {.entries = {entry(1), entry(2)},
+          .forgotten = {{.id = {3}, .until = moved, .returns_after = returns_after}},
+          .return_keys = {{{3}, shop_key, "shop"}}};
+}
+
+void forget(FakeHost& host, const std::string& member, bool is_expulsion = false) {
+  host.deliver(LocalForget{host.make_reply_to(++host.tickets), member, is_expulsion});
+  REQUIRE(std::get<AdminResult>(host.reply_to(host.tickets).value()).is_done);
+}
+
+// Node 9 links with a voucher that the key of node 3 has signed.
+void return_shop(FakeHost& host, core::NodeId former) {
+  auto renewed = entry(9, {1});
+  renewed.interval.former = former;
+  const auto theirs = introduction(9, {{entry(1), entry(2), entry(3), renewed}});
+  LinkUp link{theirs.self.id, theirs.self.address, theirs.self.name};
+  link.inviter = {3};
+  host.deliver(link);
+  host.deliver(FrameReceived{{9}, {{}, theirs}});
+}
+
+void hear_release(FakeHost& host, std::uint64_t id, const std::string& release,
+                  const membership::RosterContents& roster) {
+  auto theirs = introduction(id, roster, moved);
+  theirs.self.release = release;
+  hear(host, theirs);
+  host.pass(2s);
+}
+
+}
+
+TEST_CASE("a node takes a new id when a member says that it may return, and at no other word") {
+  FakeHost host{FakeHost::options_of(1), settled_past()};
+  host.start();
+  host.deliver(PeerRefused{"stranger:1", {}, LinkRefusal::absent, false});
+  host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::return_later, true});
+  CHECK(host.starts_anew.empty());
+  CHECK_FALSE(host.node.status(host.now).forgotten_by);
+  host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::absent, true});
+  CHECK(host.starts_anew.size() == 1);
+}
+
+TEST_CASE("a removed host must wait until the horizon has reached its return time") {
+  FakeHost early{FakeHost::options_of(1), past_with(without_shop({moved.value + 1}))};
+  CHECK(early.node.readmission_of({3}).must_wait);
+  FakeHost late{FakeHost::options_of(1), past_with(without_shop(moved))};
+  CHECK_FALSE(late.node.readmission_of({3}).must_wait);
+  CHECK(late.node.readmission_of({3}).key == shop_key);
+}
+
+TEST_CASE("a return key is spent by its use, even if the host conceals its former id") {
+  FakeHost host{FakeHost::options_of(1), past_with(without_shop())};
+  host.start();
+  SUBCASE("honest") { return_shop(host, {3}); }
+  SUBCASE("concealed") { return_shop(host, {}); }
+  CHECK(host.node.roster().contains({9}));
+  CHECK(host.node.readmission_of({3}).key.empty());
+}
+
+TEST_CASE("an operator can forget an absent host by its name, which ends its right to return") {
+  FakeHost host{FakeHost::options_of(1), past_with(without_shop())};
+  host.start();
+  CHECK(host.node.status(host.now).returnable.size() == 1);
+  forget(host, "shop");
+  CHECK(host.node.status(host.now).returnable.empty());
+  return_shop(host, {3});
+  CHECK_FALSE(host.node.roster().contains({9}));
+}
+
+TEST_CASE("expelling an absent id also expels the id under which its host has returned") {
+  FakeHost host{FakeHost::options_of(1), past_with(without_shop())};
+  host.start();
+  return_shop(host, {3});
+  forget(host, core::to_text(core::NodeId{3}), true);
+  CHECK(host.node.roster().membership_history().removal_reason({9}) == RemovalReason::expelled);
+}
+
+TEST_CASE("the upgrade waits for members of release 0.4, but not for upgraded ones that are off") {
+  const membership::RosterContents mixed{.entries = {entry(1), entry(2), entry(3)},
+                                         .is_upgraded = false};
+  FakeHost first{FakeHost::options_of(1), past_with(mixed)};
+  first.start();
+  hear_release(first, 2, "0.5.0", mixed);
+  hear_release(first, 3, "0.4.0", mixed);
+  CHECK_FALSE(first.node.roster().is_upgraded());
+
+  auto persisted = past_with(mixed);
+  persisted.upgraded = first.store.meta.at(ports::Meta::upgraded);
+  FakeHost restarted{FakeHost::options_of(1), persisted};
+  restarted.start();
+  CHECK(restarted.node.status(restarted.now).awaited_upgrades == std::vector<core::NodeId>{{3}});
+  SUBCASE("it is upgraded") { hear_release(restarted, 3, "0.5.0", mixed); }
+  SUBCASE("it is forgotten") {
+    forget(restarted, "n3");
+    restarted.pass(2s);
+  }
+  CHECK(restarted.node.roster().is_upgraded());
+}
+
+TEST_CASE("a node that learns of the upgrade drops its links to release 0.4") {
+  membership::RosterContents roster{.entries = {entry(1), entry(2), entry(3)},
+                                    .is_upgraded = false};
+  FakeHost host{FakeHost::options_of(1), past_with(roster)};
+  host.start();
+  LinkUp link{{3}, "host-3:1", "n3"};
+  link.version.release = "0.4.0";
+  host.deliver(link);
+  roster.is_upgraded = true;
+  hear(host, introduction(2, roster, moved));
+  REQUIRE(host.dropped.size() == 1);
+  CHECK(host.dropped.front().peer == core::NodeId{3});
+  CHECK(host.node.roster().contains({3}));
+}
+
+}
