@@ -24,8 +24,12 @@ enum class Guard : std::uint8_t {
   // ---- hosts that return after they were removed as absent
   unseen_merges,         // A write that no member has stored is merged, even below the horizon.
   publish_before_purge,  // Each member publishes what it has stored of such a host before a purge.
+  publish_on_removal,    // It first does so when it hears of the removal.
+  publication_spreads,   // After a later publication, purges wait until all members have heard it.
+  absent_deletes_count,  // A passed delete of such a host replaces a member's older record.
   unseen_by_value,       // The stamp of the value decides, not that of an amendment.
   purged_persist,        // A TTL is not merged if the members hold its generation without one.
+  unseen_keeps_ttl,      // Otherwise the TTL of an unseen element is merged, whoever wrote it.
   unseen_element_ends,   // An unseen element that has expired becomes a tombstone.
   compare_before_purge,  // A node that is behind purges only after a complete comparison.
   // ---- what is known to be complete

@@ -120,7 +120,7 @@ void Cluster::write(Host& host, Action::Kind kind) {
   const int stored = newest(host.held);
   const bool is_live = stored != no_version && head_of(stored).is_live(hlc_of(host.clock).ms());
   if ((kind != Action::Kind::write && !is_live) || versions_.size() == versions_max) return;
-  Version made{.origin = host.id, .is_tombstone = kind == Action::Kind::erase};
+  Version made{.origin = host.id, .is_tombstone = kind == Action::Kind::erase, .knew = host.stored};
   if (stored != no_version) {
     const auto& before = versions_[static_cast<std::size_t>(stored)];
     host.clock = std::max(host.clock, before.reading);
@@ -142,10 +142,14 @@ void Cluster::write(Host& host, Action::Kind kind) {
   } while (std::ranges::any_of(versions_, is_taken));
   versions_.push_back(made);
   host.held |= bit(static_cast<int>(versions_.size()) - 1);
+  host.stored |= bit(static_cast<int>(versions_.size()) - 1);
 }
 
 void Cluster::merge(Host& host, int version) {
-  if (is_newer(version, newest(host.held))) host.stability.on_stored(head_of(version).made());
+  if (is_newer(version, newest(host.held))) {
+    host.stability.on_stored(head_of(version).made());
+    host.stored |= bit(version);
+  }
   host.held |= bit(version);
   host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].reading);
 }
@@ -157,6 +161,7 @@ void Cluster::tick(Host& host) {
 void Cluster::sync(Host& host) {
   host.durable = host.held;
   host.seen |= host.held;
+  host.stored_durably = host.stored;
   effective_ |= host.held;
   for (std::size_t i = 0; i < versions_.size(); ++i) {
     const bool is_own = versions_[i].origin == host.id;
@@ -170,6 +175,7 @@ void Cluster::note_own_cut(Host& host) {
   const int cut = applied_cut(host);
   const bool is_durable = up_to(host.held, cut) == up_to(host.durable, cut);
   if (is_durable || !holds(Guard::durable_frontiers)) host.stability.on_own_cut(cut_of(cut));
+  if (host.stability.must_publish()) publish(host);
 }
 
 // A restart ends the sessions of a host, so messages under way in them are lost.
@@ -187,6 +193,7 @@ void Cluster::power_loss(Host& host, bool resumes) {
     if (is_own && is_in(host.held, i) && !is_in(host.durable, i)) lost_ |= bit(i);
   }
   end_sessions(host);
+  host.stored = host.stored_durably;
   const int kept = newest(host.durable);
   host.held = kept == no_version ? Mask{0} : bit(kept);
   host.durable = host.held;
@@ -428,7 +435,7 @@ void Cluster::excuse_what_is_gone(const Host* loser) {
 void Cluster::restore(Host& host) {
   if (!copy_.exists || &hosts_[copy_.host] != &host) return;
   host.held = host.durable = copy_.held;
-  host.seen = copy_.seen;
+  host.seen = host.stored = host.stored_durably = copy_.seen;
   host.rescued = host.unmarked = 0;
   host.stability.recall_acknowledged(copy_.acknowledged);
   const int kept = newest(host.held);
@@ -473,6 +480,7 @@ bool Cluster::must_wait(Action action) const {
     case Kind::keep_record:
     case Kind::keep_left:
     case Kind::repair:
+    case Kind::purge_early:
       return is_cut_off(action.a) || is_cut_off(action.b) || are_apart(action.a, action.b);
     case Kind::keep_heartbeat:
     case Kind::keep_standing:
@@ -565,14 +573,15 @@ void Cluster::apply(Action action) {
     case Kind::purge:
       purge(hosts_[a]);
       break;
-    case Kind::forget: {
-      if (action.b == hosts_[a].id || !hosts_[a].membership_history().contains({action.b})) break;
-      auto membership_history = hosts_[a].membership_history();
-      membership_history.forget({action.b}, hosts_[a].stability.known_to_all());
-      hosts_[a].stability.set_membership_history(std::move(membership_history));
-      ++used;
+    case Kind::forget:
+      forget(hosts_[a], action.b, stability::RemovalReason::forgotten);
       break;
-    }
+    case Kind::remove:
+      forget(hosts_[a], action.b, stability::RemovalReason::absent);
+      break;
+    case Kind::purge_early:
+      purge_early(hosts_[a], hosts_[b]);
+      break;
     case Kind::keep_standing:
       keep(standing_of(hosts_[a]));
       break;

@@ -54,6 +54,7 @@ struct Version {
   Reading amends = 0;
   std::uint8_t amends_origin = 0;
   std::uint8_t expires = 0;  // At the end of this cut; 0: never.
+  Mask knew = 0;             // The versions that its writer had stored. Only the checks read it.
 
   core::RecordHead head() const;
   // The order of heads: the stamp of the value, then that of the amendment.
@@ -78,6 +79,8 @@ struct Host {
   Mask rescued = 0;                // On the rescue list, and marked as unsent.
   Mask unmarked = 0;               // The rest of that list.
   Mask seen = 0;                   // Versions that were ever durable in this store.
+  Mask stored = 0;                 // Versions that were ever its record, unlike those that lost.
+  Mask stored_durably = 0;         // The part of `stored` that survives power loss.
   bool is_cut_off = false;         // No message reaches it or leaves it.
   std::uint8_t former = 0;         // Its previous id.
   stability::Stability stability{{}, {}, {}};
@@ -151,13 +154,15 @@ struct Action {
     clone_checked,  // As `clone`, but the host check notices it.
     split,          // The hosts of the mask a lose all others. In the end they join host 0.
     inherit,        // Each host that is behind, and equals a current member, becomes current.
+    remove,         // Host a removes member b as absent.
+    purge_early,    // Host a is behind and full. It compares with host b, and purges if it may.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 39;
+inline constexpr std::size_t action_kinds = 41;
 
 struct Copy {  // A backup.
   bool exists = false;
@@ -273,6 +278,17 @@ class Cluster {
   std::optional<Message> left_by(const Host& behind, const Host& current) const;
   void on_left(Host& host, const Message& message);
   void set_aside(Host& host, int version);
+  void forget(Host& host, int id, stability::RemovalReason reason);
+  // Puts a roster in force, together with what the host has stored of the ids that it removes.
+  void follow(Host& host, stability::MembershipHistory membership_history);
+  core::Hlc newest_stored(const Host& host, core::NodeId writer) const;
+  // Returns whether that has changed the roster.
+  bool publish(Host& host);
+  // Whether a host that is behind may send this version, although the horizon has passed it.
+  bool may_return(const Host& host, int version) const;
+  void purge_early(Host& host, Host& member);
+  bool survives_delete(int value, int deleted) const;
+  void look_at_unsent_writes();
   bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }
   void join_sides();
   void restore(Host& host);
@@ -314,6 +330,8 @@ class Cluster {
   Mask brought_late_ = 0;  // Versions of a joiner that a member took below its acknowledgement.
   Mask away_ = 0;          // Hosts: see Action::Kind::split.
   Mask seen_away_ = 0;     // The versions that these had seen when they joined.
+  Mask returned_ = 0;      // Versions that a member took from a host that was behind.
+  Mask outrun_ = 0;        // Those that were still spreading when their delete was purged early.
   const char* broken_ = nullptr;
 };
 

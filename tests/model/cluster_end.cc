@@ -12,6 +12,8 @@ void Cluster::compare_current() {
   // They may differ while a joiner's record is spreading from below the horizon.
   for (const auto& host : hosts_) {
     if (is_in(brought_late_, newest(host.held))) return;
+    const bool is_returning = horizon_of(host) <= reading_of(host.stability.latest_since());
+    if (is_returning && (host.held & returned_) != 0) return;
   }
   for (const auto& a : hosts_) {
     for (const auto& b : hosts_) {
@@ -144,6 +146,7 @@ void Cluster::heal(bool forgets_first) {
   if (std::ranges::none_of(hosts_, is_current)) return look_for_current();
   look_at_the_end();
   look_at_the_window();
+  look_at_unsent_writes();
 }
 
 // Within the window, an accident heals like a partition: the newest version on any disk wins.
@@ -234,8 +237,14 @@ void Cluster::look_at_the_end() {
   for (const auto& host : hosts_) rescued |= listed_on(host);
   for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
     const auto& version = versions_[static_cast<std::size_t>(i)];
-    const bool counts = is_in(acknowledged_, i) && !is_in(excused_, i) && !is_set_aside(i);
-    if (!counts || left == i || is_newer(left, i)) continue;
+    if (!is_in(acknowledged_, i) || is_in(excused_, i) || left == i || is_newer(left, i)) continue;
+    // A host that returns must apply its deletes. It is not enough to list them.
+    const bool has_returned = is_value && is_in(returned_, left);
+    if (is_set_aside(i) && !(has_returned && version.is_tombstone && is_in(rescued, i))) continue;
+    if (has_returned) {
+      if (!survives_delete(left, i)) break_promise("a returning host undoes a delete");
+      continue;
+    }
     // A delete that the other side has purged is forgotten, with all that it had replaced there.
     const int last_away = newest(seen_away_);
     if (is_value && is_in(seen_away_, i) && head_of(last_away).tombstone) continue;

@@ -90,6 +90,7 @@ void Cluster::on_heartbeat(Host& host, const Message& heartbeat) {
     for (std::size_t i = 0; i < ids.size(); ++i) frontier.push_back(cut_of(heartbeat.frontier[i]));
   }
   stability.on_equal({heartbeat.from}, cut_of(heartbeat.cut), frontier);
+  if (stability.must_publish()) publish(host);
 }
 
 // ---- sessions ----------------------------------------------------------------------------------
@@ -115,6 +116,9 @@ void Cluster::mark_caught_up_from_peer(Host& host, const Host& member) {
   // A node stores its completeness after its records.
   if (host.held != host.durable || root(host, host.held, cut) != root(member, member.held, cut))
     return;
+  // The member may still be spreading this version.
+  if (const int shared = root(host, host.held, cut); may_return(host, shared))
+    returned_ |= bit(shared);
   host.stability.declare_complete(needed);
 }
 
@@ -139,7 +143,8 @@ std::optional<Message> Cluster::record_of(const Host& giver, const Host& taker) 
   const bool is_current = giver.stability.is_current();
   const auto fence = fence_of(giver, giver.stability.since(), version);
   const bool amends_theirs = !is_left_out && amends(version, theirs);
-  if (!stability::may_move(fence, head_of(version).stamp.hlc, is_current) && !amends_theirs) {
+  if (!stability::may_move(fence, head_of(version).stamp.hlc, is_current) && !amends_theirs &&
+      !may_return(giver, version)) {
     return std::nullopt;
   }
   Message message;
@@ -170,12 +175,16 @@ void Cluster::on_record(Host& host, const Message& message) {
   const int stored = newest(host.held);
   if (!stability::may_move(fence, head.stamp.hlc, message.is_giver_current) &&
       !amends(message.version, stored)) {
-    return;
+    if (!may_return(host, message.version)) return;
+    if (is_newer(message.version, stored)) returned_ |= bit(message.version);
   }
   if (head.stamp.hlc <= horizon) {
+    // Members purge at different times, so one may still hold a delete that a late value loses to.
+    const bool ends_late_value = is_in(returned_, stored) && core::purgeable_from(head);
     if (head.made().hlc <= horizon && host.stability.is_current() && message.is_giver_current &&
         is_newer(message.version, stored) && !is_in(excused_, message.version) &&
-        !is_of_one_copy(message.version) && !host.stability.may_arrive_late(head.made())) {
+        !ends_late_value && !is_of_one_copy(message.version) &&
+        !host.stability.may_arrive_late(head.made())) {
       break_promise("a current member lacked a record that another one had");
     }
     // The tombstone `stored` has left the tree, but it would still reject the older version of the
@@ -184,7 +193,8 @@ void Cluster::on_record(Host& host, const Message& message) {
     const bool is_in_tree = in_tree(host) == stored;
     const bool is_older =
         is_newer(stored, message.version) && !(is_in_tree && amends(stored, message.version));
-    if (is_older && !host.stability.is_current() && holds(Guard::hidden_tombstones)) {
+    const bool stays = host.stability.is_current() || may_return(host, stored);
+    if (is_older && !stays && holds(Guard::hidden_tombstones)) {
       set_aside(host, stored);
     }
   }
@@ -205,6 +215,7 @@ std::optional<Message> Cluster::left_by(const Host& behind, const Host& current)
   const bool is_lacking = is_newer(offered, in_tree(current));
   // Instead, the current member takes the new TTL of a value that it has.
   if (amends(offered, in_tree(current))) return std::nullopt;
+  if (may_return(current, offered)) return std::nullopt;
   const auto stamped = head_of(offered).stamp.hlc;
   const auto fence = fence_of(behind, behind.stability.since(), offered);
   if (stamped > fence || !is_lacking) return std::nullopt;
@@ -231,8 +242,12 @@ void Cluster::set_aside(Host& host, int version) {
     break_promise("a healthy member sets a value aside");
   }
   const auto made = head.made();
-  if (stability::is_unsent(made, host.membership_history().covers(made.origin, made.hlc),
-                           {host.stability.acknowledged(), {host.former}})) {
+  const auto& history = host.membership_history();
+  const bool is_unsent = history.removal_reason(made.origin) == stability::RemovalReason::absent
+                             ? !history.was_received(made)
+                             : stability::is_unsent(made, history.covers(made.origin, made.hlc),
+                                                    {host.stability.acknowledged(), {host.former}});
+  if (is_unsent) {
     host.rescued |= bit(version);
   } else if (holds(Guard::never_drops)) {
     host.unmarked |= bit(version);
@@ -280,7 +295,7 @@ void Cluster::on_standing(Host& host, const Message& message) {
   auto& stability = host.stability;
   const auto since = met.membership_history.find({host.id})->since;
   if (!has_acknowledged(host, met.horizon, since)) return;
-  stability.set_membership_history(std::move(met.membership_history));
+  follow(host, std::move(met.membership_history));
   stability.set_horizon(met.horizon);
   // Otherwise its next writes would lie outside its own membership interval.
   host.clock = std::max(host.clock, reading_of(host.membership_history().find({host.id})->since));

@@ -38,6 +38,9 @@ class Coder {
       hlc(interval.since);
       hlc(interval.until);
       hlc(interval.lost);
+      number(interval.reason);
+      hlc(interval.received);
+      hlc(interval.newest);
       interval.id = {id};
       if (is_reading_) membership_history.add(interval);
     }
@@ -61,6 +64,8 @@ class Coder {
     number(host.durable);
     number(host.rescued);
     number(host.seen);
+    number(host.stored);
+    number(host.stored_durably);
     number(host.is_cut_off);
     number(host.former);
     number(host.unmarked);
@@ -94,6 +99,7 @@ class Coder {
       number(version.amends);
       number(version.amends_origin);
       number(version.expires);
+      number(version.knew);
     }
     cluster.hosts_.resize(count(cluster.hosts_.size()));
     for (auto& host : cluster.hosts_) this->host(host);
@@ -123,6 +129,8 @@ class Coder {
     number(cluster.copied_);
     number(cluster.brought_late_);
     number(cluster.away_);
+    number(cluster.returned_);
+    number(cluster.outrun_);
   }
 
  private:
@@ -205,6 +213,9 @@ std::string text_of(const stability::MembershipHistory& membership_history) {
     if (interval.since != core::Hlc{}) text += std::format(">{}", reading_of(interval.since));
     if (interval.lost != core::Hlc{}) text += std::format("!{}", reading_of(interval.lost));
     if (!interval.is_member()) text += std::format("<={}", reading_of(interval.until));
+    if (interval.newest != core::Hlc{})
+      text += std::format("(received {}, newest {})", reading_of(interval.received),
+                          reading_of(interval.newest));
   }
   return text;
 }
@@ -227,7 +238,8 @@ constexpr const char* names[] = {
     "restore",       "wipe",          "tick_all",        "talk",
     "repair",        "write_ahead",   "set_right",       "ahead_together",
     "listen",        "clone",         "come_back",       "find_copy",
-    "clone_checked", "split",         "inherit"};
+    "clone_checked", "split",         "inherit",         "remove",
+    "purge_early"};
 
 }
 

@@ -39,6 +39,8 @@ const std::set<Guard> not_told{
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,
     Guard::late_writes_journaled, Guard::no_late_rumours, Guard::increment_copies_ttl,
     Guard::expire_of_number,
+    // returns_test.cc has these.
+    Guard::purged_persist, Guard::unseen_keeps_ttl, Guard::unseen_element_ends,
     // counters_test.cc has this.
     Guard::purged_share_ends,
     // coverage_test.cc and coalescing_test.cc have these.

@@ -164,6 +164,42 @@ TEST_CASE("joiners can carry a deleted value through both rounds, but one keeps 
   CHECK(is_in(cluster.hosts()[3].held, tombstone));
 }
 
+bool holds_in_the_end(Cluster cluster, const std::vector<Action>& way, int version) {
+  for (const auto action : way) {
+    cluster.apply(action);
+    for (std::uint8_t host = 0; host < 4; ++host) cluster.apply({Action::Kind::sync, host});
+  }
+  cluster.heal(false);
+  return is_in(cluster.hosts()[0].held, version);
+}
+
+// See "Open" in README.md. Host 2 gives the value to host 1, while host 3 compares with host 0.
+TEST_CASE("an early purge can remove a delete while another host returns with the value") {
+  using enum Action::Kind;
+  auto way = shop_is_removed;
+  way.insert(way.end(), {{meet, 1, 2},
+                         {meet, 1, 2},
+                         {meet, 0, 3},
+                         {meet, 0, 3},
+                         {meet, 0, 1},
+                         {meet, 0, 3},
+                         {meet, 1, 2},
+                         {give, 2, 1}});
+  CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
+  way.insert(way.end(), {{purge_early, 3, 0}, {meet, 0, 3}, {purge_early, 3, 0}});
+  CHECK(holds_in_the_end({4, 4}, way, 0));
+}
+
+// See "Open" in README.md. Host 3 overwrites a value of host 2, and only that write gets out.
+TEST_CASE("a value comes back if only removed hosts have stored it, and its successor is deleted") {
+  using enum Action::Kind;
+  const std::vector<Action> way{{tick_all},     {write, 2}, {repair, 2, 3}, {write, 3},
+                                {rumour, 0, 1}, {erase, 0}, {remove, 0, 3}, {remove, 0, 4},
+                                {repair, 0, 1}, {tick_all}, {talk},         {talk},
+                                {purge, 0},     {purge, 1}};
+  CHECK(holds_in_the_end({4, 4}, way, 0));
+}
+
 TEST_CASE("a join keeps the frontier of a member that is away") {
   using enum Action::Kind;
   Cluster cluster{4, 3};

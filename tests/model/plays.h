@@ -78,7 +78,34 @@ inline const std::vector<Action> cluster_from_a_backup = [] {
                              {forget, 1, 1}, {meet, 1, 2}};
 }();
 
-inline const std::array<Play, 34> plays{{
+// The very first stamp would count as seen, because `newest` is never zero.
+inline const std::vector<Action> time_has_begun{{Action::Kind::tick_all}};
+
+// Hosts 2 and 3 are the tills of a shop that is cut off. Host 2 writes a value, and host 3 deletes
+// it. Both are removed, and the horizon passes the delete.
+inline const std::vector<Action> shop_is_removed = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{tick_all}, {remove, 0, 3}, {remove, 0, 4}, {meet, 0, 1},
+                             {write, 2}, {sync, 2},      {repair, 2, 3}, {erase, 3},
+                             {sync, 3},  {tick_all},     {talk},         {talk}};
+}();
+
+// As above, but the members have stored the value by a rumour, and nobody has deleted it.
+inline const std::vector<Action> shop_has_sent_a_value = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{tick_all},     {write, 2}, {sync, 2},      {repair, 2, 3}, {sync, 3},
+                             {rumour, 1, 0}, {sync, 1},  {remove, 0, 3}, {remove, 0, 4}};
+}();
+
+// Hosts 1 and 2 are removed. Both hold a value that host 2 wrote afterwards.
+inline const std::vector<Action> tills_share_an_unsent_value = [] {
+  using enum Action::Kind;
+  return std::vector<Action>{{tick_all}, {remove, 0, 2}, {remove, 0, 3},
+                             {write, 2}, {sync, 2},      {repair, 1, 2},
+                             {sync, 1},  {tick_all},     {move_horizon, 0}};
+}();
+
+inline const std::array<Play, 42> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -150,6 +177,66 @@ inline const std::array<Play, 34> plays{{
     {"two sites come from one image",
      {.hosts = 4, .members = 1, .writes = 3, .before = sites_of_one_image}},
     {"members join a backup", {.writes = 3, .before = cluster_from_a_backup}},
+    {"an absent member returns",
+     {.writes = 3,
+      .cuts = 5,
+      .power_losses = 1,
+      .forgets = 1,
+      .removes_absent = true,
+      .messages = 2,
+      .before = time_has_begun}},
+    {"two absent members return",
+     {.cuts = 5,
+      .forgets = 2,
+      .removes_absent = true,
+      .messages = 1,
+      .is_durable = true,
+      .before = time_has_begun}},
+    {"TTLs change, absent members return",
+     {.amendments = 2,
+      .cuts = 5,
+      .forgets = 2,
+      .removes_absent = true,
+      .is_durable = true,
+      .before = time_has_begun}},
+    {"a host joins, absent members return",
+     {.hosts = 4,
+      .cuts = 5,
+      .forgets = 2,
+      .removes_absent = true,
+      .is_durable = true,
+      .before = time_has_begun}},
+    {"two tills return with a delete",
+     {.hosts = 4,
+      .members = 4,
+      .cuts = 5,
+      .power_losses = 1,
+      .forgets = 2,
+      .removes_absent = true,
+      .messages = 1,
+      .before = shop_is_removed}},
+    {"two tills return with a value that a member has stored",
+     {.hosts = 4,
+      .members = 4,
+      .cuts = 5,
+      .forgets = 3,
+      .removes_absent = true,
+      .is_durable = true,
+      .before = shop_has_sent_a_value}},
+    {"two tills return with an unsent value",
+     {.cuts = 6,
+      .power_losses = 1,
+      .forgets = 3,
+      .removes_absent = true,
+      .messages = 1,
+      .before = tills_share_an_unsent_value}},
+    {"two tills return with an unsent value, a host joins",
+     {.hosts = 4,
+      .cuts = 6,
+      .forgets = 2,
+      .removes_absent = true,
+      .is_durable = true,
+      .before = tills_share_an_unsent_value}},
 }};
 
 }

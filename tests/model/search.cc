@@ -55,7 +55,8 @@ bool may_be_forgotten(const Cluster& cluster, const Host& host, int id) {
 
 void step(Cluster& cluster, Action action, bool is_durable) {
   const auto& host = cluster.hosts()[action.a];
-  if (action.kind == Kind::forget && !may_be_forgotten(cluster, host, action.b)) return;
+  const bool is_removal = action.kind == Kind::forget || action.kind == Kind::remove;
+  if (is_removal && !may_be_forgotten(cluster, host, action.b)) return;
   cluster.apply(action);
   if (!is_durable) return;
   for (std::size_t i = 0; i < cluster.hosts().size(); ++i) {
@@ -85,6 +86,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
   };
   const auto& hosts = cluster.hosts();
   const int last = bounds.cuts * readings_per_cut;
+  const auto removal = bounds.removes_absent ? Kind::remove : Kind::forget;
   int newest_clock = 0;
   for (std::size_t a = 0; a < hosts.size(); ++a) {
     const auto& host = hosts[a];
@@ -119,7 +121,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     }
     if (cluster.used(Kind::forget) < bounds.forgets) {
       for (int id = 1; id < 16; ++id) {
-        if (may_be_forgotten(cluster, host, id)) add(Kind::forget, a, static_cast<std::size_t>(id));
+        if (may_be_forgotten(cluster, host, id)) add(removal, a, static_cast<std::size_t>(id));
       }
     }
     if (bounds.restores > 0) {
@@ -146,6 +148,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
       }
       if (a < b && bounds.is_fine) add(Kind::meet, a, b);
       if (a < b && bounds.is_coarse) add(Kind::repair, a, b);
+      if (bounds.removes_absent && !host.stability.is_current()) add(Kind::purge_early, a, b);
       if (!bounds.is_fine) continue;
       add(Kind::heartbeat, a, b);
       add(Kind::give, a, b);
@@ -229,6 +232,10 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
   // A play can only begin with `split` (Bounds::before).
   for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::split))) {
     weight = random.chance(1, 4) ? 0 : 1 + random.below(8);
+  }
+  if (bounds.removes_absent) {
+    for (const auto kind : {Kind::remove, Kind::purge_early})
+      weights[static_cast<std::size_t>(kind)] = 1 + random.below(8);
   }
   for (int i = 0; i < steps; ++i) {
     const auto actions = enabled(cluster, bounds);

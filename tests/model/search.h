@@ -22,6 +22,7 @@ struct Bounds {
   int power_losses = 0;
   int losses = 0;
   int forgets = 0;
+  bool removes_absent = false;  // Members are removed as absent instead, and may purge early.
   int restores = 0;
   int wipes = 0;
   int clones = 0;
