@@ -90,14 +90,23 @@ void Cluster::purge_early(Host& host, Host& member) {
     if (in_tree(member) != no_version && is_newer(stored, in_tree(member))) return;
     sync(member);
     if (core::holds(core::Guard::publish_before_purge) && publish(host)) return;
-    // See "Open" in README.md.
-    for (const auto& other : hosts_) {
-      const int theirs = in_tree(other);
-      if (is_in(returned_, theirs) && is_newer(stored, theirs)) outrun_ |= bit(theirs);
-    }
+    excuse_what_others_accept(host, member);
   }
   sync(host);
   host.held = 0;
+}
+
+// See "Open" in README.md. The comparison says nothing about the other members, which may have
+// taken an older value already, or may not have heard yet that they must refuse it.
+void Cluster::excuse_what_others_accept(const Host& host, const Host& member) {
+  for (const auto& other : hosts_) {
+    if (&other == &host || &other == &member) continue;
+    for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
+      if (!is_in(host.stored, i)) continue;
+      const bool has_taken = is_in(returned_, i) && is_in(other.held, i);
+      if (has_taken || other.membership_history().is_unseen(head_of(i).stamp)) outrun_ |= bit(i);
+    }
+  }
 }
 
 // Whether the promises let a value that a host has brought back win over a later version.

@@ -176,7 +176,7 @@ void Cluster::on_record(Host& host, const Message& message) {
   if (!stability::may_move(fence, head.stamp.hlc, message.is_giver_current) &&
       !amends(message.version, stored)) {
     if (!may_return(host, message.version)) return;
-    if (is_newer(message.version, stored)) returned_ |= bit(message.version);
+    if (!is_in(host.held, message.version)) returned_ |= bit(message.version);
   }
   if (head.stamp.hlc <= horizon) {
     // Members purge at different times, so one may still hold a delete that a late value loses to.

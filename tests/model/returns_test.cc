@@ -362,7 +362,7 @@ class Shops {
 
   void set_aside(Host& host, Key key) {
     const auto record = *host.find(key);
-    const bool is_unsent = !roster_.was_received(record.made);
+    const bool is_unsent = record.made.origin == host.id || !roster_.was_received(record.made);
     if (is_unsent && handed_over_.contains(record.made.hlc.value)) outcomes_.insert(offered_again);
     const auto* const ttl =
         key.kind == Key::field ? host.find({Key::ttl, record.generation}) : nullptr;
