@@ -1106,8 +1106,11 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
-  // Accidents take records from a disk, or let two hosts write under one id.
-  if (plan_.profile == Profile::ordinary)
+  // Accidents take records from a disk, or let two hosts write under one id. And until a returning
+  // host has a horizon under its new id, the books do not know which records it may have purged.
+  const bool is_entering =
+      returned_.contains(host) && holdings_.horizon_of(book_of(host)) == core::Hlc{};
+  if (plan_.profile == Profile::ordinary && !is_entering)
     add(bounds_.on_batch(book_of(host), changes, clients_.history(), holdings_));
   outcome_.stats.purged += changes.removals.size();
   outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
