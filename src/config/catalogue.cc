@@ -191,8 +191,8 @@ constexpr std::array table{
                                  to.keep_deletes_ms);
             }},
     Setting{"", "keep_deletes_bytes", Shape::text, "16MiB", "a size up to 1TiB, such as \"16MiB\"",
-            "Disk space for tombstones and expired values. Above this limit, the oldest are purged "
-            "before keep_deletes has elapsed",
+            "Disk space for tombstones and expired values. Above this limit, expired values are "
+            "dropped first, and then the oldest records are purged before keep_deletes has elapsed",
             [](const Written& value, Settings& to) {
               return put_between(parse_size(value.text), 0, TiB, to.keep_deletes_bytes);
             }},

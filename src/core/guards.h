@@ -80,6 +80,13 @@ enum class Guard : std::uint8_t {
   increment_copies_ttl,   // The first increment of a string or field copies its TTL into a record.
   expire_of_number,       // A new TTL of a string or field that is a number goes there, too.
   purged_share_ends,      // A reset share is not continued once a peer may have purged it.
+  // ---- stubs
+  stub_has_ended,           // A stub is refused while its record would be live on this node.
+  revived_stub_goes,        // A stub whose generation runs again is removed,
+  revived_stub_tombstone,   // and leaves a tombstone with its stamp.
+  late_write_stays_whole,   // An element that was written after its end never becomes a stub.
+  amended_stays_whole,      // Nor does an amended field, until its own TTL is over.
+  stub_keeps_stored_value,  // A stub that amends a stored value does not drop it.
   // ---- replacing a collection
   replacement_last,    // The base record of a replacement is made after its elements.
   replacement_no_gap,  // Its rumour is refused if a rumour with its elements may be missing.

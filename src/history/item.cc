@@ -35,7 +35,7 @@ void check_value(const Version& write, const Moment& moment, const Circumstances
                  ItemReading& reading) {
   if (write.has_value() || !write.head.is_live(moment.time_ms)) return;
   reading.is_unknown |= write.has_lost_value();
-  reading.has_expired_since |= write.head.is_expired(node.now.ms());
+  reading.has_expired_since |= write.is_stub || write.head.is_expired(node.now.ms());
 }
 
 // The best version of each write of a string, newest first. Writes that never met on this node have
@@ -203,7 +203,8 @@ core::Bytes Item::name() const {
     if (const auto* one = place.last(has_value))
       return types::name_of(core::split_element(place.key), one->value);
   }
-  const auto* const one = value.last(has_value);
+  const auto* const one =
+      value.last([](const Version& of) { return of.has_value() || of.is_stub; });
   return types::name_of(core::split_element(value.key), one ? one->value : core::BytesView{});
 }
 

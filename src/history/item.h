@@ -19,7 +19,7 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
-  bool is_stub = false;                   // It had expired when it arrived: types/stub.h.
+  bool is_stub = false;                   // It has expired, and lost its value: types/stub.h.
   std::optional<ports::Ending> ending{};  // Of its row.
 
   bool has_value() const {

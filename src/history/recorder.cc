@@ -252,11 +252,21 @@ void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool
     // An undo from any cut of the generation must find the command that has ended it.
     const auto from = std::min(head.stamp.hlc, core::split_element(key).first_generation().hlc);
     keep({key, {head}, 0, false}, Ending::removed, {}, from, now_);
-  } else if (head.is_amended() && has_room_) {
-    const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
-    if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;
-    values_.push_back({core::Bytes{key}, head.stamp, ledger_.family_of(cuts), head.amended.hlc});
+  } else {
+    keep_shared_value(key, head);
   }
+}
+
+void Recorder::on_stubbed(core::BytesView key, const core::RecordHead& head) {
+  if (has_history(key)) keep_shared_value(key, head);
+}
+
+// The rows from before an amendment refer to the stored value if that is large.
+void Recorder::keep_shared_value(core::BytesView key, const core::RecordHead& head) {
+  if (!head.is_amended() || !has_room_) return;
+  const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
+  if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;
+  values_.push_back({core::Bytes{key}, head.stamp, ledger_.family_of(cuts), head.amended.hlc});
 }
 
 void Recorder::keep_trace(core::BytesView key, const core::RecordHead& head) {

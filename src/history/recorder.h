@@ -65,6 +65,8 @@ class Recorder {
   // The generation of this element or share has ended.
   void on_removed(const Leaving& leaving);
   void on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata);
+  // The store is about to drop the value of this record (types/stub.h).
+  void on_stubbed(core::BytesView key, const core::RecordHead& head);
   // Keeps the head of a record that may have ended records at other places.
   void keep_trace(core::BytesView key, const core::RecordHead& head);
 
@@ -77,6 +79,7 @@ class Recorder {
   bool has_history(core::BytesView key) const;
   void trace_delete(core::BytesView key, const ports::ReadResult& before,
                     const core::RecordHead& after, bool has_row);
+  void keep_shared_value(core::BytesView key, const core::RecordHead& head);
   bool thins_out(const Cuts& cuts, bool is_of_other);
   void keep(const Leaving& leaving, ports::Ending ending, core::RecordHead successor,
             core::Hlc from, core::Hlc end);

@@ -219,7 +219,8 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
       place.versions.push_back({std::move(record), source, is_stub, ending});
   };
   const bool is_present = row.end == core::Hlc{};
-  const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;
+  const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare &&
+                        !types::is_stub(row.key, row.record);
   if (row.ending == damaged || (is_whole && core::is_element(row.key) &&
                                 !types::is_well_formed(core::split_element(row.key), row.record))) {
     item.is_damaged = true;

@@ -103,6 +103,20 @@ inline constexpr std::size_t expiry_missed_bytes_max = 1024 * 1024;
 inline constexpr std::uint64_t purge_pass_records_min = 10'000;
 inline constexpr std::size_t purge_batch_records_max = 512;
 
+// ---- stubs ------------------------------------------------------------------------------------
+// Expired strings keep their values for this long. Under heavy load the purge removes them sooner,
+// and writing stubs would only cost throughput.
+inline constexpr std::uint64_t stub_delay_ms = 5 * 60'000;
+// With more dead data than this, there is no such delay: the values are large, and stubs are few.
+inline constexpr std::uint64_t stub_delay_bytes_max = 512 * 1024 * 1024;
+// Elements become stubs in steps of this time, so that a key with many generations is not walked
+// for each of them.
+inline constexpr std::uint64_t element_stub_step_ms = 10 * 60'000;
+// Entries of the purge index for one turn: a few milliseconds.
+inline constexpr std::size_t stub_part_entries = 256;
+// Between two walks over the purge index for values that arrived after they had expired.
+inline constexpr auto stub_rewind_pause = 5s;
+
 // ---- conflicts ----------------------------------------------------------------------------------
 // A context omits the writes that every member has held for this long. By then, the other members
 // have learnt that all hold them.

@@ -52,6 +52,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
       expiry_counter_{storage, clock, sweeper, persisted.next_end_ms},
       purger_{storage, clock, sweeper, expiry_watch_},
+      stub_job_{storage, clock, sweeper},
       max_ttl_job_{
           storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
       loader_{storage, clock},
@@ -108,6 +109,7 @@ Requests Replica::end_turn() {
   expiry_watch_.end_turn(in_flight_since_ms_);
   expiry_counter_.end_turn();
   purger_.end_turn();
+  stub_job_.end_turn();
   max_ttl_job_.end_turn();
   storage.update_loaded();
   loader_.end_turn();
@@ -142,7 +144,7 @@ void Replica::settle_written() {
       const auto withheld = writer.unsent().take_withheld(change.after.made().hlc);
       if (withheld != core::Hlc{}) on_written_here_(change, 0, withheld);
     }
-    if (!change.is_write()) continue;
+    if (!change.is_write() || change.is_stubbing) continue;
     storage.stability.on_stored(change.after.made());
     if (core::space_of(change.key) == core::documents) {
       storage.max_ttl.on_document(change.key, change.after);

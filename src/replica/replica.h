@@ -22,6 +22,7 @@
 #include "replica/jobs/purger.h"
 #include "replica/jobs/scrub.h"
 #include "replica/jobs/sketch_filler.h"
+#include "replica/jobs/stub_job.h"
 #include "replica/merge/merger.h"
 #include "replica/state/clock.h"
 #include "replica/state/range_loader.h"
@@ -130,6 +131,7 @@ class Replica {
   ExpiryWatch expiry_watch_;
   ExpiryCounter expiry_counter_;
   Purger purger_;  // Before `leaf_saver_`, whose constructor loads the index.
+  StubJob stub_job_;
   MaxTtlJob max_ttl_job_;
   Loader loader_;
   LeafSaver leaf_saver_;

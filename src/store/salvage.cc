@@ -326,7 +326,8 @@ class Copy {
     }
     auto record = read(key, bytes);
     // The clock lease may be lost, and under an old date a stub would read as an empty value.
-    if (!record || types::is_stub(key, *record)) return {};
+    // The count takes care of the stubs of elements.
+    if (!record || (!core::is_element(key) && types::is_stub(key, *record))) return {};
     batch_.bytes += key.size() + record->value.size();
     batch_.records.add_write(key, std::nullopt, *record);
     ++found_.records;

@@ -32,9 +32,10 @@ class SetAside {
       if (!part) return std::unexpected(part.error());
       for (const auto& [key, record, bytes] : part->records) {
         const bool would_revive =
-            types::is_stub(record.head, bytes) && record.head.is_live(bound_.ms());
-        if (record.head.made().hlc <= bound_ && !would_revive) continue;
-        if (auto moved = move(key, record.head); !moved) return std::unexpected(moved.error());
+            types::is_string_stub(record.head, bytes) && record.head.is_live(bound_.ms());
+        const bool stays = record.head.made().hlc <= bound_ && !would_revive;
+        const auto done = stays ? recount_if_stub(key, record.head) : move(key, record.head);
+        if (!done) return std::unexpected(done.error());
       }
       rest.begin = std::move(part->covered.end);
     }
@@ -76,7 +77,7 @@ class SetAside {
     if (auto done = doubt_entry_of(key); !done) return done;
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
-    if (types::is_stub(key, stored->record)) {
+    if (!core::is_element(key) && types::is_stub(key, stored->record)) {
       batch_.rescues.push_back(
           {core::Bytes{core::key_for_users(key)}, std::move(stored->record), ports::Mark::none});
     } else if (space == core::siblings) {
@@ -93,6 +94,18 @@ class SetAside {
     const bool is_full =
         batch_.removals.size() >= part_records || batch_.bytes >= core::limits::batch_bytes_max;
     return is_full ? write() : core::Result<void>{};
+  }
+
+  // The stub of an element may be live at the earlier time. A count then makes it a tombstone.
+  core::Result<void> recount_if_stub(const core::Bytes& key, const core::RecordHead& head) {
+    if (!core::is_element(key) || !head.is_live(bound_.ms())) return {};
+    if (core::key_for_users(key) == recounted_) return {};
+    const auto stored = store_.fetch(key, ports::Want::values);
+    if (!stored) return std::unexpected(stored.error());
+    if (!types::is_stub(key, stored->record)) return {};
+    recounted_ = core::key_for_users(key);
+    if (auto done = doubt_entry_of(key); !done) return done;
+    return batch_.records.all().size() >= part_records ? write() : core::Result<void>{};
   }
 
   // An empty entry of the directory has the key counted again. A stream keeps its ids: its readers
@@ -121,6 +134,7 @@ class SetAside {
   core::BySpace live_{};  // As Meta::live_records.
   ports::Batch batch_;
   std::uint64_t moved_ = 0;
+  core::Bytes recounted_;  // The last key in which a stub was found.
 };
 
 }

@@ -29,6 +29,22 @@ bool has_long_name(const core::ElementKey& key) {
   return key.escaped.size() - escapes > short_name_bytes_max;
 }
 
+// Takes the generation from the front of a stub, and the checksum from its end.
+std::optional<core::Generation> take_generation_of_stub(core::BytesView& value) {
+  value.remove_suffix(stub_checksum_bytes);
+  core::Bytes unmarked{value.substr(0, core::generation_bytes_max)};
+  unmarked[stub_mark_offset] ^= stub_mark;
+  core::BytesView rest = unmarked;
+  const auto generation = core::take_generation(rest);
+  value.remove_prefix(unmarked.size() - rest.size());
+  return generation;
+}
+
+// No clock has shown a later generation, and new ones must get above it.
+bool has_begun(const core::Stamp& generation, const core::RecordHead& head) {
+  return generation.hlc != core::Hlc{} && generation.hlc <= head.made().hlc;
+}
+
 void append_long_name(core::Bytes& value, core::BytesView name) {
   if (name.size() <= short_name_bytes_max) return;
   core::append_little_endian(value, name.size(), length_bytes);
@@ -107,7 +123,9 @@ core::Bytes score_text(double score) {
 }
 
 ElementValue split_value(const core::ElementKey& key, core::BytesView value) {
-  const auto generation = key.is_share ? key.generation() : core::take_generation(value);
+  const auto generation = key.is_share           ? key.generation()
+                          : has_stub_mark(value) ? take_generation_of_stub(value)
+                                                 : core::take_generation(value);
   if (!generation) return {};
   if (!has_long_name(key)) return {{}, value, *generation};
   if (value.size() < length_bytes) return {};
@@ -133,18 +151,21 @@ bool is_possible_at(core::BytesView key, core::ChangeKind kind) {
   return kind == write || (kind == ttl_change && element.kind != Kind::entry);
 }
 
+bool has_valid_prefix(const core::ElementKey& key, const core::Record& record) {
+  const auto [long_name, payload, generation] = split_value(key, record.value);
+  if (!has_begun(generation.id, record.head)) return false;
+  if (generation.id.origin && key.kind != Kind::number) return false;
+  return !has_long_name(key) || sub_key_of(long_name) == core::unescape(key.escaped);
+}
+
 bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   const auto& head = record.head;
-  // No clock has shown a later generation, and new ones must get above it.
-  const auto has_begun = [&](const core::Stamp& id) {
-    return id.hlc != core::Hlc{} && id.hlc <= head.made().hlc;
-  };
-  if (!key.suffix.empty() && !has_begun(key.first_generation())) return false;
+  if (!key.suffix.empty() && !has_begun(key.first_generation(), head)) return false;
   if (head.tombstone) return !key.is_share && head.expiry_ms == 0;
   if (key.is_ttl) return record.value.empty() && head.expiry_ms != 0;
   const auto [long_name, payload, generation] = split_value(key, record.value);
-  if (!has_begun(generation.id) || (generation.id.origin && key.kind != Kind::number)) return false;
-  if (has_long_name(key) && sub_key_of(long_name) != core::unescape(key.escaped)) return false;
+  if (!has_valid_prefix(key, record)) return false;
+  if (!key.is_share && has_stub_mark(record.value)) return false;
   if (key.is_share) {
     const auto share = Share::decode(payload);
     if (!share) return false;
@@ -233,6 +254,11 @@ bool Reading::add_part(const core::ElementKey& key, const Row& row, std::uint64_
     if (ttl.generation == part.field_generation) part.end_ms = ttl.end_ms;
   } else if (!share && own_expiry(row.expiry_ms, value.generation) != 0) {
     return false;  // Other elements have an expiry of their own only if they are withdrawn.
+  }
+  // A stub is never read, whatever has become of its generation.
+  if (!share && has_stub_mark(row.value) && !is_over(part.end_ms, now_ms)) {
+    stub_of = value.generation;
+    return false;
   }
   if (!admit(part)) return false;
 

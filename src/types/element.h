@@ -49,10 +49,20 @@ double decode_score(core::BytesView payload);
 // The shortest text that parses to this score. Anchors hash it, so it must not change.
 core::Bytes score_text(double score);
 
+// A stub (stub.h) has a mark among the flags of its generation, and a checksum for a payload.
+inline constexpr std::size_t stub_mark_offset = core::generation_bytes_min - 1;
+inline constexpr char stub_mark = 0x40;
+inline constexpr std::size_t stub_checksum_bytes = 4;
+// `value` is not that of a share.
+constexpr bool has_stub_mark(core::BytesView value) {
+  return value.size() >= core::generation_bytes_min + stub_checksum_bytes &&
+         (value[stub_mark_offset] & stub_mark) != 0;
+}
+
 // The parts of a value. They refer to its bytes, and are empty if the value was left out.
 struct ElementValue {
-  core::BytesView long_name;  // Empty: the sub-key is the name.
-  core::BytesView payload;
+  core::BytesView long_name;    // Empty: the sub-key is the name.
+  core::BytesView payload;      // Empty in a stub.
   core::Generation generation;  // Of the key.
 };
 ElementValue split_value(const core::ElementKey& key, core::BytesView value);
@@ -62,7 +72,10 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 // Whether a record of this kind can exist at this encoded key.
 bool is_possible_at(core::BytesView key, core::ChangeKind kind);
 // Whether this is a valid element, share or TTL record. The record must not be bare.
+// False for a stub, because that has no payload to use.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
+// Whether the generation and the name in the value of this element or stub are valid.
+bool has_valid_prefix(const core::ElementKey& key, const core::Record& record);
 // None if the record's value is malformed or was left out.
 std::optional<Share> share_in(const core::ElementKey& key, const core::Record& record);
 // Replaces the share in a record, and updates the kind, expiry and value hash. The stamps stay.
@@ -146,6 +159,8 @@ struct Reading {
   core::Hlc newest_generation{};  // The largest id with a TTL record, strings and values left out.
   core::Hlc mark{};               // No share that sorts before this generation is live.
   std::uint32_t rows_to_mark = 0;
+  // The element's own record is a stub that only the end of this generation justifies.
+  std::optional<core::Generation> stub_of{};
 
   // Takes the rows of one element in key order, so that all nodes add scores in the same order.
   void add(const core::ElementKey& key, const Row& row, const Floors& floors, std::uint64_t now_ms,

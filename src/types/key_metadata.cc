@@ -16,15 +16,19 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
                                Type::zset,   Type::list, Type::stream};
 
 // The stored form begins with a word: 17 bits of flags, 2 each for `counting` and `removal`, 3 for
-// `journaled_for`, 6 for the number of writers, 1 each for `may_have_siblings` and `clears_marked`,
-// and 32 that tell which numbers are not zero. Then come these numbers, the generations, the
-// writers, and `counted_to`. A generation is a mask of 2 bytes and its numbers; an empty mask ends
-// the list. With the last flag, a second mask and the numbers of lists and streams stand before the
-// generations. A key with shares has `own_series` before the writers, and one with `journaled_for`
-// has `journaled_at`.
+// `journaled_for`, 5 for the number of writers, 1 each for `stubbed`, `may_have_siblings` and
+// `clears_marked`, and 32 that tell which numbers are not zero. Then come these numbers, `stubbed`,
+// the generations, the writers, and `counted_to`. A generation is a mask of 2 bytes and its
+// numbers; an empty mask ends the list. With the last flag, a second mask and the numbers of lists
+// and streams stand before the generations. A key with shares has `own_series` before the writers,
+// and one with `journaled_for` has `journaled_at`.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
+constexpr int has_elements_bit = 1;
 constexpr int sequence_bit = 16;
+constexpr int stubbed_bit = 29;
+constexpr std::size_t stubbed_numbers = 3;
+static_assert(core::limits::context_entries_max < 32);
 // The place of `dead_weight` in visit_numbers(). `hidden_since_ms` and `removable_from` follow it.
 constexpr int dead_weight_place = 24;
 constexpr std::size_t mask_bytes = 2;
@@ -142,6 +146,13 @@ void LiveGeneration::remove(const Part& part) {
   }
 }
 
+void Stubbed::limit_to(std::uint64_t dead_weight) {
+  if (dead_weight >= weight) return;
+  const auto share = static_cast<double>(dead_weight) / static_cast<double>(weight);
+  bytes = static_cast<std::uint64_t>(static_cast<double>(bytes) * share);
+  weight = dead_weight;
+}
+
 void Counts::clear() {
   generations.clear();
   *this = {.generations = std::move(generations)};
@@ -207,6 +218,12 @@ bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
          std::ranges::any_of(counts.generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (counts.expiring > 0 && counts.last_expiry_ms <= horizon.ms());
+}
+
+bool KeyMetadata::needs_stubs(std::uint64_t ended_by_ms) const {
+  if (!has_elements || !is_over(removable_from.ms(), ended_by_ms)) return false;
+  if (stubbed.up_to_ms == 0) return true;
+  return stubbed.up_to_ms < ended_by_ms && dead_weight > stubbed.weight;
 }
 
 bool KeyMetadata::is_cluttered() const {
@@ -356,6 +373,7 @@ void KeyMetadata::note_removable(core::Hlc from) {
 }
 
 void KeyMetadata::tidy() {
+  if (!sweep.is_counting()) stubbed.limit_to(dead_weight);
   std::erase_if(counts.generations, [this](const LiveGeneration& one) {
     return one.lasting == 0 && (one.last_field_ms == 0 || of(Type::hash).count == 0);
   });
@@ -408,6 +426,11 @@ void KeyMetadata::begin_count() {
       }
       ++bit;
     });
+    if (stubbed != Stubbed{}) {
+      fixed |= std::uint64_t{1} << stubbed_bit;
+      for (const auto number : {stubbed.up_to_ms, stubbed.weight, stubbed.bytes})
+        end = core::put_little_endian(end, number);
+    }
     if (of(Type::list).count > 0 || of(Type::stream).count > 0 || stream.last_id != StreamId{}) {
       fixed |= std::uint64_t{1} << sequence_bit;
       const auto values = [](auto*... number) { return std::array{*number...}; };
@@ -424,10 +447,10 @@ void KeyMetadata::begin_count() {
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(sweep.counted_to, end).out - begin);
   };
-  const auto bytes_max = 8 * (3 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
-                         2 * mask_bytes +
-                         counts.generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
-                         sweep.counted_to.size();
+  const auto bytes_max =
+      8 * (3 + numbers_max + stubbed_numbers + sequence_numbers_max + 2 * writers.size()) +
+      2 * mask_bytes + counts.generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
+      sweep.counted_to.size();
   // Most entries need a quarter of that, and their memory stays in use until they are stored.
   std::array<char, 640> usual;
   if (bytes_max <= usual.size()) return {usual.data(), write(usual.data(), bytes_max)};
@@ -445,15 +468,24 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
 // Every change of an entry needs this, so it does not decode the rest.
 KeyMetadata::Hidden KeyMetadata::hidden_in(core::BytesView bytes) {
   if (bytes.size() < 8) return {};
-  const auto present = core::little_endian_at(bytes) >> 32;
+  const auto fixed = core::little_endian_at(bytes);
+  const auto present = fixed >> 32;
   if ((present >> dead_weight_place & 0b111) != 0b111) return {};
   const auto before = std::popcount(present % (1U << dead_weight_place));
   const auto at = 8 * static_cast<std::size_t>(1 + before);
   if (bytes.size() < at + 3 * 8) return {};
   const auto last_ms = std::min(core::little_endian_at(bytes, at + 8), core::Hlc::ms_max);
   const auto first_ms = std::min(core::Hlc{core::little_endian_at(bytes, at + 16)}.ms(), last_ms);
-  return {core::cut_of(core::Hlc::from_ms((first_ms + last_ms) / 2)),
-          core::little_endian_at(bytes, at)};
+  const auto ended = core::cut_of(core::Hlc::from_ms((first_ms + last_ms) / 2));
+  const auto weight = core::little_endian_at(bytes, at);
+  if ((fixed >> has_elements_bit & 1) == 0) return {ended, weight, weight};  // Shares stay whole.
+  const auto end = 8 * static_cast<std::size_t>(1 + std::popcount(present));
+  if ((fixed >> stubbed_bit & 1) == 0 || bytes.size() < end + 8 * stubbed_numbers)
+    return {ended, weight};
+  Stubbed stubbed{.weight = core::little_endian_at(bytes, end + 8),
+                  .bytes = core::little_endian_at(bytes, end + 16)};
+  stubbed.limit_to(weight);
+  return {ended, weight - stubbed.weight + stubbed.bytes, stubbed.bytes};
 }
 
 std::uint64_t KeyMetadata::next_end_ms() const {
@@ -493,6 +525,7 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   visit_numbers(entry, [&](std::uint64_t& number) {
     if ((fixed >> bit++ & 1) != 0) number = take();
   });
+  if ((fixed >> stubbed_bit & 1) != 0) entry.stubbed = {take(), take(), take()};
   if ((fixed >> sequence_bit & 1) != 0) {
     auto mask = take(mask_bytes);
     for (auto* const number : sequence_numbers(entry)) {
@@ -508,7 +541,7 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   if (entry.sweep.journaled_for != Type::none) entry.sweep.journaled_at = {take()};
   entry.sweep.clears_marked = (fixed >> 31 & 1) != 0;
   entry.may_have_siblings = (fixed >> 30 & 1) != 0;
-  entry.writers.resize(fixed >> 24 & 0x3F);
+  entry.writers.resize(fixed >> 24 & 0x1F);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   if (!bytes.empty()) entry.sweep.counted_to = bytes;
   if (!is_whole) entry = unknown_entry();

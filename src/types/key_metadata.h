@@ -109,6 +109,17 @@ struct SweepState {
   void finish_removal();
 };
 
+// The result of the last sweep that has replaced the ended elements of a key by stubs (stub.h).
+struct Stubbed {
+  std::uint64_t up_to_ms = 0;  // It has dealt with the ends up to here. 0: more has arrived since.
+  std::uint64_t weight = 0;    // The part of KeyMetadata::dead_weight that no stub can drop,
+  std::uint64_t bytes = 0;     // and the core::footprint() of these records.
+
+  // Removals have left this much dead weight.
+  void limit_to(std::uint64_t dead_weight);
+  friend bool operator==(const Stubbed&, const Stubbed&) = default;
+};
+
 struct KeyMetadata {
   Counts counts{};
   Indexes indexes{};
@@ -127,6 +138,7 @@ struct KeyMetadata {
   core::Hlc untaken_from{};           // No share of a counter in an older generation has a gain.
   core::Stamp last_ended{};           // The generation that ended last,
   bool has_expired = false;           // and whether the whole key ended with it.
+  Stubbed stubbed{};
 
   // ---- what may be stored
   bool has_elements = false;
@@ -167,6 +179,8 @@ struct KeyMetadata {
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;
+  // A sweep may find elements that had ended by this time, and are not stubs yet. 0: none may.
+  bool needs_stubs(std::uint64_t ended_by_ms) const;
   // A walk over the elements would mostly meet dead ones.
   bool is_cluttered() const;
   // The type for SCAN, which has no base record at hand. None: the base record alone decides.
@@ -203,6 +217,7 @@ struct KeyMetadata {
   struct Hidden {
     core::Cut ended{};
     std::uint64_t weight = 0;
+    std::uint64_t head_bytes = 0;  // The part of `weight` that is known to remain as stubs.
   };
   static Hidden hidden_in(core::BytesView bytes);
 

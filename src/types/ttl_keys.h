@@ -6,15 +6,17 @@
 #include "core/key.h"
 #include "core/record.h"
 #include "types/element.h"
+#include "types/stub.h"
 
 namespace starling::types {
 
-// The TTL records need not exist. The result is empty unless `record` is an element or share that
-// holds data.
+// The TTL records need not exist. The result is empty unless `record` is an element, its stub, or a
+// share that holds data.
 inline std::vector<core::Bytes> ttl_keys_of(core::BytesView encoded, const core::Record& record) {
   if (!core::is_element(encoded) || record.head.is_dead_when_made()) return {};
   const auto key = core::split_element(encoded);
-  if (key.is_ttl || !is_well_formed(key, record)) return {};
+  if (key.is_ttl) return {};
+  if (!is_well_formed(key, record) && !is_stub(encoded, record)) return {};
   std::vector<core::Bytes> keys;
   keys.push_back(core::encode_key_ttl(key.base, split_value(key, record.value).generation.id));
   if (key.is_share && key.kind == core::Kind::field)

@@ -7,6 +7,7 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "types/element.h"
+#include "types/stub.h"
 #include "views/element_texts.h"
 
 namespace starling::views {
@@ -77,6 +78,7 @@ void hide_element(Json& json) {
 core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key)) return record.value;
   const auto element = core::split_element(key);
+  if (types::is_stub(key, record)) return {};
   if (!types::is_well_formed(element, record)) return record.value;
   const auto payload = types::split_value(element, record.value).payload;
   const bool is_scored = element.kind == core::Kind::scored;

@@ -203,7 +203,7 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
   if (row.contact != Contact::answered) return json;
   if (finding.head) {
     json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
-    if (!core::is_element(key) && types::is_stub(*finding.head, finding.value_bytes))
+    if (!core::is_element(key) && types::is_string_stub(*finding.head, finding.value_bytes))
       json["bytes"] = nullptr;
     json["hash"] = core::to_hex(finding.head->value_hash);
     json["expired"] = finding.head->is_expired(now.ms());

@@ -41,6 +41,9 @@ const std::set<Guard> not_told{
     Guard::expire_of_number,
     // returns_test.cc has these.
     Guard::purged_persist, Guard::unseen_keeps_ttl, Guard::unseen_element_ends,
+    // stubs_test.cc has these.
+    Guard::stub_has_ended, Guard::revived_stub_goes, Guard::revived_stub_tombstone,
+    Guard::late_write_stays_whole, Guard::amended_stays_whole, Guard::stub_keeps_stored_value,
     // counters_test.cc has this.
     Guard::purged_share_ends,
     // coverage_test.cc and coalescing_test.cc have these.

@@ -27,6 +27,7 @@ void Host::restart() {
   options.recent_records_bytes = id_.value == 2 ? 0 : 64 * 1024;
   options.scrub_period = {};
   options.history = history_;
+  options.window = window;
   process_ = std::make_unique<testing::BareReplica>(store, store.tree(horizon_), options, now_);
   replica().storage.stability.set_membership_history(roster.membership_history());
   replica().begin_serving();

@@ -40,6 +40,7 @@ class Host {
 
   static inline const core::Bytes key = core::encode_key("k");
   testing::FakeStore store;
+  stability::Window window{};  // From the next restart() on.
 
  private:
   void settle(std::size_t turns = SIZE_MAX);

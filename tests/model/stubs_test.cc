@@ -1,34 +1,62 @@
-// Repairs that send stubs (types/stub.h) must not change what any client reads. Each history runs
-// on two clusters of real replicas, with and without stubs. Every host has a clock of its own.
+// The rules for stubs (types/stub.h), on real replicas. Every host has a clock of its own. Each
+// rule has a history that fails without it, and random histories compare clusters with and without
+// stubs.
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <deque>
+#include <functional>
+#include <map>
 #include <optional>
 
 #include "core/prng.h"
 #include "merkle/hash.h"
 #include "model/one_key_host.h"
+#include "support/guards.h"
 #include "types/stub.h"
 
 namespace starling::model::stubs_test {
 namespace {
 
+using namespace std::chrono_literals;
+using core::Guard;
 using one_key::Host;
+using types::Type;
+using Fields = std::map<core::Bytes, char>;  // The letter of each value; 0: it is empty.
 using Read = std::optional<core::Bytes>;
 using Records = std::vector<ports::KeyedRecord>;
 
 struct Hosts {
   Hosts() {
     clocks.fill(testing::noon_now);
-    for (std::size_t i = 0; i < clocks.size(); ++i) all.emplace_back(i, clocks[i], 0);
+    for (std::size_t i = 0; i < clocks.size(); ++i) {
+      all.emplace_back(i, clocks[i], 0);
+      storage(i).are_all_upgraded = true;
+    }
   }
-  void pass_second(std::size_t host) {
-    clocks[host].instant += std::chrono::seconds{1};
-    clocks[host].wall.ms += 1000;
+  replica::Storage& storage(std::size_t host) { return all[host].replica().storage; }
+  // From now on, the host replaces all the values that it may.
+  void exceed_budget(std::size_t host, bool are_all_upgraded = true) {
+    all[host].window.bytes_max = 0;
+    all[host].restart();
+    auto persisted = all[host].store.tree();
+    persisted.purgeable.expiring[0] = 1;  // The fake store does not count these.
+    storage(host).records.dead() = replica::DeadRecords{persisted};
+    storage(host).are_all_upgraded = are_all_upgraded;
+    pass(host, 0s);
   }
+  void pass(std::size_t host, std::chrono::milliseconds time) {
+    clocks[host].instant += time;
+    clocks[host].wall.ms += static_cast<std::uint64_t>(time.count());
+    for (int turn = 0; turn < 4; ++turn) all[host].take({}, true);
+  }
+  void pass_all(std::chrono::milliseconds time) {
+    for (std::size_t host = 0; host < all.size(); ++host) pass(host, time);
+  }
+  void pass_second(std::size_t host) { pass(host, 1s); }
   std::uint64_t now_ms(std::size_t host) { return all[host].clock().hlc().ms(); }
   Read get(std::size_t host) {
     const auto held = all[host].tree();
@@ -52,12 +80,62 @@ struct Hosts {
   }
   Records stubs_of(std::size_t host) {
     auto records = all[host].tree();
-    for (auto& [key, record] : records) types::stub_if_expired(key, record, now_ms(host));
+    types::StubFilter filter{now_ms(host), true};
+    for (auto& [key, record] : records) filter.apply(key, record);
     return records;
   }
   bool has_stub(std::size_t host) {
-    const auto held = all[host].tree();
-    return !held.empty() && types::is_stub(held[0].key, held[0].record);
+    return std::ranges::any_of(all[host].tree(),
+                               [](const auto& one) { return types::is_stub(one.key, one.record); });
+  }
+  bool repair(std::size_t from, std::size_t to) { return all[to].take(stubs_of(from), true); }
+  void repair_all() {
+    for (std::size_t i = 0; i < 12; ++i) repair(i % 3, (i + 1) % 3);
+  }
+
+  Records hset(std::size_t host, core::BytesView field, char letter) {
+    return all[host].call([&](replica::Collection& key, replica::Transaction&) {
+      key.put(Type::hash, {.name = field, .value = core::Bytes(1000, letter)});
+    });
+  }
+  Records hdel(std::size_t host, core::BytesView field) {
+    return all[host].call(
+        [&](replica::Collection& key, replica::Transaction&) { key.erase(Type::hash, field); });
+  }
+  // Zero removes the TTL.
+  Records expire(std::size_t host, std::chrono::milliseconds ttl) {
+    return all[host].call([&](replica::Collection& key, replica::Transaction& call) {
+      if (key.state().type == Type::none) return;
+      key.amend(ttl == 0s ? 0 : call.now_ms() + static_cast<std::uint64_t>(ttl.count()));
+    });
+  }
+  Records hexpire(std::size_t host, core::BytesView field, std::chrono::milliseconds ttl) {
+    return all[host].call([&](replica::Collection& key, replica::Transaction& call) {
+      if (!key.find(Type::hash, field)) return;
+      key.amend_field(field, call.now_ms() + static_cast<std::uint64_t>(ttl.count()));
+    });
+  }
+  Fields hgetall(std::size_t host) {
+    Fields fields;
+    std::uint64_t size = 0;
+    all[host].call([&](replica::Collection& key, replica::Transaction&) {
+      fields.clear();
+      size = key.state().size;
+      key.each(Type::hash, {}, 0, [&](const replica::Element& one) {
+        fields[core::Bytes{one.name}] = one.value.empty() ? '\0' : one.value[0];
+        return true;
+      });
+    });
+    REQUIRE(size == fields.size());
+    return fields;
+  }
+  bool all_read(const Fields& fields) {
+    return hgetall(0) == fields && hgetall(1) == fields && hgetall(2) == fields;
+  }
+  bool has_alarms(std::size_t host) {
+    const auto& counters = storage(host).counters;
+    return counters.same_stamp_conflicts + counters.lost_below_horizon + counters.corrupt_received >
+           0;
   }
 
   std::array<core::Now, 3> clocks;
@@ -124,6 +202,280 @@ TEST_CASE("stubs change no read, and no final record") {
     }
   }
   CHECK(stubs > 100);
+}
+
+// ---- stored stubs -------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Hosts, "an expired string keeps its value within the budget, and not beyond it") {
+  set(0, 'v', 500);
+  extend(0);
+  pass_all(1h);
+  const auto head_bytes = core::footprint(Host::key, 0);
+  CHECK_FALSE(has_stub(0));
+  CHECK(storage(0).records.dead().bytes().total() == head_bytes + 200);
+  CHECK(storage(0).records.dead().heads().total() == head_bytes);
+  const auto root = storage(0).index.newest();
+
+  exceed_budget(0, false);
+  CHECK(has_stub(0));
+  CHECK(storage(0).index.newest() == root);
+  CHECK(storage(0).records.dead().bytes().total() == head_bytes);
+  CHECK(storage(0).records.dead().heads().total() == head_bytes);
+}
+
+TEST_CASE_FIXTURE(Hosts, "values that arrive long after their expiry become stubs, too") {
+  set(0, 'v', 500);
+  hset(1, "a", 'v');
+  expire(1, 1s);
+  pass_all(3h);
+  exceed_budget(2);
+  all[2].take(all[0].tree(), true);
+  pass_all(10s);
+  CHECK(has_stub(2));
+  all[2].take(all[1].tree(), true);
+  for (const auto& [key, record] : all[2].tree()) CHECK(record.value.size() < 64);
+}
+
+TEST_CASE_FIXTURE(Hosts, "no value is dropped by a clock that may be wrong") {
+  exceed_budget(0);
+  set(0, 'v', 500);
+  all[0].clock().set_disputed(true);
+  pass_all(3h);
+  CHECK_FALSE(has_stub(0));
+  all[0].clock().set_disputed(false);
+  pass_all(1s);
+  CHECK(has_stub(0));
+}
+
+TEST_CASE_FIXTURE(Hosts, "elements become stubs an hour after their end, once all are upgraded") {
+  exceed_budget(0);
+  exceed_budget(1, false);
+  hset(0, "a", 'v');
+  hset(0, core::Bytes(2000, 'n'), 'v');
+  expire(0, 1s);
+  repair(0, 1);
+  pass_all(59min);
+  CHECK_FALSE(has_stub(0));
+  pass_all(12min);
+  CHECK(has_stub(0));
+  CHECK_FALSE(has_stub(1));
+  CHECK(storage(0).index.newest() == storage(1).index.newest());
+
+  std::uint64_t stored = 0;
+  for (const auto& [key, record] : all[0].tree())
+    stored += core::footprint(key, record.value.size());
+  for (int starts = 0; starts < 2; ++starts) {
+    CHECK(storage(0).records.dead().bytes().total() == stored);
+    CHECK(storage(0).records.dead().heads().total() == stored);
+    exceed_budget(0);
+  }
+  const auto& whole = storage(1).records.dead();
+  CHECK(whole.heads().total() == whole.bytes().total());
+
+  all[0].on_complete(all[0].clock().hlc());
+  all[0].move_horizon(all[0].clock().hlc());
+  pass_all(2s);
+  CHECK(all[0].store.records.empty());
+  CHECK(storage(0).records.dead().bytes().total() == 0);
+  CHECK(storage(0).records.dead().heads().total() == 0);
+}
+
+TEST_CASE_FIXTURE(Hosts, "a field whose own TTL is over is revived only with its value") {
+  exceed_budget(0);
+  hset(0, "a", 'v');
+  hset(0, "b", 'w');
+  hexpire(0, "a", 1s);
+  repair(0, 1);
+  auto rumour = hexpire(1, "a", 10h);
+  for (auto& [key, record] : rumour) record = {record.head, {}, true, record.context};
+  pass_all(2h);
+  REQUIRE(has_stub(0));
+  CHECK_FALSE(all[0].take(rumour, false));
+  CHECK((hgetall(0) == Fields{{"b", 'w'}}));
+  repair_all();
+  CHECK(all_read({{"a", 'v'}, {"b", 'w'}}));
+}
+
+TEST_CASE_FIXTURE(Hosts, "fetching a revived element from below the horizon raises no alarm") {
+  exceed_budget(0);
+  hset(0, "a", 'v');
+  expire(0, 1h);
+  repair(0, 1);
+  pass_all(1min);
+  for (auto& host : all) {
+    host.on_complete(host.clock().hlc());
+    host.move_horizon(host.clock().hlc());
+  }
+  pass_all(1min);
+  const auto persist = expire(1, 0s);
+  pass_all(3h);
+  REQUIRE(has_stub(0));
+  all[0].take(persist, true);
+  pass_all(2s);
+  repair(1, 0);
+  CHECK((hgetall(0) == Fields{{"a", 'v'}}));
+  CHECK_FALSE(has_alarms(0));
+}
+
+// ---- one history for each rule ------------------------------------------------------------------
+
+// `history` returns whether all went well.
+void check_rule(Guard rule, const std::function<bool(Hosts&)>& history) {
+  for (const auto left_out : {Guard::none, rule}) {
+    core::left_out = left_out;
+    Hosts hosts;
+    const bool is_right = history(hosts);
+    core::left_out = Guard::none;
+    CHECK(is_right == (left_out == Guard::none));
+  }
+}
+
+// Host 0 has a stub of the field, and host 1 has removed the TTL in time.
+void persist_elsewhere(Hosts& hosts) {
+  hosts.exceed_budget(0);
+  hosts.hset(0, "a", 'v');
+  hosts.expire(0, 1s);
+  hosts.repair(0, 1);
+  hosts.expire(1, 0s);
+  hosts.pass_all(2h);
+  REQUIRE(hosts.has_stub(0));
+}
+
+TEST_CASE("a stub is refused while its generation is running") {
+  check_rule(Guard::stub_has_ended, [](Hosts& hosts) {
+    persist_elsewhere(hosts);
+    hosts.all[2].take({hosts.all[1].tree().front()}, true);
+    hosts.repair(0, 2);
+    hosts.repair(1, 2);
+    return hosts.hgetall(2) == Fields{{"a", 'v'}};
+  });
+}
+
+TEST_CASE("a generation that runs again gets its values from any host that has them") {
+  check_rule(Guard::revived_stub_goes, [](Hosts& hosts) {
+    persist_elsewhere(hosts);
+    hosts.repair_all();
+    return hosts.all_read({{"a", 'v'}}) && !hosts.has_alarms(0) && !hosts.has_alarms(1) &&
+           hosts.all[0].store.conflicts.empty() && hosts.all[1].store.conflicts.empty();
+  });
+}
+
+TEST_CASE("a deleted field does not return when the stub that replaced its tombstone goes") {
+  check_rule(Guard::revived_stub_tombstone, [](Hosts& hosts) {
+    hosts.exceed_budget(0);
+    hosts.hset(0, "a", 'o');
+    hosts.hset(0, "b", 'b');
+    hosts.expire(0, 1s);
+    hosts.repair(0, 1);
+    hosts.hdel(0, "a");
+    hosts.hset(0, "a", 'n');
+    hosts.expire(1, 0s);
+    hosts.pass_all(2h);
+    hosts.all[0].take({hosts.all[1].tree().front()}, true);
+    hosts.repair_all();
+    return hosts.all_read({{"b", 'b'}});
+  });
+}
+
+TEST_CASE("a write that was made after the end of its generation reaches the journal") {
+  check_rule(Guard::late_write_stays_whole, [](Hosts& hosts) {
+    hosts.exceed_budget(1);
+    hosts.hset(0, "a", 'v');
+    hosts.repair(0, 1);
+    hosts.expire(0, 1s);
+    hosts.pass_all(5s);
+    hosts.hset(1, "late", 'v');
+    hosts.repair(0, 1);
+    hosts.pass_all(2h);
+    hosts.all[1].on_complete(hosts.all[1].clock().hlc());
+    hosts.all[1].move_horizon(hosts.all[1].clock().hlc());
+    const auto& journal = hosts.all[1].store.conflicts;
+    return journal.size() == 1 && journal[0].record.value.size() > 1000;
+  });
+}
+
+TEST_CASE("a field does not lose its TTL when its generation runs again") {
+  check_rule(Guard::amended_stays_whole, [](Hosts& hosts) {
+    hosts.exceed_budget(0);
+    hosts.hset(0, "a", 'v');
+    hosts.expire(0, 1s);
+    hosts.repair(0, 1);
+    hosts.hexpire(0, "a", 5h);
+    hosts.expire(1, 0s);
+    hosts.pass_all(2h);
+    hosts.all[0].take({hosts.all[1].tree().front()}, true);
+    hosts.repair_all();
+    hosts.pass_all(5h);
+    return hosts.all_read({});
+  });
+}
+
+TEST_CASE("a stub that amends a stored value leaves that value for an undo") {
+  check_rule(Guard::stub_keeps_stored_value, [](Hosts& hosts) {
+    hosts.set(0, 'v', 0);
+    hosts.repair(0, 1);
+    hosts.expire(0, 1s);
+    hosts.pass_all(2s);
+    hosts.repair(0, 1);
+    return !hosts.get(1) && !hosts.has_stub(1);
+  });
+}
+
+// ---- random histories of a hash -----------------------------------------------------------------
+
+TEST_CASE("hosts with stubs agree, and read nothing but the newest writes") {
+  std::size_t stubs = 0;
+  std::size_t expired_fields = 0;
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+    CAPTURE(seed);
+    core::Prng prng{seed};
+    Hosts hosts;
+    hosts.exceed_budget(0);
+    hosts.exceed_budget(1);
+    Records written;
+    for (char step = 1; step < 50; ++step) {
+      const auto host = prng.below(3);
+      const auto dice = prng.below(16);
+      const core::Bytes field(1, static_cast<char>('a' + prng.below(2)));
+      Records made;
+      if (dice < 3) made = hosts.hset(host, field, step);
+      if (dice == 3) made = hosts.hdel(host, field);
+      if (dice == 4 || dice == 5) made = hosts.expire(host, 1min);
+      if (dice == 6) made = hosts.expire(host, step % 2 == 0 ? 0h : 500h);
+      if (dice == 7) made = hosts.hexpire(host, field, step % 2 == 0 ? 1h : 500h);
+      written.insert(written.end(), made.begin(), made.end());
+      if (dice == 8 && !written.empty())
+        hosts.all[host].take({written[prng.below(written.size())]}, false);
+      if (dice > 8 && dice < 13) hosts.repair(prng.below(3), host);
+      hosts.pass_all(dice >= 14 ? 80min : 1s);
+      for (const auto& [name, letter] : hosts.hgetall(host)) REQUIRE(letter != 0);
+      if (hosts.has_stub(host)) ++stubs;
+    }
+    hosts.repair_all();
+    const auto read = hosts.hgetall(0);
+    REQUIRE(hosts.all_read(read));
+    for (std::size_t host = 0; host < 3; ++host) {
+      REQUIRE(hosts.storage(host).index.newest() == hosts.storage(0).index.newest());
+      REQUIRE_FALSE(hosts.has_alarms(host));
+      for (const auto& lost : hosts.all[host].store.conflicts)
+        REQUIRE_FALSE(types::is_stub(lost.key, lost.record));
+    }
+
+    // A host that gets every record whole may read more, but only what all others had dropped.
+    Host ideal{0, hosts.clocks[0], 0};
+    ideal.take(written, true);
+    for (const core::Bytes name : {"a", "b"}) {
+      char letter = 0;
+      ideal.call([&](replica::Collection& key, replica::Transaction&) {
+        const auto found = key.find(Type::hash, name);
+        letter = found ? found->value[0] : '\0';
+      });
+      if (read.contains(name)) REQUIRE(read.at(name) == letter);
+      if (!read.contains(name) && letter != 0) ++expired_fields;
+    }
+  }
+  CHECK(stubs > 500);
+  CHECK(expired_fields < 30);
 }
 
 }

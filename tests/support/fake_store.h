@@ -162,7 +162,6 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
   }
   for (const auto& [begin, bytes] : leaves) found.leaves.push_back({begin, bytes});
   for (const auto& [key, record] : records) {
-    if (key.starts_with(core::metadata_prefix)) found.note_entry(key, record.value);
     if (!core::is_derived(key) && core::space_of(key) == core::siblings) found.siblings.add(key);
     const auto from = core::purgeable_from(record.head);
     if (!from) continue;
@@ -179,6 +178,9 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
     } else if (!count.next || *from < *count.next) {
       count.next = from;
     }
+  }
+  for (const auto& [key, record] : records) {
+    if (key.starts_with(core::metadata_prefix)) found.note_entry(key, record.value);
   }
   return found;
 }

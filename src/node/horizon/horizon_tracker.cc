@@ -162,7 +162,7 @@ bool HorizonTracker::is_spreading() const {
 core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
   const auto& stability = storage_.stability;
   const auto limit =
-      stability::passable(window(), storage_.records.dead().bytes(), horizon_to_be(), acknowledged);
+      stability::passable(window(), storage_.records.dead().heads(), horizon_to_be(), acknowledged);
   const auto step = core::end_of({stability.step_seconds()});
   return std::min(acknowledged, stability.step_below({limit.value + step.value - 1}));
 }
@@ -172,7 +172,7 @@ core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
 bool HorizonTracker::is_purge_overdue() const {
   const stability::Window doubled{2 * window().keep_ms, window().bytes_max};
   return replica_.purger().has_purgeable_at(
-      stability::passable(doubled, storage_.records.dead().bytes(), horizon_to_be(),
+      stability::passable(doubled, storage_.records.dead().heads(), horizon_to_be(),
                           core::end_of(storage_.index.newest_cut())));
 }
 

@@ -313,7 +313,7 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
   // The clock was set back after this stub had arrived.
-  if (types::is_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
+  if (types::is_string_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
     return RescueOutcome::corrupt;
   auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
   // Applying an entry of a stream writes a new marker.
@@ -386,6 +386,8 @@ bool Rescue::follows_applied_delete(const core::Stamp& rescued,
 RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   const auto key = core::split_element(listed.key);
+  // It had expired, and there is nothing to write.
+  if (types::is_stub(listed.key, listed.record)) return RescueOutcome::written;
   if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
   auto& collection = transaction.collection(key.base);
   if (key.is_ttl) {  // What it ends comes later on the list.

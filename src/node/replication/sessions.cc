@@ -24,6 +24,11 @@ using reconcile::Outcome;
 
 namespace {
 
+// By a clock that may be far ahead, nothing counts as expired.
+types::StubFilter stub_filter_for(const replica::Storage& storage, const replica::Clock& clock) {
+  return {clock.is_trusted() ? clock.hlc().ms() : 0, storage.are_all_upgraded};
+}
+
 // Nodes that join together mostly become current within this time.
 constexpr std::chrono::seconds ask_if_current_delay{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
@@ -404,8 +409,8 @@ void Sessions::read(reconcile::List&& list) {
       [this, want = list.options.want, done = std::move(list.done)](ports::Listing listing) {
         replica_.writer.unsent().end_read();
         for (const auto& one : listing.records) note_read(one.record);
-        for (auto& one : listing.records)
-          types::stub_if_expired(one.key, one.record, clock_.hlc().ms());
+        auto stubs = stub_filter_for(storage_, clock_);
+        for (auto& one : listing.records) stubs.apply(one.key, one.record);
         const auto may_send = [this](const auto& one) {
           return replica_.writer.may_send(one.record);
         };
@@ -424,11 +429,12 @@ void Sessions::read(reconcile::Fetch&& fetch) {
     reconcile::Fetch::Records found;
     found.reserve(results.size());
     bool needs_sync = false;
+    auto stubs = stub_filter_for(storage_, clock_);
     for (auto& [key, stored] : results) {
       const bool is_found = stored.presence == ports::Presence::found;
       if (is_found && stored.bytes_left_out > 0) break;
       needs_sync |= is_found && !replica_.writer.may_send(stored.record);
-      types::stub_if_expired(key, stored.record, clock_.hlc().ms());
+      if (is_found) stubs.apply(key, stored.record);
       found.push_back(is_found ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     if (!needs_sync) return answer(done, std::move(found));

@@ -9,6 +9,7 @@
 #include "core/limits.h"
 #include "replica/limits.h"
 #include "types/element.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -208,6 +209,7 @@ void MaxTtlJob::note_if_ended(const core::Bytes& key, const core::RecordHead& he
 bool MaxTtlJob::has_expired(core::BytesView key, const core::Record& record) const {
   if (!core::is_element(key)) return false;
   const auto element = core::split_element(key);
+  if (types::is_stub(key, record)) return true;
   if (element.is_ttl || !types::is_well_formed(element, record)) return false;
   const auto is_ended_by = [&](const core::Bytes& ttl_record) {
     const auto end = ended_.find(ttl_record);

@@ -48,7 +48,29 @@ bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
 // The stored version lacks the value that this amendment has left out.
 bool amends_stub(const core::Record& record, const ports::ReadResult& stored) {
   return record.is_bare && amends(record.head, stored) &&
-         types::is_stub(stored.record.head, stored.value_bytes());
+         types::is_string_stub(stored.record.head, stored.value_bytes());
+}
+
+// The stub amends a value that is stored here. That stays, so that an operator can undo the EXPIRE.
+bool keeps_stored_value(const DiskWatch& disk, const ports::KeyedRecord& incoming,
+                        const ports::ReadResult& stored) {
+  const auto& [key, record] = incoming;
+  if (disk.is_tight()) return false;
+  if (!amends(record.head, stored) || !types::is_stub(key, record)) return false;
+  const bool has_value = stored.bytes_left_out > 0 || !types::is_stub(key, stored.record);
+  return has_value && core::holds(core::Guard::stub_keeps_stored_value);
+}
+
+// Storing this element would leave a field without a value. Repair brings it with its value, or
+// brings the sender the TTL that it has missed.
+bool lacks_needed_value(Collection& collection, const ports::KeyedRecord& incoming,
+                        const ports::ReadResult& stored, std::uint64_t now_ms) {
+  const auto& [key, record] = incoming;
+  if (record.is_bare) return amends(record.head, stored) && types::is_stub(key, stored.record);
+  if (!types::is_stub(key, record) || record.head.is_expired(now_ms)) return false;
+  if (stored.presence == ports::Presence::found && record.head <= stored.record.head) return false;
+  const auto generation = types::split_value(core::split_element(key), record.value).generation;
+  return !collection.has_ended(generation) && core::holds(core::Guard::stub_has_ended);
 }
 
 // The record amends a version that a later write has replaced here. It cannot win, but between the
@@ -139,7 +161,9 @@ bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
   if (!types::is_possible_at(key, head.kind)) return false;
-  if (record.is_bare || types::is_stub(key, record)) return true;
+  if (record.is_bare) return true;
+  if (types::is_stub(key, record))
+    return !core::is_element(key) || types::has_valid_prefix(core::split_element(key), record);
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
   if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
   return !head.tombstone || head.expiry_ms == 0;
@@ -315,6 +339,8 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     ++work.merged.refused;
     return;
   }
+  if (!core::is_element(incoming.key) && keeps_stored_value(storage_.disk, incoming, stored))
+    incoming.record.is_bare = true;
   if (!may_take(work, incoming, stored)) {
     work.merged.is_locked_out |= storage_.isolated_keys.contains(of_users);
     if (work.terms || !is_obsolete(incoming, records, storage_.stability.horizon()))
@@ -367,6 +393,12 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   if (const auto ender = collection.ended_by(key, record)) {
     return refuse_dead(work, incoming, collection, *ender);
   }
+  if (keeps_stored_value(storage_.disk, incoming, *stored)) record.value = stored->record.value;
+  if (lacks_needed_value(collection, incoming, *stored, transaction.now_ms())) {
+    if (transaction.lacks_records()) return take_again(work, std::move(incoming));
+    ++work.merged.refused;
+    return transaction.drop();
+  }
   const bool is_found = stored->presence == ports::Presence::found;
   const auto& ours = stored->record;
   // An older version of a share may still be the newest one of some cut.
@@ -389,8 +421,13 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
     record.is_bare = false;
   }
   const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
+  const bool is_same_write = is_found && ours.head.stamp == record.head.stamp;
+  const bool looks_lost = wins && was_lost(work, record.head, *stored);
+  const bool is_refetched = looks_lost && (types::is_placeholder_for(key, ours.head, record.head) ||
+                                           collection.may_be_revived(split, record));
   const bool is_no_conflict =
-      split.is_ttl ||
+      split.is_ttl || (is_same_write && ours.head.tombstone != record.head.tombstone) ||
+      types::is_stub(key, wins ? ours : record) ||
       (is_found && !split.is_share &&
        (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
   if (wins && split.suffix.empty() && types::is_withdrawal(record.head) &&
@@ -408,8 +445,10 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   }
   if (shows_rollback) report_rollback(storage_, split);
   if (older) storage_.records.merge_in(key, *older);
+  const auto gained_before = work.gained;
   const bool is_stored = split.is_share ? wins && take_share(work, key, std::move(record))
                                         : merge_record(work, std::move(incoming), is_no_conflict);
+  if (is_refetched) work.gained = gained_before;  // This node had dropped it, and not lost it.
   // An entry for the whole gain would overlap with one for the rest.
   if (is_stored && divided) storage_.records.drop_journaled(key, *divided);
   is_stored ? void(transaction.commit()) : transaction.drop();
@@ -539,7 +578,8 @@ void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadR
   if (decision.journals_loser) {
     ports::Kept conflict{key, loser, winner, clock_.hlc(), loser.value.size()};
     if (!is_found) conflict.record.is_bare = true;
-    if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
+    const auto winner_bytes = wins ? record.value.size() : stored.value_bytes();
+    if (winner_bytes > limits::conflict_winner_bytes_max || types::is_stub(key, winner)) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
@@ -686,7 +726,11 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share || amends_stub(record, stored))) return false;
-  if (types::is_stub(incoming.key, record) && head.is_live(clock_.hlc().ms())) return false;
+  // For the stubs of elements, see lacks_needed_value().
+  const bool is_string_stub =
+      !core::is_element(incoming.key) && types::is_stub(incoming.key, record);
+  if (is_string_stub && head.is_live(clock_.hlc().ms()) && core::holds(core::Guard::stub_has_ended))
+    return false;
   if (storage_.isolated_keys.contains(core::key_for_users(incoming.key))) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;

@@ -6,6 +6,7 @@
 #include "core/assert.h"
 #include "core/time.h"
 #include "replica/limits.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -17,6 +18,8 @@ void subtract_at_most(std::uint64_t& sum, std::uint64_t amount) { sum -= std::mi
 
 DeadRecords::DeadRecords(const Persisted& persisted)
     : bytes_{persisted.purgeable.dead},
+      heads_{persisted.dead_heads.value_or(bytes_)},
+      heads_with_whole_elements_{bytes_},
       expired_bytes_{persisted.hidden_bytes},
       max_ttls_{persisted.max_ttl_seconds} {
   if (persisted.purgeable.expiring != core::BySpace{}) next_ = core::Hlc{};
@@ -45,15 +48,38 @@ void DeadRecords::on_metadata(core::BytesView base, core::BytesView before, core
   const auto removed = hidden_in(base, before, max_ttls_);
   bytes_.add(added.ended, added.weight);
   bytes_.remove(removed.ended, removed.weight);
+  heads_.add(added.ended, added.head_bytes);
+  heads_.remove(removed.ended, removed.head_bytes);
+  heads_with_whole_elements_.add(added.ended, added.weight);
+  heads_with_whole_elements_.remove(removed.ended, removed.weight);
   expired_bytes_ += added.weight;
   subtract_at_most(expired_bytes_, removed.weight);
 }
 
+void DeadRecords::count_bytes(const Version& version) {
+  const auto& [key, head, value_bytes, move] = version;
+  const auto from = core::purgeable_from(head);
+  const auto apply = [&](core::AgeHistogram& histogram, std::size_t kept_bytes) {
+    const auto bytes = core::footprint(key, kept_bytes);
+    const auto cut = core::cut_of(*from);
+    move == Move::in ? histogram.add(cut, bytes) : histogram.remove(cut, bytes);
+  };
+  const bool is_droppable = types::has_droppable_value(key, head, value_bytes);
+  const bool is_element = core::is_element(key);
+  const auto stub_bytes = is_element ? types::element_stub_bytes : 0;
+  apply(bytes_, value_bytes);
+  apply(heads_, is_droppable ? stub_bytes : value_bytes);
+  apply(heads_with_whole_elements_, is_droppable && !is_element ? 0 : value_bytes);
+
+  if (move == Move::out || head.is_dead_when_made()) return;
+  if (is_droppable) core::take_earlier(is_element ? candidates_.element : candidates_.string, from);
+  if (core::is_ttl_record(key)) core::take_earlier(candidates_.ttl_record, from);
+}
+
 void DeadRecords::count(const Version& version) {
-  const auto cut = core::cut_of(*core::purgeable_from(version.head));
-  const auto bytes = core::footprint(version.key, version.value_bytes);
-  version.move == Move::in ? bytes_.add(cut, bytes) : bytes_.remove(cut, bytes);
+  count_bytes(version);
   if (version.head.is_dead_when_made()) return;
+  const auto bytes = core::footprint(version.key, version.value_bytes);
   auto& records = expired_[core::space_of(version.key)];
   if (version.move == Move::in) {
     ++records;

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "core/age_histogram.h"
@@ -39,10 +40,25 @@ class DeadRecords {
   // Moves the position, unless too many expired records have changed meanwhile.
   void end_listing(const ports::PurgeListing& listed);
 
+  // ---- stubs ------------------------------------------------------------------------------------
+  // Whether elements may become stubs.
+  void set_has_element_stubs(bool has_stubs) { has_element_stubs_ = has_stubs; }
+  // The oldest expired records that were counted, by core::purgeable_from().
+  struct StubCandidates {
+    std::optional<core::Hlc> string{};   // With a value that a stub would drop.
+    std::optional<core::Hlc> element{};  // Likewise, and with an expiry of its own.
+    std::optional<core::Hlc> ttl_record{};
+  };
+  // Those since the last call.
+  StubCandidates take_stub_candidates() { return std::exchange(candidates_, {}); }
+
   // ---- results ----------------------------------------------------------------------------------
   const core::AgeHistogram& bytes() const { return bytes_; }
-  // The part of bytes() that only a purge can free.
-  const core::AgeHistogram& heads() const { return bytes_; }
+  // The part of bytes() that only a purge can free. The elements of an expired key count once a
+  // sweep has replaced them by stubs, because their number is unknown until then.
+  const core::AgeHistogram& heads() const {
+    return has_element_stubs_ ? heads_ : heads_with_whole_elements_;
+  }
   // Whether a stored record with this head is among expired().
   bool counts_as_expired(core::BytesView key, const core::RecordHead& head) const {
     return !head.is_dead_when_made() && position_.has_passed(key, head);
@@ -72,9 +88,14 @@ class DeadRecords {
   static void each_purgeable(const ports::Change& change, const auto& visit);
   bool is_counted(const Version& version) const;
   void count(const Version& version);
+  void count_bytes(const Version& version);
   void note_uncounted(const Version& version);
 
   core::AgeHistogram bytes_;
+  core::AgeHistogram heads_;
+  core::AgeHistogram heads_with_whole_elements_;
+  bool has_element_stubs_ = false;
+  StubCandidates candidates_;
   core::BySpace expired_{};
   std::uint64_t expired_bytes_;
   core::BySpace max_ttls_;

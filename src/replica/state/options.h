@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "core/by_space.h"
@@ -91,7 +92,9 @@ struct Persisted {
   // it would again follow any member that is still ahead.
   bool was_clock_set_back = false;
   std::uint64_t hidden_bytes = 0;  // The sum of hidden_in().
-  std::uint64_t next_end_ms = 0;   // The earliest KeyMetadata::next_end_ms().
+  // As `purgeable.dead`, without the values that stubs can drop. None: there is no key metadata.
+  std::optional<core::AgeHistogram> dead_heads{};
+  std::uint64_t next_end_ms = 0;  // The earliest KeyMetadata::next_end_ms().
 
   // Call it for each entry of the key metadata, after the other fields are set.
   void note_entry(core::BytesView key, core::BytesView value) {
@@ -100,6 +103,8 @@ struct Persisted {
     needs_sweeps = needs_sweeps || entry.may_need_sweep(horizon);
     next_end_ms = types::earlier_end(next_end_ms, entry.next_end_ms());
     const auto hidden = hidden_in(core::base_of_derived(key), value, max_ttl_seconds);
+    if (!dead_heads) dead_heads = purgeable.dead;
+    dead_heads->add(hidden.ended, hidden.head_bytes);
     purgeable.dead.add(hidden.ended, hidden.weight);
     hidden_bytes += hidden.weight;
   }

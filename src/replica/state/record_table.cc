@@ -10,6 +10,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "replica/limits.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -227,7 +228,9 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   const auto& holder = stored.record;
   const auto held = holder.head;  // A copy: `holder` shows later changes of the key.
   if (record.head == holder.head) return MergeOutcome::known;
-  const bool is_conflict = record.head.made() == holder.head.made();
+  const bool is_conflict = record.head.made() == held.made() &&
+                           !types::is_placeholder_for(key, held, record.head) &&
+                           !types::is_placeholder_for(key, record.head, held);
   if (core::wins_over(record, holder)) {
     change(*pin.entry_, std::move(record), false);
     return is_conflict ? MergeOutcome::conflict : MergeOutcome::taken;
@@ -252,6 +255,27 @@ void RecordTable::write_local(Pin pin, core::Record&& record) {
 
 void RecordTable::write_joined(const core::Bytes& key, core::Record record) {
   change(*pin_of(key).entry_, std::move(record), false);
+}
+
+void RecordTable::write_stub(Pin pin, core::Bytes value) {
+  auto& entry = *pin.entry_;
+  auto& [presence, record, bytes_left_out] = entry.stored;
+  STARLING_ASSERT(presence == ports::Presence::found);
+  if (entry.use.batch == open_batch_) batch_.records.set_overwritten(entry.use.place);
+  const auto before_bytes = entry.stored.value_bytes();
+  record.value.swap(value);
+  bytes_left_out = 0;
+
+  auto& write = batch_.records.add_write(entry.key, record.head, record);
+  write.is_stubbing = true;
+  write.before_bytes = before_bytes;
+  note_change(entry, write);
+  batch_.bytes += core::footprint(entry.key, record.value.size());
+  if (before_bytes >= ports::shared_value_bytes_min) recorder_.on_stubbed(entry.key, record.head);
+  // Stubs must not evict the records that clients use.
+  recent_.forget(entry.hashed());
+  entry.use.caching = Caching::needless;
+  if (core::is_element(entry.key)) note_in_ranges(entry, true);
 }
 
 void RecordTable::write_derived(Pin pin, ports::ReadResult&& after) {
@@ -309,6 +333,8 @@ bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head,
     // The store applies the removals of a batch before its writes.
     const bool is_changed_now = known->use.batch == open_batch_;
     if (is_changed_now || presence == ports::Presence::absent || record.head != head) return false;
+    // It may have become a stub since the caller's listing.
+    if (presence == ports::Presence::found) value_bytes = known->stored.value_bytes();
   }
   recorder_.on_purged(key, head, !core::is_element(key) && metadata_filter_.may_have(key));
   batch_.removals.push_back({key, head});
@@ -546,7 +572,7 @@ ports::Batch RecordTable::take_batch(std::uint64_t batch) {
   for (std::size_t at = 0; at < changes.size(); ++at) {
     const auto& change = changes[at];
     if (change.is_derived()) batch_.records.set_derived(at, derived_value(changed_[at]->stored));
-    if (!change.is_write()) continue;
+    if (!change.is_write() || change.is_stubbing) continue;
     index_.on_touch(change.key);
     if (!change.before) stored_keys_.add(changed_[at]->hash);
   }
@@ -607,6 +633,8 @@ void RecordTable::move_index(const ports::Change& change) {
   const auto key = change.key;
   const auto& after = change.after;
   if (change.kind == ports::Change::Kind::loser) return index_.on_loser(key, *change.before, after);
+  // A listing of the purge index has the former size of the value.
+  if (change.is_stubbing) return watch_.on_change(key, after);
   const auto before = removes_from_index(change) ? change.before : std::nullopt;
   if (adds_to_index(change)) {
     watch_.on_change(key, after);

@@ -397,6 +397,7 @@ void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
 
 void Collection::count(const core::ElementKey& key, const Reading& reading) {
   entry_.dead_weight += reading.dead_weight;
+  if (reading.stub_of) note_stub(*reading.stub_of);
   if (!reading.is_counted) return;
   entry_.counts.newest_element = std::max(entry_.counts.newest_element, reading.written);
   entry_.counts.newest_share = std::max(entry_.counts.newest_share, reading.newest_share);

@@ -163,6 +163,8 @@ class Collection {
   bool is_covered(const core::ElementKey& key, const core::RecordHead& head) const;
   // The element reads as absent, though perhaps not for good.
   bool is_hidden(const core::ElementKey& key, const core::Record& record);
+  // Whether some node may have dropped the value of this element, and its generation runs again.
+  bool may_be_revived(const core::ElementKey& key, const core::Record& record);
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
   // seen it, or if it was written after that TTL was over.
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
@@ -246,6 +248,7 @@ class Collection {
   types::End end_of(const core::Stamp& generation);
   std::pair<types::End, core::Bytes> field_end_of(const core::ElementKey& share);
   types::LiveGeneration* admit(const core::Generation& generation);
+  void note_stub(const core::Generation& generation);
   void follow_ttl(const core::Stamp& generation, const types::End& before);
   void note_ttl_record(const core::Stamp& generation);
   std::uint64_t deadline_from(core::Hlc begin) const;

@@ -11,6 +11,7 @@
 #include "replica/write/collection.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 
@@ -50,7 +51,17 @@ bool Collection::is_hidden(const core::ElementKey& key, const core::Record& reco
   return !entry_.has(generation) && has_ended(generation);
 }
 
+// The TTL record that revives a generation is above the horizon until all members have repaired.
+bool Collection::may_be_revived(const core::ElementKey& key, const core::Record& record) {
+  if (!storage_.are_all_upgraded || !key.suffix.empty()) return false;
+  if (!types::has_droppable_payload(Row::of(key.element, record.value, record.head))) return false;
+  const auto generation = types::split_value(key, record.value).generation;
+  const auto ttl = head_at(core::encode_key_ttl(key_, generation.id));
+  return ttl && ttl->made().hlc > horizon();
+}
+
 void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
+  if (types::is_stub(key, loser)) return;  // It had expired, and cannot be restored.
   const auto share =
       core::is_share(key) ? types::share_in(core::split_element(key), loser) : std::nullopt;
   if (share) {
@@ -253,6 +264,8 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
     }
   });
   if (split.is_ttl) return;
+  if (entry_.stubbed.up_to_ms != 0 && !record.head.tombstone && is_hidden(split, record))
+    entry_.stubbed.up_to_ms = 0;
   if (entry_.sweep.is_counting()) entry_.sweep.journaled_for = types::Type::none;
   const bool is_of_other_type = entry_.has_two_types() && !entry_.sweep.is_counting() &&
                                 entry_.type_at(now_ms_) > types::type_of(split.kind);

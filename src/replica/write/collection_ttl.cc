@@ -85,6 +85,12 @@ types::LiveGeneration* Collection::admit(const core::Generation& generation) {
   return nullptr;
 }
 
+// A stub is not counted, but must be removed with its generation, or be found if that runs again.
+void Collection::note_stub(const core::Generation& generation) {
+  const types::LiveGeneration found{generation, end_of(generation.id)};
+  if (found.has_ended(now_ms_, horizon())) entry_.note_hidden(found.end_ms(), now_ms_);
+}
+
 // The TTL of the generation has been `before`. The caller goes on with follow_base().
 void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
   const auto after = end_of(generation);
@@ -93,6 +99,7 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
   for (auto& one : entry_.counts.generations) {
     if (one.generation.id == generation) one.ttl = after;
   }
+  if (after.has_come(now_ms_, horizon())) entry_.stubbed.up_to_ms = 0;
   if (entry_.hidden_since_ms == 0) return;
   if (after.has_come(now_ms_, horizon())) return entry_.note_hidden(after.ms, now_ms_);
   if (!before.has_come(now_ms_, horizon())) return;

@@ -9,6 +9,7 @@
 #include "replica/limits.h"
 #include "replica/write/stream.h"
 #include "replica/write/transaction.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -89,6 +90,8 @@ bool KeySweep::step() {
     journal_hidden();
   } else if (progress_.may_withdraw && !progress_.has_withdrawn) {
     withdraw_some();
+  } else if (!progress_.stubbed_to.empty() || entry_.needs_stubs(progress_.stub_bound_ms)) {
+    stub_some();
   } else if (!reap(reap_bound_ms())) {
     drop_if_unused();
     return !entry_.needs_sweep();
@@ -169,11 +172,62 @@ void KeySweep::count_some() {
     if (reading.is_live) collection_.set_name_entry(key, true);
     if (reading.rows_to_mark > limits::dead_shares_max)
       collection_.set_mark(key.element, {.live_from = reading.mark});
+    if (reading.stub_of) drop_if_revived(core::Bytes{key.element}, *reading.stub_of);
   }
   if (next.empty())
     entry_.stream.ids_epoch = entry_.stream.shown > 0 ? entry_.indexes.epoch + 1 : 0;
   entry_.sweep.advance_count(std::move(next));
   entry_.tidy();
+}
+
+// If the generation of this stub runs again, its value must come from a peer: see types/stub.h.
+void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& generation) {
+  if (collection_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
+  if (core::holds(core::Guard::revived_stub_tombstone)) {
+    collection_.replace_by_tombstone(element);
+  } else {
+    transaction_.remove(element, {});
+  }
+}
+
+// Also measures what remains of the ended generations, which the tombstone window needs to know.
+void KeySweep::stub_some() {
+  auto& from = progress_.stubbed_to;
+  const auto bound_ms = progress_.stub_bound_ms;
+  if (from.empty()) {
+    // If an ended element arrives behind this sweep, it resets the time, and another one follows.
+    entry_.stubbed.up_to_ms = bound_ms;
+    progress_.head_bytes = progress_.payloads_left = 0;
+  }
+  std::vector<std::pair<core::Bytes, core::Bytes>> stubs;
+  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+    const auto key = core::split_element(row.key, key_.size());
+    // The purge index accounts for these.
+    if (key.is_ttl || row.is_reset) return;
+    const auto value = types::split_value(key, row.value);
+    if (entry_.has(value.generation)) return;
+    auto kept_bytes = row.value.size();
+    if (types::has_droppable_payload(row)) {
+      const auto end_ms = collection_.end_of(value.generation.id).ms;
+      const auto head = collection_.head_at(row.key);
+      auto stub =
+          head ? types::stub_of_element(row.key, *head, row.value, end_ms, bound_ms) : std::nullopt;
+      if (stub) {
+        kept_bytes = stub->size();
+        entry_.dead_weight -= std::min(entry_.dead_weight, row.value.size() - kept_bytes);
+        stubs.emplace_back(row.key, *std::move(stub));
+      } else if (end_ms > bound_ms) {
+        kept_bytes -= value.payload.size();
+        progress_.payloads_left += value.payload.size();
+      }
+    }
+    progress_.head_bytes += core::footprint(row.key, kept_bytes);
+  });
+  for (auto& [key, stub] : stubs) transaction_.replace_by_stub(key, std::move(stub));
+  if (!from.empty()) return;
+  entry_.stubbed.weight =
+      entry_.dead_weight - std::min(entry_.dead_weight, progress_.payloads_left);
+  entry_.stubbed.bytes = progress_.head_bytes;
 }
 
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.

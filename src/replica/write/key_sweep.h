@@ -1,7 +1,7 @@
 #pragma once
 // Performs one step of a key's background work within a transaction: resetting shares, counting
-// elements, removing dead records, or withdrawing hidden writes. types::SweepState records which
-// work is due, and the Sweeper schedules the steps.
+// elements, removing dead records, making stubs, or withdrawing hidden writes. types::SweepState
+// records which work is due, and the Sweeper schedules the steps.
 
 #include <cstdint>
 #include <optional>
@@ -17,6 +17,10 @@ struct SweepProgress {
   core::Bytes removed_to{};
   std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
   std::uint64_t dead_weight_left = 0;
+  std::uint64_t stub_bound_ms = 0;  // See Sweeper::stub_bound_ms.
+  core::Bytes stubbed_to{};
+  std::uint64_t head_bytes = 0;     // Of the ended records before `stubbed_to`, as stubs.
+  std::uint64_t payloads_left = 0;  // The part of them that may only be dropped later.
   core::Bytes journaled_to{};
   core::Bytes withdrawn_to{};
   bool may_withdraw = false;   // The key has two types, and the wait for the winner's host is over.
@@ -44,6 +48,8 @@ class KeySweep {
   void clear_some();
   void clear_some_marked();
   void count_some();
+  void drop_if_revived(core::BytesView element, const core::Generation& generation);
+  void stub_some();
   void remove_some();
   void remove_dead(const core::Bytes& key, const core::Stamp& stamp);
   std::uint64_t look_at_kept(const types::Row& row);

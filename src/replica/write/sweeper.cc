@@ -132,6 +132,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   transaction.begin(Transaction::Role::upkeep);
   auto progress = job.progress;
   progress.is_awaited = !job.waiting.empty();
+  progress.stub_bound_ms = stub_bound_ms_;
   auto& collection = transaction.collection(base);
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.

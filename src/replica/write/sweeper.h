@@ -51,6 +51,11 @@ class Sweeper {
   // Calls, merges, rescues and sweeps all retry through this function.
   void when_available(Needs needs, Continuation done);
 
+  // From now on, sweeps replace the elements that had ended by this time by stubs.
+  void stub_up_to(std::uint64_t ended_by_ms) { stub_bound_ms_ = ended_by_ms; }
+  // 0: sweeps make no stubs.
+  std::uint64_t stub_bound_ms() const { return stub_bound_ms_; }
+
   void on_time();
   std::optional<core::Instant> next_deadline() const;
 
@@ -108,6 +113,7 @@ class Sweeper {
   bool must_search_;
   std::optional<core::Range> search_;  // The range that is still to be searched.
   bool is_listing_ = false;
+  std::uint64_t stub_bound_ms_ = 0;
 };
 
 }

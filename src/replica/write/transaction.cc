@@ -588,6 +588,12 @@ void Transaction::replace_by_tombstone(core::BytesView key) {
          {.head = {.stamp = element.head.stamp, .tombstone = true}, .context = element.context});
 }
 
+void Transaction::replace_by_stub(core::BytesView key, core::Bytes stub) {
+  auto* const slot = pin(key, Want::heads);
+  if (slot == nullptr || !is_there(slot->present())) return;
+  change(*slot, How::stubbed, {slot->present().record.head, std::move(stub)});
+}
+
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
   // A run that lacks records may be wrong about what is stored, and the cache would keep that.
   if (has_lacks_ && known != Known::nothing) return;
@@ -680,6 +686,7 @@ core::Hlc Transaction::apply() {
         records_.remove_pinned(pin.key());
         records_.merge_in(pin.key(), std::move(after.record));
       }
+      if (how == How::stubbed) records_.write_stub(pin, std::move(after.record.value));
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }
   }
@@ -694,7 +701,8 @@ core::Hlc Transaction::apply() {
     if (collection->is_dropped_ && collection->base_)
       records_.recorder().keep_trace(base, *collection->base_);
     if (collection->is_changed_ && !collection->is_dropped_ &&
-        (collection->entry_.needs_sweep() || collection->has_only_expired())) {
+        (collection->entry_.needs_sweep() || collection->has_only_expired() ||
+         collection->entry_.needs_stubs(sweeper_.stub_bound_ms()))) {
       sweeper_.visit(base, collection->entry_.sweep.removes_passed);
     }
   }

@@ -156,6 +156,8 @@ class Transaction {
   void remove(core::BytesView key, const core::Stamp& ended_at);
   // Replaces an element on this node by a tombstone with the same stamp. It is no new write.
   void replace_by_tombstone(core::BytesView key);
+  // Replaces the value of an element that is not counted by that of its stub.
+  void replace_by_stub(core::BytesView key, core::Bytes stub);
   // None: removes the entry.
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);
@@ -173,6 +175,7 @@ class Transaction {
     staged,
     removed,
     tombstoned,
+    stubbed,
     derived
   };
   struct Slot {

@@ -69,8 +69,10 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
 
 ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value) {
   ports::ReadResult result{ports::Presence::corrupt, stored.without_value()};
-  if (!is_sound(stored.header, value) && !types::is_stub(stored.header.head, stored.value_bytes))
-    return result;
+  const auto& head = stored.header.head;
+  const bool is_stub =
+      types::is_string_stub(head, stored.value_bytes) || types::is_element_stub(head, value);
+  if (!is_stub && !is_sound(stored.header, value)) return result;
   result.presence = ports::Presence::found;
   result.record.value = value;
   return result;

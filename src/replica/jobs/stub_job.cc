@@ -1,0 +1,148 @@
+#include "replica/jobs/stub_job.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "replica/limits.h"
+#include "types/key_metadata.h"
+#include "types/stub.h"
+
+namespace starling::replica {
+
+void StubJob::Cursor::note_value(std::optional<core::Hlc> expired) {
+  core::take_earlier(next, expired);
+  if (expired && *expired <= after.hlc) core::take_earlier(missed, expired);
+}
+
+// A repair brings values in key order, so each of its batches would start the walk again.
+void StubJob::Cursor::rewind(core::Instant now) {
+  if (!missed || !has_caught_up || now < next_rewind) return;
+  next = std::exchange(missed, std::nullopt);
+  after = {*next, {}};
+  next_rewind = now + limits::stub_rewind_pause;
+}
+
+void StubJob::end_turn() {
+  storage_.records.dead().set_has_element_stubs(storage_.are_all_upgraded);
+  if (is_busy_) return;
+  take_candidates();
+  if (!is_needed() || must_wait()) return;
+  strings_.rewind(clock_.instant());
+  if (const auto up_to = string_bound(); strings_.has_work(up_to)) return list(strings_, up_to);
+  if (!storage_.are_all_upgraded) return;
+  elements_.rewind(clock_.instant());
+  const auto up_to = element_bound();
+  sweeper_.stub_up_to(up_to.ms());
+  if (elements_.has_work(up_to)) list(elements_, up_to);
+}
+
+// A listing lacks the changes of the open batch, so candidates count from the next turn on.
+void StubJob::take_candidates() {
+  const auto written = std::exchange(unwritten_, storage_.records.dead().take_stub_candidates());
+  strings_.note_value(written.string);
+  elements_.note_value(written.element);
+  // Whatever arrives behind the cursor has its key swept anyway.
+  core::take_earlier(elements_.next, written.ttl_record);
+}
+
+bool StubJob::is_needed() const {
+  return storage_.records.dead().bytes().total() > storage_.options.window.bytes_max ||
+         storage_.disk.is_tight();
+}
+
+bool StubJob::must_wait() const {
+  if (storage_.lifecycle() != Lifecycle::serving || !storage_.is_loaded()) return true;
+  // A clock that is far ahead would drop live values.
+  if (!clock_.is_trusted()) return true;
+  // Stubs take space, too, until the store has been compacted.
+  if (storage_.is_disk_used_up(2)) return true;
+  return storage_.outbox.is_congested(clock_.instant()) ||
+         sweeper_.pending() >= limits::expiry_part_entries;
+}
+
+core::Hlc StubJob::string_bound() const {
+  const auto now_ms = clock_.hlc().ms();
+  const bool is_urgent = storage_.disk.is_tight() ||
+                         storage_.records.dead().bytes().total() > limits::stub_delay_bytes_max;
+  const auto delay_ms = is_urgent ? 0 : limits::stub_delay_ms;
+  return core::end_of({(now_ms - std::min(now_ms, delay_ms)) / 1000});
+}
+
+core::Hlc StubJob::element_bound() const {
+  const auto now_ms = clock_.hlc().ms();
+  const auto bound_ms = now_ms - std::min(now_ms, types::element_stub_delay_ms);
+  return core::Hlc::from_ms(bound_ms - bound_ms % limits::element_stub_step_ms);
+}
+
+void StubJob::list(Cursor& cursor, core::Hlc up_to) {
+  is_busy_ = true;
+  storage_.outbox.before_batch(
+      ListPurgeable{cursor.after, up_to, limits::stub_part_entries,
+                    [this, &cursor, up_to](const ports::PurgeListing& listing) {
+                      on_listed(cursor, up_to, listing);
+                    }});
+}
+
+void StubJob::on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListing& listing) {
+  cursor.after = std::max(cursor.after,
+                          listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered);
+  cursor.has_caught_up = listing.is_complete;
+  if (listing.is_complete) cursor.next = listing.next;
+
+  const bool wants_elements = &cursor == &elements_;
+  std::vector<core::Bytes> keys;
+  std::size_t bytes = 0;
+  for (const auto& [key, head, value_bytes] : listing.records) {
+    if (head.is_dead_when_made() || core::is_element(key) != wants_elements) continue;
+    // The purge is about to remove it.
+    if (storage_.index.has_passed(key, head) && storage_.stability.is_current()) continue;
+    if (types::has_droppable_value(key, head, value_bytes)) {
+      keys.push_back(key);
+      bytes += wants_elements ? value_bytes : 0;
+    } else if (core::is_ttl_record(key)) {
+      keys.push_back(core::metadata_key(core::key_for_users(key)));
+    }
+    // The values of elements are read, so their part may have to end early.
+    if (bytes < core::limits::batch_bytes_max) continue;
+    cursor.after = {*core::purgeable_from(head), key};
+    cursor.next = cursor.after.hlc;
+    cursor.has_caught_up = false;
+    break;
+  }
+  std::ranges::sort(keys);
+  keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  const auto want = wants_elements ? ports::Want::values : ports::Want::heads;
+  storage_.when_readable(keys, want, bytes, [this, keys, up_to] {
+    is_busy_ = false;
+    if (storage_.is_renewing()) return;
+    for (const auto& key : keys)
+      core::is_derived(key) ? sweep_if_needed(key, up_to.ms()) : stub(key, up_to.ms());
+  });
+}
+
+// The record may have changed since it was listed.
+void StubJob::stub(const core::Bytes& key, std::uint64_t expired_by_ms) {
+  auto& records = storage_.records;
+  const auto& stored = records.pinned(key);
+  const auto& head = stored.record.head;
+  if (stored.presence != ports::Presence::found || !head.is_expired(expired_by_ms)) return;
+  if (!types::has_droppable_value(key, head, stored.value_bytes())) return;
+  auto value = core::is_element(key)
+                   ? types::stub_of_element(key, head, stored.record.value, 0, expired_by_ms)
+                   : core::Bytes{};
+  if (value) records.write_stub(records.pin_of(key), *std::move(value));
+}
+
+void StubJob::sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms) {
+  const auto& stored = storage_.records.pinned(metadata_key);
+  if (stored.presence != ports::Presence::found) return;
+  const auto entry = types::KeyMetadata::decode(stored.record.value);
+  // No sweep may have noticed the end yet.
+  const bool has_ended = types::is_over(entry.next_end_ms(), expired_by_ms);
+  if (has_ended || entry.needs_stubs(expired_by_ms))
+    sweeper_.visit(core::base_of_derived(metadata_key));
+}
+
+}

@@ -1,0 +1,65 @@
+#pragma once
+// Replaces expired values by stubs (types/stub.h), the oldest first, while dead data exceeds its
+// budget or the disk is low on space. Two cursors walk the purge index:
+//
+//   ── stubs ──│── only elements are whole ──│── all values are whole ──│
+//          elements                       strings                      now
+//
+// A record with an expiry of its own is replaced here. At a TTL record, the job has the key swept
+// (KeySweep::stub_some). No cursor is persisted: walking over stubs reads only the purge index and
+// key metadata. The job needs no timer, because a node runs at least one turn per second.
+
+#include <cstdint>
+#include <optional>
+
+#include "core/purge_point.h"
+#include "core/time.h"
+#include "ports/store.h"
+#include "replica/state/clock.h"
+#include "replica/state/storage.h"
+#include "replica/write/sweeper.h"
+
+namespace starling::replica {
+
+class StubJob {
+ public:
+  StubJob(Storage& storage, const Clock& clock, Sweeper& sweeper)
+      : storage_{storage}, clock_{clock}, sweeper_{sweeper} {}
+
+  // Starts a listing: see Storage::list.
+  void end_turn();
+
+ private:
+  struct Cursor {
+    core::PurgePoint after{};
+    std::optional<core::Hlc> next{};    // No work after the cursor is older. None: there is none.
+    std::optional<core::Hlc> missed{};  // The oldest value that has arrived behind the cursor.
+    bool has_caught_up = true;
+    core::Instant next_rewind{};
+
+    void note_value(std::optional<core::Hlc> expired);
+    // Goes back to the values that it has missed, if that is due.
+    void rewind(core::Instant now);
+    bool has_work(core::Hlc up_to) const { return next && *next <= up_to; }
+  };
+
+  void take_candidates();
+  bool is_needed() const;
+  bool must_wait() const;
+  core::Hlc string_bound() const;
+  core::Hlc element_bound() const;
+  void list(Cursor& cursor, core::Hlc up_to);
+  void on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListing& listing);
+  void stub(const core::Bytes& key, std::uint64_t expired_by_ms);
+  void sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms);
+
+  Storage& storage_;
+  const Clock& clock_;
+  Sweeper& sweeper_;
+  Cursor strings_;
+  Cursor elements_;
+  DeadRecords::StubCandidates unwritten_;  // The store may not have these yet.
+  bool is_busy_ = false;                   // A part is being listed or read.
+};
+
+}
