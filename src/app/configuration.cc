@@ -49,6 +49,7 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
                    settings_.resp.answers_alone};
   options.role = settings_.peers.role;
   options.forget_after = std::chrono::milliseconds{settings_.peers.forget_after_ms};
+  options.removes_automatically = settings_.peers.removes_automatically;
   options.metering = settings_.peers.metering;
   options.release = version();
   options.serves_while_loading = settings_.resp.serve_while_loading;

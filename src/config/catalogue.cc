@@ -453,14 +453,15 @@ constexpr std::array table{
               return to.peers.role != unknown || value.text == "auto";
             }},
     Setting{
-        "peers", "forget_after", Shape::text, "off",
-        "\"off\", or a duration from 5s to 3650d, such as \"7d\"",
-        "Remove members that have been offline for this long. Set this on all members. A removed "
-        "host rejoins automatically if it has a join token. If it was offline for longer than the "
-        "tombstone window (keep_deletes), its unsent writes go to the rescue list",
+        "peers", "forget_after", Shape::text, "auto",
+        "\"auto\", \"off\", or a duration from 5s to 3650d, such as \"7d\"",
+        "When the cluster removes members by itself. \"auto\" removes a member that is offline or "
+        "full once too much deleted and expired data is waiting for it. A duration also removes "
+        "every member that has been offline for that long. Use the same value on all members",
         [](const Written& value, Settings& to) {
           to.peers.forget_after_ms = 0;
-          return value.text == "off" ||
+          to.peers.removes_automatically = value.text != "off";
+          return value.text == "auto" || value.text == "off" ||
                  put_between(parse_milliseconds(value.text), ms_of(std::chrono::seconds{5}),
                              ms_of(std::chrono::days{3650}), to.peers.forget_after_ms);
         }},

@@ -73,7 +73,8 @@ struct PeerOptions {
   membership::Role role = membership::Role::unknown;  // Unknown: "auto".
   std::uint64_t repair_bytes_per_second = 0;
   std::size_t sketch_cells = 0;            // 0: no sketch is kept.
-  std::size_t forget_after_ms = 0;         // 0: "off".
+  std::size_t forget_after_ms = 0;         // 0: "auto" or "off".
+  bool removes_automatically = true;       // False: forget_after is "off".
   std::optional<node::Metering> metering;  // None: "auto".
   bool compression = true;
   std::bitset<core::databases> uncompressed_databases{};

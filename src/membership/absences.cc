@@ -9,16 +9,28 @@
 namespace starling::membership {
 namespace {
 
-constexpr std::size_t absence_bytes = 8 + 4 + 1;
+constexpr std::size_t absence_header_bytes = 8;
+constexpr std::size_t absence_bytes_in_0_4 = 8 + 4 + 1;
+constexpr std::size_t absence_bytes = absence_bytes_in_0_4 + 8;
+// A shorter absence is a restart or a reconnection, which is not worth a write.
+constexpr core::Duration absence_saved_after = std::chrono::seconds{30};
 
 }
 
-Absences::Absences(core::BytesView stored) {
-  if (stored.size() % absence_bytes != 0) return;
-  for (; !stored.empty(); stored.remove_prefix(absence_bytes)) {
+Absences::Absences(core::BytesView stored, core::Hlc stopped_at) {
+  const bool has_times =
+      stored.size() >= absence_header_bytes && core::little_endian_at(stored) == 0;
+  if (has_times) stored.remove_prefix(absence_header_bytes);
+  const auto entry_bytes = has_times ? absence_bytes : absence_bytes_in_0_4;
+  if (stored.size() % entry_bytes != 0) return;
+  for (; !stored.empty(); stored.remove_prefix(entry_bytes)) {
     const std::chrono::seconds away_for{core::from_little_endian(stored.substr(8, 4))};
-    entries_[{core::little_endian_at(stored)}] = {away_for, static_cast<Acquaintance>(stored[12]),
-                                                  away_for.count() > 0};
+    const core::Hlc last_seen{has_times ? core::from_little_endian(stored.substr(13, 8)) : 0};
+    entries_[{core::little_endian_at(stored)}] = {
+        .away_for = away_for,
+        .last_seen = last_seen == core::Hlc{} ? stopped_at : last_seen,
+        .acquaintance = static_cast<Acquaintance>(stored[12]),
+        .is_stored_as_away = away_for.count() > 0};
   }
 }
 
@@ -29,11 +41,11 @@ void Absences::keep_only(std::span<const core::NodeId> members) {
   if (dropped > 0) stored_ = Stored::outdated;
 }
 
-void Absences::on_seen(core::NodeId id) {
+void Absences::on_seen(core::NodeId id, core::Hlc now) {
   auto& entry = entries_[id];
   if (entry.acquaintance == Acquaintance::none) stored_ = std::max(stored_, Stored::too_short);
   if (entry.is_stored_as_away) stored_ = Stored::outdated;
-  entry = {.acquaintance = std::max(entry.acquaintance, Acquaintance::seen)};
+  entry = {.last_seen = now, .acquaintance = std::max(entry.acquaintance, Acquaintance::seen)};
 }
 
 void Absences::on_linked(core::NodeId id, bool can_dial_us) {
@@ -44,20 +56,29 @@ void Absences::on_linked(core::NodeId id, bool can_dial_us) {
   stored_ = Stored::outdated;
 }
 
-void Absences::on_missed(core::NodeId id, core::Duration elapsed) {
-  entries_[id].away_for += elapsed;
-  stored_ = std::max(stored_, Stored::too_short);
+void Absences::on_missed(core::NodeId id, core::Duration elapsed, core::Hlc now) {
+  auto& entry = entries_[id];
+  entry.away_for += elapsed;
+  entry.observed += elapsed;
+  if (entry.last_seen == core::Hlc{} || entry.last_seen > now) entry.last_seen = now;
+  const bool is_news = !entry.is_stored_as_away && entry.observed >= absence_saved_after;
+  stored_ = std::max(stored_, is_news ? Stored::too_short : Stored::lagging);
 }
 
-core::Duration Absences::away_for(core::NodeId id) const {
+Absence Absences::absence_of(core::NodeId id, core::Hlc now,
+                             const core::AgeHistogram& heads) const {
   const auto found = entries_.find(id);
-  return found == entries_.end() ? core::Duration{} : found->second.away_for;
+  if (found == entries_.end() || found->second.last_seen == core::Hlc{}) return {};
+  const auto& entry = found->second;
+  return {.running_time = entry.away_for,
+          .node_time = std::chrono::milliseconds{now.ms() - std::min(now, entry.last_seen).ms()},
+          .observed = entry.observed,
+          .heads = bytes_since(heads, entry.last_seen)};
 }
 
-bool Absences::was_seen_within(core::NodeId id, core::Duration time) const {
+bool Absences::was_ever_seen(core::NodeId id) const {
   const auto found = entries_.find(id);
-  return found != entries_.end() && found->second.acquaintance != Acquaintance::none &&
-         found->second.away_for < time;
+  return found != entries_.end() && found->second.acquaintance != Acquaintance::none;
 }
 
 bool Absences::is_one_way(core::NodeId id) const {
@@ -66,13 +87,14 @@ bool Absences::is_one_way(core::NodeId id) const {
 }
 
 core::Bytes Absences::save() {
-  core::Bytes bytes;
+  core::Bytes bytes(absence_header_bytes, '\0');
   for (auto& [id, entry] : entries_) {
     const auto seconds = static_cast<std::uint64_t>(entry.away_for / std::chrono::seconds{1});
     core::append_little_endian(bytes, id.value, 8);
     core::append_little_endian(bytes, seconds, 4);
     core::append_little_endian(bytes, static_cast<std::uint8_t>(entry.acquaintance), 1);
     entry.is_stored_as_away = seconds > 0;
+    core::append_little_endian(bytes, entry.is_stored_as_away ? entry.last_seen.value : 0, 8);
   }
   stored_ = Stored::exact;
   return bytes;

@@ -1,50 +1,62 @@
 #pragma once
-// Tracks how long each member has been absent, as observed by this node. Time counts only while
-// this node is running, so neither a wrong date nor its own downtime makes a member appear absent.
+// Tracks how long each member has been absent, as observed by this node. A duration in
+// `forget_after` counts only the time in which this node is running, so that neither a wrong date
+// nor its own downtime makes a member appear absent. The automatic rules are about dead records,
+// which accumulate by the date, so they use node time (removal_policy.h).
 
 #include <map>
 #include <span>
 
+#include "core/age_histogram.h"
 #include "core/bytes.h"
 #include "core/ids.h"
+#include "core/stamp.h"
 #include "core/time.h"
+#include "membership/removal_policy.h"
 
 namespace starling::membership {
 
 class Absences {
  public:
   // `stored` is the output of save(). Malformed input is ignored, which only delays removals.
-  explicit Absences(core::BytesView stored = {});
+  // `stopped_at` is when the previous process last saw the members that it did not save as absent.
+  explicit Absences(core::BytesView stored = {}, core::Hlc stopped_at = {});
 
   // Drops the entries of all but `members`, which are in order of ids.
   void keep_only(std::span<const core::NodeId> members);
-  void on_seen(core::NodeId id);
+  void on_seen(core::NodeId id, core::Hlc now);
   // Reports a link to the member. `can_dial_us` means that the member connected to this node,
   // either for the link or as a test.
   void on_linked(core::NodeId id, bool can_dial_us);
-  void on_missed(core::NodeId id, core::Duration elapsed);
+  // This node has been running for `elapsed` without seeing the member.
+  void on_missed(core::NodeId id, core::Duration elapsed, core::Hlc now);
 
-  core::Duration away_for(core::NodeId id) const;
-  // False for a member that this node has never seen: a new host does not prolong an absence.
-  bool was_seen_within(core::NodeId id, core::Duration time) const;
+  // `heads`: the dead records of this node.
+  Absence absence_of(core::NodeId id, core::Hlc now, const core::AgeHistogram& heads) const;
+  bool was_ever_seen(core::NodeId id) const;
   // Whether the member has had links to this node but has never initiated a connection to it.
   bool is_one_way(core::NodeId id) const;
 
   enum class Stored {
     exact,
+    lagging,    // Only running times have grown, which matters if `forget_after` is a duration.
     too_short,  // A crash would delay a removal.
     outdated,   // A crash could cause a wrong removal, or prevent a right one.
   };
   // How the last result of save() compares with the present state.
   Stored stored() const { return stored_; }
-  // For each member, little-endian: its id (8 bytes), seconds away (4), its Acquaintance (1).
+  // Little-endian: 8 zero bytes. Then, for each member, its id (8), seconds away (4), its
+  // Acquaintance (1), and when it was last seen (8; zero: it is present). Release 0.4 wrote neither
+  // the zero bytes nor that time.
   core::Bytes save();
 
  private:
   // Only grows.
   enum class Acquaintance : std::uint8_t { none, seen, linked, has_dialled_us };
   struct Entry {
-    core::Duration away_for{};
+    core::Duration away_for{};  // In running time.
+    core::Duration observed{};  // The part of it in this process.
+    core::Hlc last_seen{};      // If it was never seen: when it was first missed.
     Acquaintance acquaintance = Acquaintance::none;
     bool is_stored_as_away = false;
   };

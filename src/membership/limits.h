@@ -1,7 +1,9 @@
 #pragma once
 // Limits used only by membership/, with the reason for each. See core/limits.h for shared limits.
 
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 namespace starling::membership::limits {
 
@@ -16,5 +18,21 @@ inline constexpr std::size_t roster_removals_max = 256;
 inline constexpr std::size_t tokens_max = 4096;
 // Expulsions by operators. Each one also uses up a token, so more would be of no use.
 inline constexpr std::size_t expulsions_max = tokens_max;
+
+// ---- automatic removal: see removal_policy.h ----------------------------------------------------
+// Dead data alone removes no host that is closed for a few days.
+inline constexpr std::chrono::days absence_if_over_budget{7};
+// Another host is stale or waits to return. Longer than a night, because a removal uses up an id.
+inline constexpr std::chrono::days absence_if_member_waits{1};
+// Another host refuses writes, or soon will. Longer than a reboot or an upgrade.
+inline constexpr std::chrono::hours absence_if_disk_low{1};
+// After this node has started, a member that is running has dialled it several times by then.
+inline constexpr std::chrono::seconds absence_observed_min{90};
+// Purging less than this fraction of the budget (1 MiB by default) is not worth a removal.
+inline constexpr std::uint64_t budget_per_useful_purge = 16;
+// By then compaction and ordinary purges have freed what they can.
+inline constexpr std::chrono::minutes stuck_timeout_min{10};
+// The doubling stops here. A host whose data never fits has used up 16 ids by then.
+inline constexpr std::chrono::years stuck_timeout_max{1};
 
 }

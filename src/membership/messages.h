@@ -44,7 +44,7 @@ inline constexpr Condition differs = 64;
 // The member has not been compared with most of its neighbours for a minute.
 inline constexpr Condition uncompared = 128;
 // Clusters of every size report the following, but only once all members run release 0.5.
-// The member is low on disk space, and a purge would help.
+// The member is low on disk space, and has enough dead records that a purge would help.
 inline constexpr Condition needs_purge = 256;
 // The member has long been unable to store what it is missing, and asks to be removed for a while.
 inline constexpr Condition cannot_catch_up = 512;

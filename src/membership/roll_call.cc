@@ -17,7 +17,7 @@ struct RollCount {
 
 RollCount count_roll(Roll roll) {
   RollCount count;
-  for (const auto& [id, standing, presence] : roll) {
+  for (const auto& [id, standing, presence, blocks_purge] : roll) {
     if (presence == Presence::present) {
       if (standing.is_voter()) ++count.voters;
       if (standing.is_established()) ++count.established;
@@ -51,14 +51,21 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
   RosterChanges changes;
   const auto own = standing_in(roll, caller);
   if (own.is_expired() || own.is_handed_over() || !has_quorum(roll)) return changes;
-  for (const auto& [id, standing, presence] : roll) {
+  for (const auto& [id, standing, presence, blocks_purge] : roll) {
     // Even if it is back: an earlier quorum may have removed it.
     if (standing.is_expired()) changes.removals.push_back(id);
   }
   if (changes.removals.size() > room) return {};
   room -= changes.removals.size();
-  for (const auto& [id, standing, presence] : roll) {
-    if (presence == Presence::overdue && !standing.is_expired() && room > 0) {
+  // A marked member loses its vote. So present members go one at a time, and a quorum remains.
+  const auto blocker = std::ranges::find_if(roll, [&](const RollEntry& entry) {
+    if (entry.id == caller || entry.standing.is_expired()) return false;
+    return entry.presence == Presence::present && entry.blocks_purge;
+  });
+  for (const auto& [id, standing, presence, blocks_purge] : roll) {
+    const bool must_go =
+        presence == Presence::overdue || (blocker != roll.end() && blocker->id == id);
+    if (must_go && !standing.is_expired() && room > 0) {
       --room;
       changes.standings[id] = {standing.steps, VoterStanding::Tenure::expired};
     } else if (presence == Presence::present && standing.is_candidate()) {

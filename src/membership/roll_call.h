@@ -21,7 +21,7 @@ namespace starling::membership {
 enum class Presence : std::uint8_t {
   present,
   away,
-  overdue,  // Away for longer than `forget_after`, and able to return through the caller.
+  overdue,  // Away for too long (removal_policy.h), and able to return through the caller.
 };
 
 // A roll has one entry for each member of the roster, the caller included.
@@ -29,6 +29,8 @@ struct RollEntry {
   core::NodeId id;
   VoterStanding standing;
   Presence presence = Presence::away;
+  // It is to be removed although it is present. It still votes in the roll call that marks it.
+  bool blocks_purge = false;
 };
 using Roll = std::span<const RollEntry>;
 

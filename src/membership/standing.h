@@ -16,7 +16,7 @@ struct VoterStanding {
   enum class Tenure : std::uint8_t {
     newcomer,     // It has never been a voter.
     established,  // A quorum knows it.
-    expired,      // It was away for too long. It never votes again, and the next quorum removes it.
+    expired,      // It never votes again, and the next quorum removes it.
   };
   static constexpr std::uint32_t phase_count = 3;
 

@@ -61,7 +61,8 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_, readiness_}},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
-      roll_calls_{shared_, members_, neighbours_, dial_tests_, joining_, surveys_, persisted},
+      roll_calls_{shared_,      members_, neighbours_, dial_tests_, tracker_,
+                  stuck_watch_, joining_, surveys_,    persisted},
       rescue_{shared_, persisted.applied_deletes},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
@@ -178,6 +179,7 @@ void Node::watch() {
   dial_tests_.poll(effects);
   roll_calls_.poll(readiness_.readiness(), effects);
   perform(std::move(effects));
+  stuck_watch_.poll();
   send_condition();
   sessions_.watch_obstacles(members_);
   metered_links_.poll();

@@ -47,6 +47,7 @@
 #include "node/replication/publications.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
+#include "node/replication/stuck_watch.h"
 #include "node/roster/joining.h"
 #include "node/roster/readiness_tracker.h"
 
@@ -319,6 +320,7 @@ class Node {
   HeartbeatExchange exchange_;
   BoundExchange bounds_{shared_, readiness_, [this](core::NodeId id) { return name_of(id); }};
   Compares compares_;
+  StuckWatch stuck_watch_{shared_, heartbeats_, sessions_};
   RollCalls roll_calls_;
   Rescue rescue_;
   KeyReports key_reports_;

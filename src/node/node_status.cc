@@ -313,6 +313,7 @@ void Node::add_members(Status& status) {
   }
   status.returnable = roster.valid_return_keys();
   status.awaited_upgrades = joining_.awaited_upgrades();
+  status.removes_automatically = roll_calls_.is_automatic();
   status.overdue_without_hub = roll_calls_.overdue_without_hub();
   status.overdue_without_quorum = roll_calls_.overdue_without_quorum();
   for (const auto& [id, contact] : roster.contacts()) {
@@ -441,7 +442,7 @@ membership::Condition Node::condition() const {
         {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
     if (holds) found |= one;
   }
-  return found;
+  return found | stuck_watch_.condition();
 }
 
 void Node::send_condition() {

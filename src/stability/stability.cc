@@ -46,9 +46,10 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   spread_ = std::min(spread_, kept);
 
   std::vector<Member> members;
-  latest_since_ = {};
+  latest_since_ = latest_returns_after_ = {};
   for (const auto& interval : membership_history_.intervals()) {
     latest_since_ = std::max(latest_since_, interval.since);
+    latest_returns_after_ = std::max(latest_returns_after_, interval.returns_after);
     const auto* const old = find(interval.id);
     if (!interval.is_member()) {
       if (old != nullptr) held_with_forgotten_[interval.id] = std::max(old->held, held_);

@@ -114,6 +114,8 @@ class Stability {
   core::Hlc since() const;
   // The largest `since` of all intervals.
   core::Hlc latest_since() const { return latest_since_; }
+  // The largest `returns_after` in the membership history.
+  core::Hlc latest_returns_after() const { return latest_returns_after_; }
   // Whether this node holds everything at or below the horizon that any member holds. If not, it is
   // behind.
   bool is_current() const { return completeness_ >= must_be_complete_to(); }
@@ -266,6 +268,7 @@ class Stability {
   std::optional<core::Cut> spreads_until_;
   core::Hlc held_;  // All members of this roster held everything up to here.
   core::Hlc latest_since_;
+  core::Hlc latest_returns_after_;
   std::map<core::NodeId, core::Hlc> held_with_forgotten_;  // Their last Member::held.
   std::uint64_t collection_ = 0;
   std::uint64_t revision_ = 0;

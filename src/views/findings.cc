@@ -164,6 +164,24 @@ std::string advice_about_absent(const MemberStatus& member, const Status& status
   return "start or reconnect the host; it will catch up automatically";
 }
 
+// What happens if nobody follows the advice. See membership/removal_policy.h.
+std::string outlook_for_absent(const MemberStatus& member, const Status& status) {
+  if (!status.removes_automatically) return "";
+  // removals() explains these.
+  if (!status.overdue_without_quorum.empty()) return "";
+  if (std::ranges::contains(status.overdue_without_hub, member.id)) return "";
+  return ". Otherwise a majority removes it automatically once it has been offline for 7 days and "
+         "holds back twice keep_deletes_bytes, or sooner if a disk runs low; it can then still "
+         "rejoin by itself";
+}
+
+std::string outlook_for_stuck(const Status& status) {
+  if (!status.removes_automatically) return "";
+  return ". Otherwise, if deleted and expired data is the cause, the cluster removes a member "
+         "after "
+         "about ten minutes, purges that data, and lets the member rejoin";
+}
+
 // All hosts may have got new addresses at once. Members on one local network then find each other.
 void look_for_others(const Status& status, Findings& findings) {
   if (status.members.size() <= 1) return;
@@ -790,17 +808,19 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_tight) return "free up space on the disk that holds data_dir";
+    if (status.is_disk_tight)
+      return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";
   }
   const auto name = called(member, status);
-  if (is_away(member)) return advice_about_absent(member, status);
+  if (is_away(member))
+    return advice_about_absent(member, status) + outlook_for_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling node thaw";
   if (member.is_tcp_blocked) return "allow TCP traffic between the two hosts";
   if (member.obstacle == node::Obstacle::no_room ||
       member.obstacle == node::Obstacle::no_room_there)
-    return advice_about_unequal(member, status);
+    return advice_about_unequal(member, status) + outlook_for_stuck(status);
   if (member.differs)
     return "on " + status.name + ": starling diff " + name + "; on " + name + ": starling doctor";
   return "on " + name + ": starling doctor";

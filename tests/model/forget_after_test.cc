@@ -1,6 +1,7 @@
 // The rule of `forget_after` (membership/roll_call.h) against an adversary. The adversary decides
-// whose roster reaches whom, who answers a roll call and when, and who is overdue. That covers
-// partitions of any length and shape, lost messages, crashes, and clocks that jump.
+// whose roster reaches whom, who answers a roll call and when, who is overdue, and which present
+// member blocks a purge. That covers partitions of any length and shape, lost messages, crashes,
+// and clocks that jump.
 
 #include <doctest/doctest.h>
 
@@ -34,7 +35,8 @@ enum class Flaw {
   any_roster_answers,
   pardons,
   stopping_receives,
-  marked_receives
+  marked_receives,
+  caller_consents
 };
 
 struct ToyRoster {
@@ -107,12 +109,14 @@ class Hosts {
   void ask(std::size_t caller, std::size_t id) {
     auto& host = hosts_[caller];
     if (!is_up(caller) || !is_up(id)) return;
-    if (host.asked_with != host.roster) host.answered.reset();
+    if (host.asked_with != host.roster) host.answered = host.vetoed = {};
     host.asked_with = host.roster;
-    if (hosts_[id].roster == host.roster || flaw_ == Flaw::any_roster_answers)
-      host.answered.set(id);
+    if (hosts_[id].roster != host.roster && flaw_ != Flaw::any_roster_answers) return;
+    host.answered.set(id);
+    // A host that is calling the roll itself vetoes its own removal.
+    if (hosts_[id].asked_with && flaw_ != Flaw::caller_consents) host.vetoed.set(id);
   }
-  void conclude(std::size_t caller, Ids overdue) {
+  void conclude(std::size_t caller, Ids overdue, Ids blocking = {}) {
     auto& host = hosts_[caller];
     if (host.state != State::serving || std::exchange(host.asked_with, {}) != host.roster) return;
     host.answered.set(caller);
@@ -120,8 +124,10 @@ class Hosts {
     for (std::size_t id = 0; id < size(); ++id) {
       if (!host.roster.members()[id]) continue;
       const auto absence = overdue[id] ? Presence::overdue : Presence::away;
-      roll.push_back(
-          {{id}, host.roster.standings[id], host.answered[id] ? Presence::present : absence});
+      roll.push_back({.id = {id},
+                      .standing = host.roster.standings[id],
+                      .presence = host.answered[id] ? Presence::present : absence,
+                      .blocks_purge = blocking[id] && !host.vetoed[id]});
     }
     const auto changes = membership::changes_after(roll, {caller}, ids_max);
     ToyRoster news;
@@ -135,11 +141,11 @@ class Hosts {
   }
 
   // The hosts of `side` exchange their rosters, and one of them calls the roll.
-  void meet(Ids side, std::size_t caller, Ids overdue) {
+  void meet(Ids side, std::size_t caller, Ids overdue, Ids blocking = {}) {
     for_each(side, [&](auto id) { send_roster(id, caller); });
     for_each(side, [&](auto id) { send_roster(caller, id); });
     for_each(side, [&](auto id) { ask(caller, id); });
-    conclude(caller, overdue);
+    conclude(caller, overdue, blocking);
   }
   // They stay among themselves for longer than `forget_after`.
   void settle(Ids side) {
@@ -171,6 +177,18 @@ class Hosts {
     for_each(rest, [&](auto id) { is_one &= (rest & ~members_at(id)).none(); });
     return is_one;
   }
+  bool have_all_answered(std::size_t caller) const {
+    return (members_at(caller) & ~hosts_[caller].answered).reset(caller).none();
+  }
+  // Whether some host is marked as expired nowhere. Only such a host can complete the removals.
+  bool has_unmarked_host() const {
+    ToyRoster all;
+    for (const auto& host : hosts_) all.unite(host.roster);
+    for (std::size_t id = 0; id < size(); ++id) {
+      if (all.members()[id] && !all.standings[id].is_expired()) return true;
+    }
+    return false;
+  }
   bool has_removed() const {
     return std::ranges::any_of(hosts_, [](const Host& host) { return host.roster.removed.any(); });
   }
@@ -182,6 +200,7 @@ class Hosts {
     State state = State::serving;
     std::optional<ToyRoster> asked_with{};
     Ids answered{};
+    Ids vetoed{};
   };
 
   bool is_up(std::size_t id) const { return hosts_[id].state < State::stopped; }
@@ -221,6 +240,7 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
     const auto other = prng.below(hosts.size());
     const auto side = partition[one] ? partition : ~partition;
     const Ids overdue = prng.chance(1, 2) ? everybody : Ids{prng.next() & prng.next()};
+    const Ids blocking = seed % 2 == 1 ? Ids{prng.next() & prng.next()} : Ids{};
     switch (prng.below(20)) {
       case 0:
         partition = prng.next();
@@ -247,7 +267,7 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
         hosts.ask(one, other);
         break;
       case 10:
-        hosts.conclude(one, overdue);
+        hosts.conclude(one, overdue, blocking);
         break;
       case 11:
         if (seed % 4 == 0) hosts.leave(one, other);
@@ -261,7 +281,7 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
         hosts.boot(one);
         break;
       default:
-        hosts.meet(side, one, overdue);
+        hosts.meet(side, one, overdue, blocking);
     }
     if (!hosts.are_removals_ordered()) return {.is_safe = false};
   }
@@ -284,6 +304,26 @@ Hosts voters(std::size_t count) {
   return hosts;
 }
 
+// Every host thinks that all others block the purge, and their roll calls overlap. As in a small
+// cluster, a present host is marked only if all have answered.
+bool does_one_host_stay(std::uint64_t seed, Flaw flaw) {
+  core::Prng prng{seed};
+  Hosts hosts{2 + prng.below(3), flaw};
+  hosts.settle(everybody);
+  for (int step = 0; step < 60; ++step) {
+    const auto one = prng.below(hosts.size());
+    const auto other = prng.below(hosts.size());
+    if (prng.chance(2, 3)) {
+      hosts.ask(one, other);
+    } else if (prng.chance(2, 3)) {
+      hosts.conclude(one, {}, hosts.have_all_answered(one) ? everybody : Ids{});
+    } else {
+      hosts.send_roster(one, other);
+    }
+  }
+  return hosts.has_unmarked_host();
+}
+
 TEST_CASE("forget_after: two sides never forget each other, and healing leaves one cluster") {
   check_histories(3'000);
 }
@@ -301,6 +341,24 @@ TEST_CASE("forget_after: each part of the rule is needed") {
     while (seed < seeds_max && play(seed, flaw).is_safe) ++seed;
     CHECK_MESSAGE(seed < seeds_max, "flaw ", static_cast<int>(flaw));
   }
+}
+
+TEST_CASE("forget_after: of hosts that remove each other for lack of space, one stays") {
+  bool is_veto_needed = false;
+  for (std::uint64_t seed = 0; seed < 3'000; ++seed) {
+    REQUIRE_MESSAGE(does_one_host_stay(seed, Flaw::none), "seed ", seed);
+    is_veto_needed = is_veto_needed || !does_one_host_stay(seed, Flaw::caller_consents);
+  }
+  CHECK(is_veto_needed);
+}
+
+TEST_CASE("forget_after: one of two hosts is removed with its own vote, but not behind its back") {
+  auto hosts = voters(2);
+  hosts.meet(0b11, 0, {}, 0b10);
+  hosts.settle(0b01);
+  CHECK_FALSE(hosts.has_removed());
+  hosts.meet(0b11, 0, {});
+  CHECK(hosts.members_at(0) == 0b01);
 }
 
 TEST_CASE("forget_after: only the majority forgets, however many hosts join the minority") {

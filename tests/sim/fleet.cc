@@ -40,6 +40,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.history.is_on = options.has_history;
   knobs.misses_per_1000 = options.misses_per_1000;
   knobs.forget_after = options.forget_after;
+  knobs.removes_automatically = options.removes_automatically;
   knobs.keep_deletes = options.keep_deletes;
   return knobs;
 }

@@ -32,6 +32,7 @@ struct FleetOptions {
   std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
   bool is_metered = false;            // All links are.
   core::Duration forget_after{};
+  bool removes_automatically = true;
   core::Duration keep_deletes{};
 };
 

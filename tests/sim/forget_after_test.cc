@@ -199,7 +199,7 @@ TEST_CASE("forget_after: two offices forget six that have shut down") {
 }
 
 TEST_CASE("forget_after: when it is off, a joiner gets its vote, and no roll call follows") {
-  Scene scene{{.hosts = 4, .offices = 1}, 1, {}};
+  Scene scene{{.hosts = 4, .offices = 1, .removes_automatically = false}, 1, {}};
   auto& fleet = scene.fleet;
   fleet.invite(3);
   fleet.run_for(1min);

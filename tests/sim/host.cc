@@ -127,6 +127,7 @@ void Host::start() {
   node_options.address = address();
   node_options.site = options_.site;
   node_options.forget_after = knobs_.forget_after;
+  node_options.removes_automatically = knobs_.removes_automatically;
   node_options.pairs.answers_alone = knobs_.pairs.answers_alone;
   // Small, so that thousands of hosts fit into memory.
   node_options.sketch_cells = config::limits::sketch_cells_least;

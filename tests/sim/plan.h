@@ -179,6 +179,7 @@ struct Knobs {
   // Host i is on the LAN i % lans. Links between LANs are metered, whatever their delay.
   std::size_t lans = 1;
   core::Duration forget_after{};
+  bool removes_automatically = true;
   core::Duration keep_deletes{};
   std::optional<std::uint64_t> keep_deletes_bytes{};  // None: the default, which no run reaches.
 

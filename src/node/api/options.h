@@ -43,7 +43,9 @@ struct NodeOptions : replica::Options {
   std::string release;                                // Likewise.
   membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
   std::optional<Metering> metering{};                 // None: each link is measured.
-  core::Duration forget_after{};                      // Zero: never. See node/inspect/roll_calls.h.
+  // See node/inspect/roll_calls.h. The setting "off" is zero and false.
+  core::Duration forget_after{};
+  bool removes_automatically = true;
   PairOptions pairs{};
   core::Duration call_time_per_turn = limits::call_time_per_turn;
   // For the marks of expulsions. Nothing that a peer sees may be derived from it.

@@ -263,6 +263,8 @@ struct Status {
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
   std::size_t forgotten_ids = 0;
+  // The rules of `forget_after = "auto"` apply. Filled together with `members`.
+  bool removes_automatically = false;
   // Members that `forget_after` cannot remove, in order of ids. Filled together with `members`.
   std::vector<core::NodeId> overdue_without_quorum{};
   std::vector<core::NodeId> overdue_without_hub{};  // They could not dial a member to return.

@@ -130,12 +130,11 @@ void HorizonTracker::end_turn() {
                                    storage_.stability.step_below(durable_completeness_));
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
-        replica_.purger().has_purgeable_at(passable(complete))
+        is_worth_reaching(passable(complete))
             ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
             : core::Hlc{};
     const auto reached = passable(storage_.stability.step_below(settled));
-    const bool may_move = replica_.purger().has_purgeable_at(reached);
-    if (may_move) raise_horizon(reached);
+    if (is_worth_reaching(reached)) raise_horizon(reached);
   }
 }
 
@@ -148,7 +147,12 @@ bool HorizonTracker::has_use_of_its_own() const {
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
   if (is_spreading()) return true;
-  return replica_.purger().has_purgeable_at(passable(core::end_of(storage_.index.newest_cut())));
+  return is_worth_reaching(passable(core::end_of(storage_.index.newest_cut())));
+}
+
+bool HorizonTracker::is_worth_reaching(core::Hlc horizon) const {
+  if (is_return_waiting() && horizon >= returns_after()) return true;
+  return replica_.purger().has_purgeable_at(horizon);
 }
 
 bool HorizonTracker::is_spreading() const {
@@ -161,8 +165,10 @@ bool HorizonTracker::is_spreading() const {
 // Settling has taken at least that long.
 core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
   const auto& stability = storage_.stability;
-  const auto limit =
+  auto limit =
       stability::passable(window(), storage_.records.dead().heads(), horizon_to_be(), acknowledged);
+  // The removed host has no space for the dead records of the window.
+  if (is_return_waiting()) limit = std::max(limit, returns_after());
   const auto step = core::end_of({stability.step_seconds()});
   return std::min(acknowledged, stability.step_below({limit.value + step.value - 1}));
 }

@@ -7,8 +7,8 @@
 //   equal roots ──────┼──▶ Stability ────┤
 //   acknowledgements ─┘                  └─▶ horizon ──synced──▶ in force: tree, sessions, purge
 //
-// Neither advances unless there is something to purge or a member is behind, so an idle cluster
-// writes nothing.
+// Neither advances unless there is something to purge, a member is behind, or a removed host waits
+// for the horizon, so an idle cluster writes nothing.
 
 #include <algorithm>
 #include <cstdint>
@@ -80,6 +80,8 @@ class HorizonTracker {
   bool is_purge_overdue() const;
   // The horizon has passed stored records that some member may still need.
   bool is_spreading() const;
+  // A host was removed to let the members purge, and the horizon has yet to reach that moment.
+  bool is_return_waiting() const { return horizon_to_be() < returns_after(); }
   // This node is behind and low on disk space, so it may be unable to catch up before it has purged
   // the records that the horizon has passed.
   bool needs_early_purge() const;
@@ -100,6 +102,9 @@ class HorizonTracker {
   }
   // How far the tombstone window lets the horizon move, if all members acknowledge this reading.
   core::Hlc passable(core::Hlc acknowledged) const;
+  // Whether that horizon would purge something, or let a removed host return.
+  bool is_worth_reaching(core::Hlc horizon) const;
+  core::Hlc returns_after() const { return storage_.stability.latest_returns_after(); }
   bool has_use_of_its_own() const;
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <ranges>
 #include <utility>
 
 #include "core/prng.h"
+#include "node/roster/removal_texts.h"
 
 namespace starling::node {
 namespace {
@@ -13,11 +15,13 @@ namespace {
 using namespace std::chrono_literals;
 using membership::Presence;
 
-// With the setting on, a member that has restarted should vote again before the next one stops.
-constexpr core::Duration roll_tick_when_on = 1s;
-constexpr core::Duration roll_tick_when_off = 10s;
-// A longer time between two ticks is a suspend or a stall, during which nothing was observed.
-constexpr core::Duration observed_step_max = 3s;
+// With handover marks, a member that has restarted should vote again before the next one stops.
+constexpr core::Duration roll_tick_with_marks = 1s;
+constexpr core::Duration roll_tick_without_marks = 10s;
+// A tick that is later than this follows a suspend or a stall, during which nothing was observed.
+constexpr core::Duration roll_tick_delay_max = 2s;
+// A large cluster with too much dead data looks for members whose end nobody has noticed.
+constexpr core::Duration roll_check_interval = 6h;
 constexpr core::Duration absences_save_pause_max = 10min;
 constexpr core::Duration roll_backoff_max = 1h;
 // By then every member that is alive has a new roster, and can answer for it.
@@ -31,16 +35,31 @@ std::uint64_t version_of(const membership::Roster& roster) {
 }
 
 RollCalls::RollCalls(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
-                     const DialTests& dial_tests, Joining& joining, Surveys& surveys,
+                     const DialTests& dial_tests, const HorizonTracker& tracker,
+                     const StuckWatch& stuck, Joining& joining, Surveys& surveys,
                      const Persisted& persisted)
     : shared_{shared},
       members_{members},
       neighbours_{neighbours},
       dial_tests_{dial_tests},
+      tracker_{tracker},
+      stuck_{stuck},
       joining_{joining},
       surveys_{surveys},
-      tick_{is_on() ? roll_tick_when_on : roll_tick_when_off},
-      absences_{persisted.absences} {}
+      absences_{persisted.absences, persisted.clock_lease} {}
+
+bool RollCalls::is_automatic() const {
+  return shared_.options.removes_automatically && shared_.replica.storage.are_all_upgraded;
+}
+
+// Each mark is a roster change for all members. A large cluster has a majority without them.
+bool RollCalls::marks_handovers() const {
+  return has_duration() || (is_automatic() && !neighbours_.is_large());
+}
+
+core::Duration RollCalls::tick() const {
+  return marks_handovers() ? roll_tick_with_marks : roll_tick_without_marks;
+}
 
 void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   if (!shared_.replica.has_begun() || shared_.replica.storage.is_renewing()) return;
@@ -51,9 +70,10 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   for (const auto id : std::exchange(silent_, {})) members_.suspect(id, instant(), effects);
   // Polls come about once a second, so one that is slightly early counts, too.
   const auto elapsed = instant() - ticked_at_.value_or(instant());
-  if (ticked_at_ && elapsed < tick_ * 3 / 4) return;
+  if (ticked_at_ && elapsed < tick() * 3 / 4) return;
   ticked_at_ = instant();
-  measure_absences(std::min(elapsed, observed_step_max));
+  log_removals();
+  measure_absences(std::min(elapsed, tick() + roll_tick_delay_max));
   if (readiness != Readiness::ready || is_calling_ || !is_call_due()) return;
   is_calling_ = true;
   surveys_.call_roll(joining_.hash_of_keys(),
@@ -67,8 +87,33 @@ bool RollCalls::seems_present(core::NodeId id) const {
   return id == self_ || (member != nullptr && !member->is_gone());
 }
 
-bool RollCalls::is_overdue(core::NodeId id) const {
-  return is_on() && absences_.away_for(id) >= forget_after_;
+membership::Condition RollCalls::condition_of(core::NodeId id) const {
+  if (id == self_) return members_.self().condition;
+  return seems_present(id) ? members_.members().find(id)->condition : membership::Condition{};
+}
+
+membership::RemovalFacts RollCalls::facts() const {
+  membership::RemovalFacts facts{.forget_after = forget_after_,
+                                 .is_automatic = is_automatic(),
+                                 .budget = shared_.options.window.bytes_max,
+                                 .heads = shared_.replica.storage.records.dead().heads().total(),
+                                 .is_return_waiting = tracker_.is_return_waiting(),
+                                 .is_large = neighbours_.is_large()};
+  for (const auto& [id, member] : joining_.roster().contacts()) {
+    facts.conditions.insert(condition_of(id));
+    if (!seems_present(id)) facts.is_any_away = true;
+  }
+  return facts;
+}
+
+membership::Absence RollCalls::absence_of(core::NodeId id) const {
+  return absences_.absence_of(id, shared_.clock.hlc(),
+                              shared_.replica.storage.records.dead().heads());
+}
+
+bool RollCalls::is_overdue(core::NodeId id, const membership::RemovalFacts& facts) const {
+  if (seems_present(id)) return false;
+  return membership::why_overdue(facts, absence_of(id)) != membership::OverdueReason::none;
 }
 
 // Finding a role takes a while, and the office may stop before that.
@@ -77,9 +122,15 @@ bool RollCalls::could_dial_us(core::NodeId id) const {
   return !neighbours_.acts_as_spoke() && !absences_.is_one_way(id);
 }
 
+bool RollCalls::could_be_dialled(core::NodeId id) const {
+  const auto role = neighbours_.role_of(id);
+  if (role == membership::Role::hub || neighbours_.has_dialled(id)) return true;
+  return neighbours_.is_large() && role != membership::Role::spoke;
+}
+
 // A member may come and go between two ticks.
 void RollCalls::on_changed(const membership::Changed& change) {
-  if (is_on() && seems_present(change.id)) absences_.on_seen(change.id);
+  if (is_on() && seems_present(change.id)) absences_.on_seen(change.id, shared_.clock.hlc());
 }
 
 void RollCalls::on_dialled_by(core::NodeId peer) {
@@ -90,27 +141,67 @@ void RollCalls::measure_absences(core::Duration elapsed) {
   // Absences from an earlier time with the setting on must not count when it is turned on again.
   const auto watched = is_on() ? joining_.roster().ids() : std::vector<core::NodeId>{};
   absences_.keep_only(watched);
+  const auto now = shared_.clock.hlc();
   for (const auto id : watched) {
-    seems_present(id) ? absences_.on_seen(id) : absences_.on_missed(id, elapsed);
+    seems_present(id) ? absences_.on_seen(id, now) : absences_.on_missed(id, elapsed, now);
     // A large cluster has found its roles, and many of its links end before they are tested.
     const bool can_dial_us = dial_tests_.can_dial_us(id);
     if (can_dial_us || (shared_.links.is_up(id) && !neighbours_.is_large()))
       absences_.on_linked(id, can_dial_us);
   }
   using enum membership::Absences::Stored;
-  const bool may_wait =
-      instant() < saved_at_ + std::min(forget_after_ / 16, absences_save_pause_max);
-  if (absences_.stored() == exact || (absences_.stored() == too_short && may_wait)) return;
+  const auto stored = absences_.stored();
+  // Without a duration nothing depends on running times, so an idle node writes nothing.
+  if (stored == exact || (stored == lagging && !has_duration())) return;
+  const auto pause = has_duration() ? std::min(forget_after_ / 16, absences_save_pause_max)
+                                    : absences_save_pause_max;
+  if (stored != outdated && instant() < saved_at_ + pause) return;
   saved_at_ = instant();
   shared_.replica.storage.records.write_meta(ports::Meta::absences, absences_.save());
 }
 
+// The roster says only that a member was absent. Each node adds what it has measured itself.
+void RollCalls::log_removals() {
+  const auto before = std::exchange(watched_, joining_.roster());
+  if (before.hash() == watched_.hash() || !is_automatic()) return;
+  const auto known = facts();
+  for (const auto& [id, member] : before.contacts()) {
+    const auto& history = watched_.membership_history();
+    if (history.removal_reason(id) != stability::RemovalReason::absent) continue;
+    if (history.find(id)->returns_after != core::Hlc{}) continue;
+    const auto absence = absence_of(id);
+    const auto reason = membership::why_overdue(known, absence);
+    if (reason == membership::OverdueReason::forget_after) continue;
+    shared_.out.notice(core::Severity::warning, "roster", absence_text(member, absence, reason));
+  }
+}
+
 std::vector<membership::RollEntry> RollCalls::expected_roll() const {
+  const auto known = facts();
+  const auto& contacts = joining_.roster().contacts();
+  const bool can_dial_anyone = std::ranges::any_of(contacts, [this](const auto& member) {
+    return member.first != self_ && seems_present(member.first) && could_be_dialled(member.first);
+  });
+  const auto blocks_purge = [&](core::NodeId id) {
+    return membership::blocks_purge(known,
+                                    {.caller = condition_of(self_),
+                                     .member = condition_of(id),
+                                     .has_caller_lower_id = self_ < id,
+                                     .can_member_dial_caller = could_dial_us(id),
+                                     .can_caller_dial_member = could_be_dialled(id),
+                                     .can_caller_dial_anyone = can_dial_anyone,
+                                     .is_member_too_far_ahead = stuck_.has_no_space_for(id)});
+  };
   std::vector<membership::RollEntry> roll;
-  roll.reserve(joining_.roster().size());
-  for (const auto& [id, member] : joining_.roster().contacts()) {
-    const auto absence = is_overdue(id) && could_dial_us(id) ? Presence::overdue : Presence::away;
-    roll.push_back({id, member.standing, seems_present(id) ? Presence::present : absence});
+  roll.reserve(contacts.size());
+  for (const auto& [id, member] : contacts) {
+    auto& entry = roll.emplace_back(id, member.standing);
+    if (seems_present(id)) {
+      entry.presence = Presence::present;
+      entry.blocks_purge = id != self_ && blocks_purge(id);
+    } else if (is_overdue(id, known) && could_dial_us(id)) {
+      entry.presence = Presence::overdue;
+    }
   }
   return roll;
 }
@@ -120,8 +211,10 @@ std::vector<core::NodeId> RollCalls::overdue_without_quorum() const {
   const auto roll = expected_roll();
   if (membership::has_quorum(roll)) return {};
   std::vector<core::NodeId> overdue;
+  const auto known = facts();
   for (const auto& entry : roll) {
-    if (is_overdue(entry.id) && !entry.standing.is_handed_over()) overdue.push_back(entry.id);
+    if (is_overdue(entry.id, known) && !entry.standing.is_handed_over())
+      overdue.push_back(entry.id);
   }
   return overdue;
 }
@@ -129,10 +222,11 @@ std::vector<core::NodeId> RollCalls::overdue_without_quorum() const {
 std::vector<core::NodeId> RollCalls::overdue_without_hub() const {
   if (!is_on()) return {};
   std::vector<core::NodeId> overdue;
+  const auto known = facts();
   for (const auto id : joining_.roster().ids()) {
     if (id != self_ && seems_present(id) && neighbours_.role_of(id) == membership::Role::hub)
       return {};
-    if (is_overdue(id) && !could_dial_us(id)) overdue.push_back(id);
+    if (is_overdue(id, known) && !could_dial_us(id)) overdue.push_back(id);
   }
   return overdue;
 }
@@ -145,6 +239,14 @@ membership::RosterChanges RollCalls::changes_after(membership::Roll roll) const 
                                    limit - std::min(limit, joining_.roster().forgotten_count()));
 }
 
+std::optional<core::Duration> RollCalls::check_interval() const {
+  if (has_duration()) return std::max(forget_after_ / 4, roster_spread_time);
+  if (!is_automatic() || !neighbours_.is_large()) return std::nullopt;
+  const auto heads = shared_.replica.storage.records.dead().heads().total();
+  if (heads <= shared_.options.window.bytes_max) return std::nullopt;
+  return roll_check_interval;
+}
+
 bool RollCalls::is_call_due() {
   if (const auto version = version_of(joining_.roster()); version != roster_version_) {
     roster_version_ = version;
@@ -154,12 +256,12 @@ bool RollCalls::is_call_due() {
   }
   const auto roll = expected_roll();
   // A member that dies together with all its neighbours seems alive until somebody asks for it.
-  const bool is_check_due =
-      is_on() && instant() >= called_at_ + std::max(forget_after_ / 4, roster_spread_time) &&
-      std::ranges::any_of(roll, [this](const auto& entry) {
-        return entry.id != self_ && entry.presence == Presence::present &&
-               !shared_.links.is_up(entry.id);
-      });
+  const auto interval = check_interval();
+  const bool is_check_due = interval && instant() >= called_at_ + *interval &&
+                            std::ranges::any_of(roll, [this](const auto& entry) {
+                              return entry.id != self_ && entry.presence == Presence::present &&
+                                     !shared_.links.is_up(entry.id);
+                            });
   const bool has_work = !changes_after(roll).is_empty();
   if (!has_work) backoff_ = {};
   if ((!has_work && !is_check_due) || instant() < called_at_ + backoff_) {
@@ -171,21 +273,35 @@ bool RollCalls::is_call_due() {
     return entry.id < self_ && entry.presence == Presence::present;
   });
   if (!wanted_since_) wanted_since_ = instant();
-  return instant() > *wanted_since_ + 2 * tick_ * std::bit_width(static_cast<std::size_t>(rank));
+  return instant() > *wanted_since_ + 2 * tick() * std::bit_width(static_cast<std::size_t>(rank));
 }
 
 std::optional<gossip::MemberSet> RollCalls::answer(const Survey& call) {
   if (call.heartbeat.keys_hash != joining_.hash_of_keys()) return std::nullopt;
   called_at_ = instant();
   wanted_since_.reset();
-  backoff_ = std::min(
-      {2 * backoff_ + tick_, roll_backoff_max, is_on() ? forget_after_ / 4 : roll_backoff_max});
+  backoff_ = std::min({2 * backoff_ + tick(), roll_backoff_max,
+                       has_duration() ? forget_after_ / 4 : roll_backoff_max});
+  const auto known = facts();
   gossip::MemberSet vetoed;
   for (std::size_t place = 0; const auto id : joining_.roster().ids()) {
-    if (!is_on() || absences_.was_seen_within(id, forget_after_)) vetoed.insert(place);
+    if (!accepts_removal(id, call.requester, known)) vetoed.insert(place);
     ++place;
   }
   return vetoed;
+}
+
+bool RollCalls::accepts_removal(core::NodeId id, core::NodeId caller,
+                                const membership::RemovalFacts& facts) const {
+  if (!has_duration() && !facts.is_automatic) return false;
+  // Two callers could otherwise mark each other, and nobody would be left to finish the removals.
+  if (id == self_ && is_calling_) return false;
+  if (seems_present(id))
+    return facts.is_automatic &&
+           membership::accepts_removal(condition_of(caller), condition_of(id));
+  // A new host does not prolong an absence.
+  if (!absences_.was_ever_seen(id)) return true;
+  return membership::accepts_removal(facts, absence_of(id));
 }
 
 void RollCalls::conclude(const SurveyReply& answers) {
@@ -195,10 +311,16 @@ void RollCalls::conclude(const SurveyReply& answers) {
   // A node that is handing over must not remove its receiver.
   if (shared_.replica.storage.is_renewing() || shared_.replica.writer.departure()) return;
   auto roll = expected_roll();
-  const bool suspects = is_on() && instant() >= roster_changed_at_ + roster_spread_time &&
+  const bool suspects = check_interval() && instant() >= roster_changed_at_ + roster_spread_time &&
                         !neighbours_.isolated_since();
+  // A silent member could be marking others meanwhile, until no unmarked member is left.
+  const bool have_all_answered =
+      std::ranges::all_of(std::views::iota(0UZ, roll.size()),
+                          [&](auto place) { return answers.equal.contains(place); });
+  const bool may_mark_present = have_all_answered || neighbours_.is_large();
   for (std::size_t place = 0; place < roll.size(); ++place) {
-    auto& [id, standing, presence] = roll[place];
+    auto& [id, standing, presence, blocks_purge] = roll[place];
+    if (!may_mark_present || answers.different.contains(place)) blocks_purge = false;
     if (answers.equal.contains(place)) {
       presence = Presence::present;
     } else if (id == self_) {
@@ -211,8 +333,16 @@ void RollCalls::conclude(const SurveyReply& answers) {
     }
   }
   const auto changes = changes_after(roll);
+  // Another caller may have marked them. Without a stuck member, they were absent and have
+  // returned.
+  std::vector<core::NodeId> deferred;
+  for (const auto& entry : roll) {
+    if (entry.presence != Presence::present || !entry.standing.is_expired()) continue;
+    if (is_automatic() && membership::accepts_removal(condition_of(self_), condition_of(entry.id)))
+      deferred.push_back(entry.id);
+  }
   if (!changes.removals.empty() &&
-      !joining_.remove_members(changes.removals, stability::RemovalReason::absent))
+      !joining_.remove_members(changes.removals, stability::RemovalReason::absent, deferred))
     return;
   joining_.raise_standings(changes.standings);
 }
@@ -224,7 +354,7 @@ membership::VoterStanding RollCalls::own_standing() const {
 }
 
 void RollCalls::on_handed_over(core::NodeId receiver, std::move_only_function<void()> done) {
-  if (!is_on() || !receiver || shared_.replica.storage.is_renewing()) return done();
+  if (!marks_handovers() || !receiver || shared_.replica.storage.is_renewing()) return done();
   auto roll = expected_roll();
   // When many members stop together, their marks may still be on the way.
   std::erase_if(roll, [this](const auto& entry) {

@@ -1,6 +1,7 @@
 #pragma once
 // Implements `forget_after`: tracks how long members have been absent, runs roll calls as surveys,
-// and applies the results to the roster. The rule itself is in membership/roll_call.h.
+// and applies the results to the roster. Who should be removed is decided in
+// membership/removal_policy.h, and who may remove them in membership/roll_call.h.
 //
 // The failure detector is used only to decide when to run a roll call, because its view of distant
 // members can be stale. Only fresh responses count towards a quorum, and any respondent can veto
@@ -18,9 +19,12 @@
 #include <vector>
 
 #include "membership/absences.h"
+#include "membership/removal_policy.h"
 #include "membership/roll_call.h"
+#include "node/horizon/horizon_tracker.h"
 #include "node/inspect/surveys.h"
 #include "node/overlay/dial_tests.h"
+#include "node/replication/stuck_watch.h"
 #include "node/roster/joining.h"
 
 namespace starling::node {
@@ -29,8 +33,8 @@ class RollCalls {
  public:
   // The references outlive this.
   RollCalls(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
-            const DialTests& dial_tests, Joining& joining, Surveys& surveys,
-            const Persisted& persisted);
+            const DialTests& dial_tests, const HorizonTracker& tracker, const StuckWatch& stuck,
+            Joining& joining, Surveys& surveys, const Persisted& persisted);
 
   // Must be called at least once a second. Only a `ready` node starts roll calls, so that hosts in
   // their first sync cannot remove the members that hold the data.
@@ -46,6 +50,8 @@ class RollCalls {
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
+  // Whether the automatic rules apply.
+  bool is_automatic() const;
   // If there is no quorum, returns the overdue members that prevent one because they did not hand
   // over.
   std::vector<core::NodeId> overdue_without_quorum() const;
@@ -60,15 +66,28 @@ class RollCalls {
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
-  bool is_on() const { return forget_after_ > core::Duration{}; }
+  bool has_duration() const { return forget_after_ > core::Duration{}; }
+  bool is_on() const { return has_duration() || shared_.options.removes_automatically; }
+  bool marks_handovers() const;
+  // All work that visits every member is done at this interval.
+  core::Duration tick() const;
   bool seems_present(core::NodeId id) const;
-  bool is_overdue(core::NodeId id) const;
+  membership::Condition condition_of(core::NodeId id) const;
+  membership::RemovalFacts facts() const;
+  membership::Absence absence_of(core::NodeId id) const;
+  bool is_overdue(core::NodeId id, const membership::RemovalFacts& facts) const;
   bool could_dial_us(core::NodeId id) const;
+  bool could_be_dialled(core::NodeId id) const;
   // The result that the failure detector predicts.
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
   void measure_absences(core::Duration elapsed);
+  void log_removals();
+  // How often to ask whether distant members are still alive; none: never.
+  std::optional<core::Duration> check_interval() const;
   bool is_call_due();
+  bool accepts_removal(core::NodeId id, core::NodeId caller,
+                       const membership::RemovalFacts& facts) const;
   void conclude(const SurveyReply& answers);
   membership::VoterStanding own_standing() const;
 
@@ -76,11 +95,12 @@ class RollCalls {
   membership::Membership& members_;
   const Neighbours& neighbours_;
   const DialTests& dial_tests_;
+  const HorizonTracker& tracker_;
+  const StuckWatch& stuck_;
   Joining& joining_;
   Surveys& surveys_;
   const core::NodeId self_ = shared_.options.id;
   const core::Duration forget_after_ = shared_.options.forget_after;
-  const core::Duration tick_;  // All work that visits every member is done at this interval.
   membership::Absences absences_;
   std::optional<core::Instant> ticked_at_;
   core::Instant saved_at_{};
@@ -92,6 +112,7 @@ class RollCalls {
   bool is_calling_ = false;
   std::vector<core::NodeId> silent_;  // Seemed present, but did not answer the last roll call.
   std::optional<Farewell> farewell_;
+  membership::Roster watched_;  // The roster at the last tick.
 };
 
 }

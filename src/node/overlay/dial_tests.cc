@@ -31,10 +31,16 @@ Role role_at_start(const NodeOptions& options, const Persisted& persisted) {
 void DialTests::on_dial_answered(const DialAnswered& answer) {
   if (answer.address.empty()) {
     can_dial_us_[answer.peer] = true;
-  } else if (attempts_.contains(answer.peer)) {
-    end_attempt(answer.peer);
-    send(answer.peer, {.is_answer = true, .has_passed = true});
+    return;
   }
+  // Release 0.4 does not remember who has dialled it.
+  if (shared_.replica.storage.are_all_upgraded && !neighbours_.is_large())
+    dialled_.insert(answer.peer);
+  const auto attempt = attempts_.find(answer.peer);
+  if (attempt == attempts_.end()) return;
+  const bool is_requested = attempt->second.is_requested;
+  end_attempt(answer.peer);
+  if (is_requested) send(answer.peer, {.is_answer = true, .has_passed = true});
 }
 
 void DialTests::on_message(core::NodeId peer, DialTest test) {
@@ -50,12 +56,9 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     const core::Duration most = limits::futile_dial_pause;
     repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, most);
     failed_at_ = instant();
-  } else if (!attempts_.contains(peer)) {
-    std::set addresses{member->address, shared_.links.met_at(peer)};
-    std::erase_if(addresses, [](const auto& one) { return !membership::has_host(one); });
-    for (const auto& address : addresses) shared_.links.look_at(address);
-    attempts_.emplace(peer, Attempt{std::move(addresses), instant() + limits::neighbour_timeout});
-    dial(peer, attempts_.at(peer));
+  } else if (!attempts_.contains(peer) || !attempts_.at(peer).is_requested) {
+    end_attempt(peer);
+    begin_attempt(*member, true);
   }
 }
 
@@ -78,6 +81,7 @@ void DialTests::on_address_changed() {
 
 void DialTests::poll(membership::Effects& effects) {
   const bool has_found_spoke = continue_attempts();
+  dial_unasked();
   if (shared_.options.role != Role::unknown) return;
   ask();
   auto role = tested_role();
@@ -111,6 +115,7 @@ bool DialTests::continue_attempts() {
       ended.push_back(peer);
     } else if (member->heard_at >= attempt.until) {
       ended.push_back(peer);
+      if (!attempt.is_requested) continue;
       send(peer, {.is_answer = true});
       has_failed = true;
     } else if (instant() >= attempt.dial_at) {
@@ -121,9 +126,32 @@ bool DialTests::continue_attempts() {
   return has_failed;
 }
 
+void DialTests::begin_attempt(const membership::Member& peer, bool is_requested) {
+  std::set addresses{peer.address, shared_.links.met_at(peer.id)};
+  std::erase_if(addresses, [](const auto& one) { return !membership::has_host(one); });
+  for (const auto& address : addresses) shared_.links.look_at(address);
+  attempts_.emplace(
+      peer.id,
+      Attempt{std::move(addresses), instant() + limits::neighbour_timeout, {}, is_requested});
+  dial(peer.id, attempts_.at(peer.id));
+}
+
+void DialTests::dial_unasked() {
+  if (!shared_.options.removes_automatically || !shared_.replica.storage.are_all_upgraded) return;
+  // In these cases the peers ask for tests, or have no use for them.
+  if (shared_.options.forget_after > core::Duration{}) return;
+  if (neighbours_.is_large() || !neighbours_.seems_meshed()) return;
+  for (const auto peer : neighbours_.linked()) {
+    const auto* const member = members_.members().find(peer);
+    if (member == nullptr || attempts_.contains(peer)) continue;
+    if (dialled_.insert(peer).second) begin_attempt(*member, false);
+  }
+}
+
 void DialTests::dial(core::NodeId peer, Attempt& attempt) {
   attempt.dial_at = instant() + between_test_dials;
   for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
+  if (!attempt.is_requested) return;
   // An idle peer may have nothing else to say.
   router_.send(peer, {}, {.membership = {membership::Ping{0, peer}, {}}}, true);
 }

@@ -8,8 +8,11 @@
 //   another peer can             inconclusive: both may be behind the same NAT
 //
 // Tests start only once some member has been unreachable or has a role. A full mesh therefore runs
-// none, unless `forget_after` is set, which needs to know who accepts connections. A spoke repeats
-// its test with backoff, because a busy peer can cause a false failure.
+// none, unless `forget_after` is a duration, which needs to know who accepts connections. A spoke
+// repeats its test with backoff, because a busy peer can cause a false failure.
+//
+// Automatic removal needs less: a member must have seen this node connect to it. So in a small mesh
+// this node dials each peer once per process, unasked. A failure has no effect on any role.
 
 #include <map>
 #include <optional>
@@ -52,11 +55,14 @@ class DialTests {
     std::set<membership::Address> addresses;
     core::Instant until;
     core::Instant dial_at{};
+    bool is_requested = false;  // The peer waits for the result.
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
   // Returns whether a test has failed.
   bool continue_attempts();
+  void begin_attempt(const membership::Member& peer, bool is_requested);
+  void dial_unasked();
   void dial(core::NodeId peer, Attempt& attempt);
   void end_attempt(core::NodeId peer);
   void ask();
@@ -70,6 +76,7 @@ class DialTests {
   Router& router_;
   std::map<core::NodeId, Attempt> attempts_;
   std::map<core::NodeId, bool> can_dial_us_;  // For linked peers.
+  std::set<core::NodeId> dialled_;            // The peers that dial_unasked() can leave out.
   core::Instant may_ask_at_{};
   std::optional<core::Instant> failed_at_;  // The last test of this node that has failed.
   bool is_failure_in_doubt_ = false;

@@ -11,6 +11,7 @@
 // For each chosen member without a link, one other link is kept. Where hosts have roles
 // (dial_tests.h), the hubs form the rings, and each spoke links to two of them: neighbours_hubs.cc.
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -39,6 +40,8 @@ class Neighbours {
   void recall(core::NodeId id);
   // This node has dialled the member with success.
   void on_dialled(core::NodeId id);
+  // Whether it is among the last few members that this node has dialled with success.
+  bool has_dialled(core::NodeId id) const { return std::ranges::contains(reached_, id); }
   void on_link_up(core::NodeId peer, bool continues);
   // Returns false if neither side had a use for the link.
   bool on_link_down(core::NodeId peer);

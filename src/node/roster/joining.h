@@ -65,8 +65,11 @@ class Joining {
   // Removes other members from the roster, closes their links and logs the removal. For an id that
   // was already removed, only the stricter reason is recorded. The change is persisted in this
   // turn's batch. Fails without changing anything if the list of forgotten ids is full.
+  // Those of `ids` that are also in `deferred` may return only when the horizon has passed this
+  // moment.
   core::Result<void> remove_members(std::span<const core::NodeId> ids,
-                                    stability::RemovalReason reason);
+                                    stability::RemovalReason reason,
+                                    std::span<const core::NodeId> deferred = {});
   // Merges these into the roster, and commits it if that is a change.
   void raise_standings(const std::map<core::NodeId, membership::VoterStanding>& standings);
   // Adds to the roster what this node has stored of removed members, if it is about to acknowledge

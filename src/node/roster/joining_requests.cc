@@ -113,8 +113,8 @@ bool Joining::may_be_alive(core::NodeId id) const {
          });
 }
 
-core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
-                                           RemovalReason reason) {
+core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids, RemovalReason reason,
+                                           std::span<const core::NodeId> deferred) {
   const auto before = rosters_.newest();
   auto history = before.membership_history();
   std::size_t members = 0;
@@ -131,6 +131,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
     removed.received = storage_.stability.proven_completeness();
     history.add(with_stored_writes(removed));
   }
+  for (const auto id : deferred) history.add({.id = id, .returns_after = clock_.hlc()});
   if (members > 0 && before.forgotten_count() + members > membership::forgotten_max_for(reason)) {
     return core::fail(core::Errc::over_limit,
                       "this cluster has forgotten " + std::to_string(before.forgotten_count()) +

@@ -1,5 +1,6 @@
 #include "node/roster/removal_texts.h"
 
+#include <chrono>
 #include <ranges>
 #include <utility>
 
@@ -7,6 +8,26 @@ namespace starling::node {
 namespace {
 
 constexpr std::size_t named_max = 20;  // Hosts in one message.
+
+const char* urgency_text(membership::OverdueReason reason) {
+  switch (reason) {
+    using enum membership::OverdueReason;
+    case none:  // The caller of the roll call knew more.
+    case forget_after:
+      return "";
+    case dead_data:
+      return ", which is more than twice keep_deletes_bytes";
+    case low_disk:
+      return ", while a member was low on disk space";
+    case full_disk:
+      return ", while the disk of a member was full";
+    case stuck_member:
+      return ", while a member had no disk space to catch up";
+    case waiting_host:
+      return ", while another host was waiting for a purge in order to rejoin";
+  }
+  std::unreachable();
+}
 
 }
 
@@ -17,10 +38,17 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
                    : by    ? core::to_text(by)
                            : "another member";
   const auto whom = membership::called(member);
-  switch (roster.membership_history().find(member.id)->reason) {
+  const auto& removed = *roster.membership_history().find(member.id);
+  switch (removed.reason) {
     using enum stability::RemovalReason;
     case absent:
-      return who + " has forgotten " + whom + ", which was offline for longer than forget_after";
+      if (removed.returns_after != core::Hlc{}) {
+        return who + " has forgotten " + whom +
+               " for a while, because a lack of disk space kept it out of sync, which blocked the "
+               "purge of deleted and expired data. It will rejoin by itself after the purge";
+      }
+      return who + " has forgotten " + whom +
+             ", which was offline for longer than forget_after allows";
     case left:
       return whom + " has left the cluster";
     case forgotten:
@@ -29,6 +57,19 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
       return who + " has forgotten " + whom + " and expelled it";
   }
   std::unreachable();
+}
+
+std::string absence_text(const membership::Contact& member, const membership::Absence& absence,
+                         membership::OverdueReason reason) {
+  const auto hours = absence.node_time / std::chrono::hours{1};
+  const auto time =
+      hours < 48 ? std::to_string(hours) + " h" : std::to_string(hours / 24) + " days";
+  return membership::called(member) + " was removed automatically: it had been offline for " +
+         time + " and blocked the purge of " + std::to_string(absence.heads / 1024) +
+         " KiB of deleted and expired data on this node" + urgency_text(reason) +
+         ". It will rejoin by itself when it returns. To prevent such removals, set forget_after "
+         "to "
+         "\"off\"";
 }
 
 std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,

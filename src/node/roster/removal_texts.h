@@ -4,12 +4,16 @@
 #include <set>
 #include <string>
 
+#include "membership/removal_policy.h"
 #include "membership/roster.h"
 
 namespace starling::node {
 
 // Says who forgot `member`. `roster` is the roster after the removal.
 std::string removal_text(const membership::Contact& member, const membership::Roster& roster);
+// Says why the cluster stopped waiting for `member`, as far as this node can tell.
+std::string absence_text(const membership::Contact& member, const membership::Absence& absence,
+                         membership::OverdueReason reason);
 // Says why these members of either roster are forgotten: see membership::unvouched_members.
 std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,
                            const membership::Roster& theirs);

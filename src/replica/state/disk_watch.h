@@ -54,6 +54,8 @@ class DiskWatch {
   // has tried again to free space. Without this limit a fast writer could fill the disk in between,
   // and deletes could use up the rest of a full disk.
   std::uint64_t allowance() const;
+  // The free bytes below which the disk is full.
+  std::uint64_t reserve_bytes() const { return reserve_; }
   std::uint64_t free_bytes() const { return free_; }
   std::uint64_t total_bytes() const { return total_; }
   std::uint64_t used_percent() const;

@@ -76,7 +76,7 @@ TEST_CASE("a member that has never dialled this node is remembered over a restar
   first.on_linked({2}, true);
   for (const core::NodeId id : {core::NodeId{1}, core::NodeId{2}}) {
     first.on_linked(id, false);
-    first.on_seen(id);
+    first.on_seen(id, {});
   }
   const Absences second{first.save()};
   CHECK(second.is_one_way({1}));
@@ -84,19 +84,32 @@ TEST_CASE("a member that has never dialled this node is remembered over a restar
   CHECK_FALSE(second.is_one_way({3}));
 }
 
+core::Hlc at_second(std::uint64_t second) { return core::Hlc::from_ms(second * 1000); }
+
 TEST_CASE("absences survive a restart, and a return must be saved at once") {
   Absences first;
-  first.on_seen({1});
-  first.on_missed({1}, 9s);
-  first.on_missed({2}, 9s);
-  Absences second{first.save()};
-  CHECK(second.was_seen_within({1}, 10s));
-  CHECK_FALSE(second.was_seen_within({1}, 9s));
-  CHECK_FALSE(second.was_seen_within({2}, 10s));
+  first.on_seen({1}, at_second(100));
+  first.on_missed({1}, 9s, at_second(109));
+  first.on_missed({2}, 9s, at_second(109));
+  first.on_seen({3}, at_second(109));
+  Absences second{first.save(), at_second(200)};
+  const auto absence = second.absence_of({1}, at_second(500), {});
+  CHECK(absence.running_time == 9s);
+  CHECK(absence.node_time == 400s);
+  CHECK(absence.observed == 0s);
+  CHECK(second.absence_of({3}, at_second(500), {}).node_time == 300s);
+  CHECK(second.was_ever_seen({1}));
+  CHECK_FALSE(second.was_ever_seen({2}));
   CHECK(second.stored() == Absences::Stored::exact);
-  second.on_seen({1});
+  second.on_seen({1}, at_second(500));
   CHECK(second.stored() == Absences::Stored::outdated);
-  CHECK(Absences{first.save() + "x"}.away_for({1}).count() == 0);
+  CHECK_FALSE(Absences{first.save() + "x"}.was_ever_seen({1}));
+}
+
+TEST_CASE("the absences of release 0.4 are read") {
+  const Absences absences{core::Bytes{"\1\0\0\0\0\0\0\0\x09\0\0\0\2", 13}, at_second(200)};
+  CHECK(absences.absence_of({1}, at_second(500), {}).running_time == 9s);
+  CHECK(absences.is_one_way({1}));
 }
 
 }

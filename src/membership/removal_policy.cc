@@ -1,0 +1,114 @@
+#include "membership/removal_policy.h"
+
+#include <algorithm>
+#include <limits>
+#include <ranges>
+
+#include "membership/limits.h"
+
+namespace starling::membership {
+namespace {
+
+bool has_flags(Condition reported, Condition flags) { return (reported & flags) == flags; }
+
+bool does_any_report(const RemovalFacts& facts, Condition flags) {
+  return std::ranges::any_of(facts.conditions, [&](auto one) { return has_flags(one, flags); });
+}
+
+bool is_worth_a_purge(const RemovalFacts& facts, std::uint64_t heads) {
+  return heads > facts.budget / limits::budget_per_useful_purge;
+}
+
+// A purge frees space on a stuck member, or shrinks what it has to download. Otherwise its problem
+// is the live data, and removing members would not help.
+bool would_purge_help(const RemovalFacts& facts, Condition reported) {
+  if (!has_flags(reported, condition::cannot_catch_up)) return false;
+  return has_flags(reported, condition::needs_purge) || is_worth_a_purge(facts, facts.heads);
+}
+
+}
+
+OverdueReason why_overdue(const RemovalFacts& facts, const Absence& absence) {
+  using enum OverdueReason;
+  const bool has_duration = facts.forget_after > core::Duration{};
+  if (has_duration && absence.running_time >= facts.forget_after) return forget_after;
+  if (!facts.is_automatic) return none;
+  // Node time also passes while this node is off. The member needs a chance to reconnect.
+  if (absence.observed < limits::absence_observed_min) return none;
+
+  if (absence.node_time < limits::absence_if_disk_low) return none;
+  const bool is_full_disk_waiting =
+      does_any_report(facts, condition::disk_full | condition::needs_purge) ||
+      does_any_report(facts, condition::disk_full | condition::cannot_catch_up);
+  if (is_full_disk_waiting && is_worth_a_purge(facts, absence.heads)) return full_disk;
+  if (does_any_report(facts, condition::disk_tight) && absence.heads > facts.budget)
+    return low_disk;
+
+  // In these two cases the horizon has to reach the present, so any absent member is in the way.
+  if (absence.node_time < limits::absence_if_member_waits) return none;
+  if (facts.is_return_waiting) return waiting_host;
+  if (std::ranges::any_of(facts.conditions, [&](auto one) { return would_purge_help(facts, one); }))
+    return stuck_member;
+
+  if (absence.node_time < limits::absence_if_over_budget) return none;
+  return absence.heads / 2 > facts.budget ? dead_data : none;
+}
+
+bool accepts_removal(RemovalFacts facts, Absence absence) {
+  facts.heads = absence.heads = std::numeric_limits<std::uint64_t>::max();
+  // In a large cluster some member has always just started.
+  absence.observed = limits::absence_observed_min;
+  return why_overdue(facts, absence) != OverdueReason::none;
+}
+
+std::uint64_t bytes_since(const core::AgeHistogram& dead, core::Hlc time) {
+  std::uint64_t bytes = 0;
+  for (const auto& bucket : dead.buckets() | std::views::reverse) {
+    if (core::end_of(bucket.last) <= time) break;
+    bytes += bucket.bytes;
+  }
+  return bytes;
+}
+
+bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
+  if (!facts.is_automatic) return false;
+  // It returns by connecting to a member.
+  if (!pair.can_member_dial_caller) return false;
+  // It is cut off until the purge, which would wait for the absent member. A large cluster is
+  // never complete, so there it goes as soon as the others suffer.
+  const bool is_urgent = facts.is_large && facts.heads / 2 > facts.budget;
+  if (facts.is_any_away && !is_urgent) return false;
+
+  const bool is_caller_stuck = has_flags(pair.caller, condition::cannot_catch_up);
+  if (would_purge_help(facts, pair.member)) {
+    if (!is_caller_stuck) return true;
+    // One of two stuck members stays: the one to which the other can return, or the lower id.
+    return !pair.can_caller_dial_member || pair.has_caller_lower_id;
+  }
+  // Nobody can remove the only hub. It removes the others instead, if that frees its own disk.
+  if (pair.can_caller_dial_anyone) return false;
+  return is_caller_stuck && has_flags(pair.caller, condition::needs_purge) &&
+         pair.is_member_too_far_ahead;
+}
+
+bool accepts_removal(Condition caller, Condition member) {
+  return has_flags(member, condition::cannot_catch_up) ||
+         has_flags(caller, condition::cannot_catch_up | condition::needs_purge);
+}
+
+core::Duration stuck_timeout(const stability::MembershipHistory& history, core::NodeId self,
+                             bool is_current) {
+  core::Duration timeout = limits::stuck_timeout_min;
+  if (is_current) return timeout;
+  const auto* id = history.find(self);
+  while (id != nullptr && timeout < limits::stuck_timeout_max) {
+    id = history.find(id->former);
+    if (id == nullptr || id->returns_after == core::Hlc{}) break;
+    timeout *= 2;
+    // The horizon has passed the join of that id, so it had caught up.
+    if (id->until > id->since) break;
+  }
+  return timeout;
+}
+
+}

@@ -1,0 +1,58 @@
+#include "node/replication/stuck_watch.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "membership/removal_policy.h"
+
+namespace starling::node {
+namespace {
+
+// After a reconnection or a roster change, it takes a repair to find the shortage again.
+constexpr core::Duration shortage_gap_max = std::chrono::minutes{2};
+
+}
+
+void StuckWatch::poll() {
+  const auto now = shared_.clock.instant();
+  if (shortage_ && now > shortage_->last_seen + shortage_gap_max) shortage_.reset();
+  if (!shared_.replica.storage.disk.is_tight()) return shortage_.reset();
+  if (std::ranges::none_of(shared_.links.up(),
+                           [this](auto peer) { return has_no_space_for(peer); }))
+    return;
+  shortage_ = {.since = shortage_ ? shortage_->since : now, .last_seen = now};
+}
+
+bool StuckWatch::has_no_space_for(core::NodeId peer) const {
+  if (!shared_.links.is_up(peer) || sessions_.obstacle_of(peer) != Obstacle::no_room) return false;
+  if (!shared_.replica.storage.stability.is_current()) return true;
+  // Rumours may have ended the difference since the last repair.
+  const auto* const heard = heartbeats_.peer(peer);
+  return heard != nullptr && heard->differs;
+}
+
+membership::Condition StuckWatch::condition() const {
+  membership::Condition flags = 0;
+  if (!shared_.replica.storage.are_all_upgraded) return flags;
+  if (needs_purge()) flags |= membership::condition::needs_purge;
+  if (is_stuck()) flags |= membership::condition::cannot_catch_up;
+  return flags;
+}
+
+bool StuckWatch::needs_purge() const {
+  const auto& storage = shared_.replica.storage;
+  if (!storage.disk.is_tight()) return false;
+  // A full disk accepts writes again when it has gained a quarter of the reserve.
+  const auto useful = std::min(shared_.options.window.bytes_max, storage.disk.reserve_bytes() / 4);
+  return storage.records.dead().heads().total() > useful;
+}
+
+bool StuckWatch::is_stuck() const {
+  if (!shortage_) return false;
+  const auto& stability = shared_.replica.storage.stability;
+  return shortage_->last_seen - shortage_->since >=
+         membership::stuck_timeout(stability.membership_history(), shared_.options.id,
+                                   stability.is_current());
+}
+
+}
