@@ -91,6 +91,11 @@ void Reconcile::on_passed_winners(core::NodeId peer, const std::set<core::Bytes>
   }
 }
 
+void Reconcile::push_passed_winners(SessionId session, const std::set<core::Bytes>& keys) {
+  const auto found = sessions_.find(session);
+  if (found != sessions_.end()) found->second->push_passed_winners(keys);
+}
+
 bool Reconcile::has_repair_with(core::NodeId peer) const {
   return responder_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
            return one.second->options().peer == peer;

@@ -59,6 +59,9 @@ class Reconcile {
   // Records of `peer` have lost to the records with these keys, which have left the tree. No
   // comparison finds them, so this node opens the next repair itself and pushes them.
   void on_passed_winners(core::NodeId peer, const std::set<core::Bytes>& keys);
+  // The same for a node that is behind, while the records are being merged. That session pushes
+  // those that were written during an absence.
+  void push_passed_winners(SessionId session, const std::set<core::Bytes>& keys);
   // Roots of this peer up to this cut lead to no repair.
   void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
   // Messages to `peer` were lost. Ends the repairs with it: a timeout could take hours.

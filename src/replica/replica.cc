@@ -68,6 +68,7 @@ void Replica::begin_serving() {
 bool Replica::begin_renewing() {
   if (storage.is_renewing()) return false;
   writer.save_delivered();
+  storage.records.stored_writes().on_stopping();
   storage.set_lifecycle(Lifecycle::renewing);
   return true;
 }
@@ -77,6 +78,7 @@ void Replica::begin_stopping(Outbox::Continuation done) {
   if (!storage.is_renewing()) {
     writer.save_delivered();
     writer.save_heard();
+    storage.records.stored_writes().on_stopping();
     writer.request_lease(clock_.hlc());
     storage.set_lifecycle(Lifecycle::stopping);
   }

@@ -20,6 +20,9 @@ inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 // step needs then cost a node the same at every cluster size.
 inline constexpr std::size_t members_per_horizon_step = 300;
 
+// A host may have received other members' writes for this long after the last proof of its own.
+inline constexpr std::uint64_t last_contact_margin_ms = 3'600'000;
+
 // How far a newly started node may jump forward to follow a confirmed member. A host without a
 // real-time clock is behind by however long it was switched off.
 inline constexpr std::uint64_t clock_catch_up_ms_max = 7 * 86'400'000;

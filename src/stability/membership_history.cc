@@ -9,6 +9,7 @@
 #include "core/id_map.h"
 #include "core/prng.h"
 #include "core/record.h"
+#include "stability/limits.h"
 
 namespace starling::stability {
 
@@ -64,6 +65,11 @@ bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
 
 bool MembershipHistory::is_unseen(const core::Stamp& write) const {
   return is_of_absent(write) && write.hlc > find(write.origin)->newest;
+}
+
+bool MembershipHistory::began_during_absence(core::Hlc generation, core::NodeId writer) const {
+  const auto margin_ms = std::min(generation.ms(), limits::last_contact_margin_ms);
+  return is_unseen({core::Hlc::from_ms(generation.ms() - margin_ms), writer});
 }
 
 bool MembershipHistory::was_received(const core::Stamp& write) const {

@@ -38,6 +38,9 @@ class MembershipHistory {
   // Whether, in addition, no member has ever stored it. Nobody can have deleted such a write, so it
   // may be merged even below the horizon.
   bool is_unseen(const core::Stamp& write) const;
+  // Whether a generation that `writer` has written to began well after its last contact with the
+  // members. They cannot know that generation then.
+  bool began_during_absence(core::Hlc generation, core::NodeId writer) const;
   // For a write at or below the horizon: whether the members have held it, or a successor.
   bool was_received(const core::Stamp& write) const;
   std::vector<core::NodeId> members() const;

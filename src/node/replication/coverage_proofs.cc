@@ -39,7 +39,7 @@ void CoverageProofs::on_probe(core::NodeId peer, Role role, const reconcile::Pro
 void CoverageProofs::on_merged(core::NodeId peer, reconcile::SessionId session,
                                const replica::Merger::Merged& merged) {
   if (core::meets(core::Guard::cover_without_refusal,
-                  merged.refused == 0 && merged.passed_winners.empty()))
+                  merged.refused == 0 && !merged.has_passed_winners()))
     return;
   for (const auto role : {Role::initiator, Role::responder}) {
     if (auto* const watched = find(peer, role, session)) watched->is_spoiled = true;

@@ -141,6 +141,7 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
   if (!charged) charged.emplace();
   if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
     charged = session;
+    peers_[peer].has_passed_winners = false;
     peers_[peer].backoff.on_begun(changes(peer), storage_.index.oldest_cut(), clock_.instant());
     peers_[peer].causes = {};
     if (!admission_of(storage_.disk).full_repairs) {

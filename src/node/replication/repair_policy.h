@@ -33,7 +33,6 @@ struct PeerRepair {
     core::Hlc too_early{};
     bool is_locked_out = false;
     bool has_made_room = false;
-    bool has_passed_winners = false;
     std::uint64_t refused = 0;
     std::optional<std::uint64_t> free_bytes{};  // Of a tight disk.
   };
@@ -45,6 +44,7 @@ struct PeerRepair {
   std::optional<reconcile::SessionId> charged{};
   Incomplete incomplete{};
   Failures failures{};
+  bool has_passed_winners = false;      // In the last repair. See replica::Merger::Merged.
   membership::Condition condition = 0;  // As the peer last reported it.
 };
 

@@ -239,8 +239,7 @@ bool Sessions::is_returning() const {
 
 void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
   const auto& terms = reconcile_.local_state();
-  const bool is_complete =
-      ended.has_compared_all && !state_of(ended.peer).causes.has_passed_winners;
+  const bool is_complete = ended.has_compared_all && !state_of(ended.peer).has_passed_winners;
   if (core::meets(core::Guard::compare_before_purge, is_complete)) {
     tracker_.on_compared_all(terms.horizon, terms.roster_hash);
   }
@@ -467,12 +466,12 @@ void Sessions::perform(reconcile::Merge&& merge) {
       [this, recent, received, has_backlog, bytes_of_each, peer = merge.peer,
        session = merge.session, done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
-        if (tracker_.is_spreading() || is_returning())
-          reconcile_.on_passed_winners(peer, merged.passed_winners);
+        if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
+        if (is_returning()) reconcile_.push_passed_winners(session, merged.passed_winners);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
         auto& causes = peers_[peer].causes;
         causes.refused += merged.refused;
-        causes.has_passed_winners |= !merged.passed_winners.empty();
+        peers_[peer].has_passed_winners |= merged.has_passed_winners();
         // On a tight disk, a few large values must not delay the repair that brings their deletes.
         constexpr std::uint64_t few = 32;
         constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;

@@ -249,9 +249,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
   leaves_.set_terms(terms_);
   if (!fetches_only_) {
-    has_moved_old_ |= !options_.passed_winners.empty();
-    for (const auto& key : std::exchange(options_.passed_winners, {}))
-      pushes_.offer({.key = key, .is_requested = true});
+    for (const auto& key : std::exchange(options_.passed_winners, {})) pushes_.offer({key});
   }
   const auto ours = context_.index.root(basis_.cut).count;
   lacking_ = reply.count - std::min(ours, reply.count);

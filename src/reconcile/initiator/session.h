@@ -85,6 +85,9 @@ class Session {
   // Ends the session as refused, without a warning: other sessions will move its records.
   void leave_to_others(core::Instant now, Effects& effects);
 
+  // See Reconcile::push_passed_winners.
+  void push_passed_winners(const std::set<core::Bytes>& keys);
+
   // The session brings, or will bring, so many records that a second one would bring the same
   // again.
   bool is_bulk() const;

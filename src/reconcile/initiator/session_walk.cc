@@ -38,8 +38,13 @@ std::set<core::Bytes> rivals_of_old(const std::vector<ports::KeyedRecord>& recor
     const auto base = core::key_for_users(key);
     rivals.insert(key);
     rivals.emplace(base);
-    if (const auto generation = generation_of(key, record))
-      rivals.insert(core::encode_key_ttl(base, *generation));
+    const auto generation = generation_of(key, record);
+    if (!generation) continue;
+    rivals.insert(core::encode_key_ttl(base, *generation));
+    const auto element = core::split_element(key);
+    if (!element.is_share || element.kind != core::Kind::field) continue;
+    rivals.emplace(element.element);
+    rivals.insert(core::encode_field_ttl(element.element, element.first_generation()));
   }
   return rivals;
 }
@@ -163,6 +168,11 @@ void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, 
   store(std::move(records), effects);
 }
 
+void Session::push_passed_winners(const std::set<core::Bytes>& keys) {
+  if (merging_ == 0 || fetches_only_ || !terms_.is_peer_current) return;
+  for (const auto& key : keys) pushes_.offer({key});
+}
+
 void Session::store(std::vector<ports::KeyedRecord> records, Effects& effects) {
   if (records.empty()) return;
   ++merging_;
@@ -186,7 +196,10 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     }
     const auto& head = records[i]->head;
     if (offers[i].theirs >= head) continue;
-    if (!terms_.may_give(head) && !head.is_amended() && !offers[i].is_requested) {
+    const bool is_offline_delete =
+        terms_.is_of_absent(head.made()) && context_.index.has_passed(offers[i].key, head);
+    const bool is_exempt = head.is_amended() || offers[i].is_requested || is_offline_delete;
+    if (!terms_.may_give(head) && !is_exempt) {
       is_withheld_ = true;
       continue;
     }

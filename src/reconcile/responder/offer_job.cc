@@ -79,6 +79,7 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
 }
 
 void OfferJob::decide_on_ttl_records() {
+  if (terms_.history == nullptr) return;
   for (const auto& [base, places] : removable_) {
     const bool has_unseen = std::ranges::any_of(places, [this](std::size_t place) {
       return decisions_[place] == Decision::send && !offer_.heads[place].head.tombstone;
@@ -88,30 +89,39 @@ void OfferJob::decide_on_ttl_records() {
       const auto& [key, head] = offer_.heads[place];
       if (!core::is_ttl_record(key) || head.tombstone) continue;
       // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
-      const bool is_needed = has_unseen && head.expiry_ms > terms_.horizon.ms();
+      // They may also come in another offer, or from above the horizon.
+      const bool may_have_unseen = has_unseen || terms_.is_of_absent(head.stamp);
+      const bool is_needed = may_have_unseen && head.expiry_ms > terms_.horizon.ms();
       if (is_needed && decisions_[place] == Decision::leave) decisions_[place] = Decision::send;
       if (decisions_[place] != Decision::send) continue;
       // The members cannot have changed the TTL of a generation that began while its host was away.
       const auto began = core::split_element(key).first_generation().hlc;
-      if (!terms_.is_unseen({began, head.stamp.origin})) doubtful_ttls_.emplace(key, place);
+      if (!terms_.history->began_during_absence(began, head.stamp.origin))
+        doubtful_ttls_.emplace(key, place);
     }
     if (doubtful_ttls_.size() > doubtful_before)
-      listings_.add(core::range_beginning(core::begin_of_elements(base)), ports::Want::values);
+      elements_.add(core::range_beginning(core::begin_of_elements(base)), ports::Want::values);
   }
 }
 
 void OfferJob::take_answers(core::Instant) {
   while (auto chunk = listings_.take()) take_chunk(chunk->listing);
+  while (auto chunk = elements_.take()) {
+    for (const auto& [key, record, bytes] : chunk->listing.records) on_element(key, record);
+    if (chunk->is_whole || chunk->listing.records.empty()) continue;
+    // The rest of a large collection need not be read once its TTL records are decided.
+    const auto next = doubtful_ttls_.upper_bound(
+        core::begin_of_elements(core::key_for_users(chunk->listing.records.front().key)));
+    if (next == doubtful_ttls_.end() || next->first >= elements_.front().end)
+      elements_.drop_front();
+  }
 }
 
 void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     if (index_.has_passed(key, record.head)) continue;
     on_held(key, record.head);
-    if (core::is_element(key)) {
-      on_element(key, record);
-      continue;
-    }
+    if (core::is_element(key)) continue;
     const auto offered = removable_.find(core::key_for_users(key));
     if (offered == removable_.end() || terms_.may_decide_on(record.head)) continue;
     for (const auto place : offered->second) {
@@ -138,8 +148,6 @@ std::ranges::iota_view<std::size_t, std::size_t> OfferJob::offered_at(core::Byte
 void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
   for (const auto place : offered_at(key)) {
     const auto& theirs = offer_.heads[place].head;
-    // With two TTL records, the later one wins as usual. They are listed before the elements.
-    doubtful_ttls_.erase(offer_.heads[place].key);
     if (ours >= theirs) {
       decisions_[place] = Decision::keep;
       continue;
@@ -152,12 +160,16 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
 
 // If the members have held data without a TTL record, they may have purged a later PERSIST.
 void OfferJob::on_element(core::BytesView key, const core::Record& ours) {
-  if (doubtful_ttls_.empty() || terms_.is_unseen(ours.head.stamp)) return;
+  if (index_.has_passed(key, ours.head)) return;
+  // Of two TTL records, the later one wins as usual. Ours is listed before its elements.
+  if (const auto ttl = doubtful_ttls_.find(key); ttl != doubtful_ttls_.end())
+    doubtful_ttls_.erase(ttl);
+  if (terms_.is_unseen(ours.head.stamp)) return;
   const auto generation = generation_of(key, ours);
   if (!generation || !core::holds(core::Guard::purged_persist)) return;
   const auto refuse = [this](const core::Bytes& ttl_key) {
-    const auto ttl = doubtful_ttls_.find(ttl_key);
-    if (ttl != doubtful_ttls_.end()) decisions_[ttl->second] = Decision::leave;
+    if (const auto ttl = doubtful_ttls_.extract(ttl_key))
+      decisions_[ttl.mapped()] = Decision::leave;
   };
   const auto element = core::split_element(key);
   refuse(core::encode_key_ttl(element.base, *generation));

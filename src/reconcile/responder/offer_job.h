@@ -32,9 +32,12 @@ class OfferJob {
   OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms);
   static core::Result<void> check(const Offer& offer);
 
-  void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
+  void ask(Effects& effects, const Done<>& go_on) {
+    listings_.ask(effects, go_on);
+    elements_.ask(effects, go_on);
+  }
   void take_answers(core::Instant now);
-  bool is_done() const { return listings_.is_empty(); }
+  bool is_done() const { return listings_.is_empty() && elements_.is_empty(); }
   OfferReply take_reply();
 
  private:
@@ -57,6 +60,7 @@ class OfferJob {
   std::map<core::Bytes, std::size_t, std::less<>> doubtful_ttls_;
   std::vector<Decision> decisions_;  // For each head.
   Listings listings_;
+  Listings elements_;  // Of the keys with such TTL records. Their values name their generations.
 };
 
 }

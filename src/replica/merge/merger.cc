@@ -413,6 +413,9 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
     auto joined = types::join_shares(split, ours, record);
     shows_rollback =
         joined.has_diverged || (joined.has_new_increments && split.owner() == storage_.options.id);
+    // The peer is missing a reset that is in no tree.
+    if (joined.record.head != record.head && storage_.index.has_passed(key, ours.head))
+      work.merged.passed_winners.insert(key);
     record = std::move(joined.record);
     withdrawn = std::move(joined.withdrawn);
     divided = joined.divided;
@@ -490,6 +493,8 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
                                !history.is_unseen(incoming.record.head.stamp) &&
                                core::holds(core::Guard::purged_persist);
   if (history.is_of_absent(stored.record.head.made()) && !may_be_outdated) return;
+  work.merged.passed_winners.erase(ender);
+  work.merged.has_outdated_winner = true;
   if (stored.bytes_left_out > 0) {
     work.lacks.keys.insert(ender);
     return work.records.push_back(incoming);
@@ -808,8 +813,9 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
   // A delete may have been purged here before a returning host brought the value that it beats.
   const auto& stability = storage_.stability;
-  if (head.tombstone && stability.may_arrive_late(stored.record.head.stamp) &&
-      stability.membership_history().is_of_absent(stored.record.head.stamp))
+  const auto dead_from = core::purgeable_from(head);
+  const bool has_passed = dead_from && *dead_from <= stability.horizon();
+  if (has_passed && storage_.are_all_upgraded && stability.horizon() <= stability.latest_since())
     return false;
   if (!amends(head, stored)) return !storage_.stability.may_arrive_late(head.made());
   const auto& made = head.made();

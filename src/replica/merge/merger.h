@@ -47,9 +47,12 @@ class Merger {
     // Keys where the incoming record lost to one that the horizon has passed. Such winners are not
     // in any tree, so the sender might never request them.
     std::set<core::Bytes> passed_winners{};
-    core::Hlc too_early{};       // Some refused records are acceptable from this time on.
-    bool is_locked_out = false;  // Some records belong to Storage::isolated_keys.
+    bool has_outdated_winner = false;  // Another such winner must be set aside instead.
+    core::Hlc too_early{};             // Some refused records are acceptable from this time on.
+    bool is_locked_out = false;        // Some records belong to Storage::isolated_keys.
     bool has_made_room = false;  // A full disk has taken a smaller value or an earlier expiry.
+
+    bool has_passed_winners() const { return has_outdated_winner || !passed_winners.empty(); }
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;

@@ -9,8 +9,13 @@
 namespace starling::replica {
 namespace {
 
-// In Table::audit, this letter and an id lead to a timestamp.
+// In Table::audit, this letter and an id lead to a timestamp. An entry for the id zero says that
+// all are up to date.
 constexpr core::BytesView stored_write_prefix = "w";
+
+core::Bytes key_of_stored_write(core::NodeId origin) {
+  return core::Bytes{stored_write_prefix} + core::little_endian(origin.value);
+}
 
 }
 
@@ -30,6 +35,7 @@ core::Result<std::vector<core::Stamp>> StoredWrites::read(const ports::Snapshot&
 StoredWrites::StoredWrites(const std::vector<core::Stamp>& saved) {
   for (const auto& write : saved) {
     if (auto* const writer = raise(write)) writer->saved = write.hlc;
+    if (!write.origin) phase_ = Phase::restored;
   }
 }
 
@@ -47,7 +53,15 @@ void StoredWrites::save(const core::Stamp& write) {
   if (writer != nullptr && write.hlc > writer->saved) unsaved_.insert(write.origin);
 }
 
-void StoredWrites::on_loaded(const core::Stamp& write) { raise(write); }
+void StoredWrites::on_loaded(const core::IdMap<core::Hlc>& newest) {
+  if (phase_ != Phase::recovering) return;
+  phase_ = Phase::running;
+  for (const auto& [origin, hlc] : newest) raise({hlc, origin});
+}
+
+void StoredWrites::on_stopping() {
+  if (phase_ != Phase::recovering) phase_ = Phase::stopping;
+}
 
 void StoredWrites::on_change(const ports::Change& change) {
   if (change.is_derived() || change.kind == ports::Change::Kind::loser) return;
@@ -67,11 +81,18 @@ void StoredWrites::on_context(const core::Context& context) {
 }
 
 void StoredWrites::end_batch(ports::Batch& batch) {
+  if (batch.may_be_lost()) return;  // It changes no record, and must not need a sync.
+  if (phase_ == Phase::restored) {
+    phase_ = Phase::running;
+    batch.tables.push_back({ports::Table::audit, key_of_stored_write({}), std::nullopt});
+  } else if (phase_ == Phase::stopping) {
+    for (const auto& [origin, writer] : writers_) save({writer.newest, origin});
+    batch.tables.push_back({ports::Table::audit, key_of_stored_write({}), core::little_endian(0)});
+  }
   for (const auto origin : std::exchange(unsaved_, {})) {
     auto& writer = writers_.at(origin);
     writer.saved = writer.newest;
-    batch.tables.push_back({ports::Table::audit,
-                            core::Bytes{stored_write_prefix} + core::little_endian(origin.value),
+    batch.tables.push_back({ports::Table::audit, key_of_stored_write(origin),
                             core::little_endian(writer.saved.value)});
   }
 }

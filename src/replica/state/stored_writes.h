@@ -3,9 +3,11 @@
 // been replaced or purged since. A later write cannot have been deleted here, which is what lets a
 // removed host bring it back. See "Hosts that return" in stability/README.md.
 //
-// The answer may be too high, but must never be too low, even after a crash. Stored records are
-// found again at startup, so a stamp is saved only in the batch in which its record disappears.
+// The answer may be too high, which sends more writes to the rescue list, but must never be too
+// low. An orderly stop saves it exactly. After a crash, the stamps of the stored records are found
+// again, so a running node saves a stamp only in the batch in which its record disappears.
 
+#include <cstdint>
 #include <set>
 #include <vector>
 
@@ -22,8 +24,10 @@ class StoredWrites {
   static core::Result<std::vector<core::Stamp>> read(const ports::Snapshot& store);
   explicit StoredWrites(const std::vector<core::Stamp>& saved);
 
-  // The store held a record with this stamp when the process started.
-  void on_loaded(const core::Stamp& write);
+  // The records that the store held at startup have no later stamps than these.
+  void on_loaded(const core::IdMap<core::Hlc>& newest);
+  // The process is about to end. Saves all stamps with the open batch, and with any later one.
+  void on_stopping();
   // A change was added to the open batch.
   void on_change(const ports::Change& change);
   // A peer's record has replaced these writes, which may never have arrived here.
@@ -35,6 +39,12 @@ class StoredWrites {
   core::Hlc newest(core::NodeId origin) const;
 
  private:
+  enum class Phase : std::uint8_t {
+    recovering,  // The previous process did not save everything, so on_loaded() must add to it.
+    restored,    // It did, and the store still says so.
+    running,
+    stopping,
+  };
   struct Writer {
     core::Hlc newest;
     core::Hlc saved;
@@ -46,6 +56,7 @@ class StoredWrites {
 
   core::IdMap<Writer> writers_;
   std::set<core::NodeId> unsaved_;
+  Phase phase_ = Phase::recovering;
 };
 
 }

@@ -103,7 +103,7 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     const auto began = types::split_value(split, dead.value).generation.id.hlc;
     const bool is_unheard = !stability.is_current() &&
                             !history.was_received({written, stamp.origin}) &&
-                            !history.is_unseen({began, stamp.origin});
+                            !history.began_during_absence(began, stamp.origin);
     const bool is_late = written >= types::End::of(ttl.head).final_at;
     const auto value = share ? split.first_generation() : core::Stamp{};
     const bool is_withdrawn = value.origin && ttl.head.expiry_ms == types::end_if_withdrawn(value);

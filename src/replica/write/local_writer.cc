@@ -139,6 +139,9 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
   if (core::is_share(key) && former_deliveries_.contains(made) &&
       former_deliveries_.has_witness(made, history))
     return false;
+  // This node has amended an old value since it returned. The members refuse that without the
+  // value.
+  if (made.origin == storage_.options.id && made.hlc > stability_.horizon()) return true;
   const bool is_covered = history.covers(made.origin, made.hlc);
   if (!is_covered && history.was_received(made)) return false;
   return stability::is_unsent(made, is_covered, {stability_.acknowledged(), former_id_});
@@ -213,10 +216,8 @@ void LocalWriter::save_heard() {
 void LocalWriter::maintain_heard() {
   const auto now = clock_.instant();
   if (storage_.is_loaded() && !std::exchange(knows_stored_writers_, true)) {
-    for (const auto& [origin, hlc] : storage_.origins.all()) {
-      heard_.on_stored({hlc, origin});
-      records_.stored_writes().on_loaded({hlc, origin});
-    }
+    for (const auto& [origin, hlc] : storage_.origins.all()) heard_.on_stored({hlc, origin});
+    records_.stored_writes().on_loaded(storage_.origins.all());
   }
   if (now >= save_heard_at_ && storage_.lifecycle() != Lifecycle::stopping) save_heard();
   if (now < drop_dots_at_) return;

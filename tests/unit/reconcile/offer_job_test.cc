@@ -101,10 +101,9 @@ TEST_CASE_FIXTURE(Return,
   CHECK(answer({ttl}).leave == Indexes{0});
 }
 
-TEST_CASE_FIXTURE(Return,
-                  "an unseen element is requested with its TTL record, however old that is") {
+TEST_CASE_FIXTURE(Return, "an unseen element is requested with a member's TTL record") {
   const merkle::KeyHead ttl{core::encode_key_ttl(base, {{500}, {}}),
-                            {.stamp = seen, .expiry_ms = far_ms}};
+                            {.stamp = {{900}, {1}}, .expiry_ms = far_ms}};
   const merkle::KeyHead field{core::encode_element(base, core::Kind::field, "new"),
                               {.stamp = unseen}};
   CHECK(answer({ttl}).leave == Indexes{0});
