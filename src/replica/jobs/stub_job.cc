@@ -26,16 +26,16 @@ void StubJob::Cursor::rewind(core::Instant now) {
 
 void StubJob::end_turn() {
   storage_.records.dead().set_has_element_stubs(storage_.are_all_upgraded);
-  if (is_busy_) return;
-  take_candidates();
-  if (!is_needed() || must_wait()) return;
+  if (!is_busy_) take_candidates();
+  // A clock that is far ahead would drop live values.
+  if (!is_needed() || !clock_.is_trusted()) return;
+  if (storage_.are_all_upgraded) sweeper_.stub_up_to(element_bound().ms());
+  if (is_busy_ || must_wait()) return;
   strings_.rewind(clock_.instant());
   if (const auto up_to = string_bound(); strings_.has_work(up_to)) return list(strings_, up_to);
   if (!storage_.are_all_upgraded) return;
   elements_.rewind(clock_.instant());
-  const auto up_to = element_bound();
-  sweeper_.stub_up_to(up_to.ms());
-  if (elements_.has_work(up_to)) list(elements_, up_to);
+  if (const auto up_to = element_bound(); elements_.has_work(up_to)) list(elements_, up_to);
 }
 
 // A listing lacks the changes of the open batch, so candidates count from the next turn on.
@@ -54,8 +54,6 @@ bool StubJob::is_needed() const {
 
 bool StubJob::must_wait() const {
   if (storage_.lifecycle() != Lifecycle::serving || !storage_.is_loaded()) return true;
-  // A clock that is far ahead would drop live values.
-  if (!clock_.is_trusted()) return true;
   // Stubs take space, too, until the store has been compacted.
   if (storage_.is_disk_used_up(2)) return true;
   return storage_.outbox.is_congested(clock_.instant()) ||
@@ -138,10 +136,8 @@ void StubJob::stub(const core::Bytes& key, std::uint64_t expired_by_ms) {
 void StubJob::sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms) {
   const auto& stored = storage_.records.pinned(metadata_key);
   if (stored.presence != ports::Presence::found) return;
-  const auto entry = types::KeyMetadata::decode(stored.record.value);
-  // No sweep may have noticed the end yet.
-  const bool has_ended = types::is_over(entry.next_end_ms(), expired_by_ms);
-  if (has_ended || entry.needs_stubs(expired_by_ms))
+  // If no sweep has noticed the end yet, the one that ExpiryCounter starts will make the stubs.
+  if (types::KeyMetadata::decode(stored.record.value).needs_stubs(expired_by_ms))
     sweeper_.visit(core::base_of_derived(metadata_key));
 }
 
