@@ -80,6 +80,8 @@ enum class Guard : std::uint8_t {
   increment_copies_ttl,   // The first increment of a string or field copies its TTL into a record.
   expire_of_number,       // A new TTL of a string or field that is a number goes there, too.
   purged_share_ends,      // A reset share is not continued once a peer may have purged it.
+  merge_reinstates_ttl,   // A retired TTL record that meets a share with a gain is reinstated.
+  write_reinstates_ttl,   // So is one under which this node increments.
   // ---- stubs
   stub_has_ended,           // A stub is refused while its record would be live on this node.
   revived_stub_goes,        // A stub whose generation runs again is removed,

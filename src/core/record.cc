@@ -100,7 +100,8 @@ bool RecordHead::is_consistent() const {
     case reset:
       return !tombstone && expiry_ms == 0;
     case replacement:
-      return is_amended() && amended.origin == stamp.origin && tombstone && expiry_ms == 0;
+      if (is_retired()) return is_amended() && expiry_ms != 0;
+      return is_amended() && amended.origin == stamp.origin && expiry_ms == 0;
   }
   return false;
 }

@@ -24,14 +24,18 @@ namespace starling::core {
 
 // What the newest change of a record means. The numbers are stored, sent and hashed.
 enum class ChangeKind : std::uint8_t {
-  write = 0,        // A value or tombstone. In a TTL record: EXPIRE or PERSIST.
-  ttl_change = 1,   // EXPIRE or PERSIST has amended a string or field.
-  ttl_limit = 2,    // A max_ttl has shortened the TTL of a string (stability/ttl_limit.h).
-  ttl_copy = 3,     // A TTL record that repeats the TTL of a string or field for its increments.
-  creation = 4,     // A TTL record that was written because its key was created.
-  increment = 5,    // A counter share that adds to its number (types/share.h).
-  reset = 6,        // A counter share whose increments have all been replaced.
-  replacement = 7,  // A tombstone that completes a new collection (stability/replacement.h).
+  write = 0,       // A value or tombstone. In a TTL record: EXPIRE or PERSIST.
+  ttl_change = 1,  // EXPIRE or PERSIST has amended a string or field.
+  // Every node computes this amendment itself: a max_ttl has shortened the TTL of a string
+  // (stability/ttl_limit.h), or a retired TTL record is reinstated (types/generations.h).
+  ttl_limit = 2,
+  ttl_copy = 3,   // A TTL record that repeats the TTL of a string or field for its increments.
+  creation = 4,   // A TTL record that was written because its key was created.
+  increment = 5,  // A counter share that adds to its number (types/share.h).
+  reset = 6,      // A counter share whose increments have all been replaced.
+  // A tombstone that completes a new collection (stability/replacement.h), or a TTL record that is
+  // retired because its string or field value was replaced (types/generations.h).
+  replacement = 7,
 };
 
 struct RecordHead {
@@ -52,6 +56,7 @@ struct RecordHead {
 
   constexpr bool is_amended() const { return amended.hlc != Hlc{}; }
   constexpr bool is_reset() const { return kind == ChangeKind::reset; }
+  constexpr bool is_retired() const { return kind == ChangeKind::replacement && !tombstone; }
   // The stamp of the newest change, be it the write or an amendment. It decides the cut.
   // It has no origin if `kind` is ttl_limit, because every node computes that amendment itself.
   constexpr const Stamp& made() const { return is_amended() ? amended : stamp; }
@@ -67,7 +72,7 @@ struct RecordHead {
   constexpr bool is_expired(std::uint64_t at_ms) const {
     return is_reset() || (expiry_ms != 0 && expiry_ms <= at_ms);
   }
-  constexpr bool is_dead_when_made() const { return tombstone || is_reset(); }
+  constexpr bool is_dead_when_made() const { return tombstone || is_reset() || is_retired(); }
   constexpr bool is_live(std::uint64_t at_ms) const { return !tombstone && !is_expired(at_ms); }
 };
 
@@ -89,7 +94,9 @@ struct Record {
 
 // The record may be purged once the horizon is at or above this reading: the later one of made()
 // and the expiry. None for a value without expiry, which stays until it is overwritten.
+// A retired TTL record does not wait for its expiry.
 constexpr std::optional<Hlc> purgeable_from(const RecordHead& head) {
+  if (head.is_retired()) return head.made().hlc;
   if (!head.tombstone && !head.is_reset() && head.expiry_ms == 0) return std::nullopt;
   // An expiry beyond the largest HLC time is never reached.
   return std::max(head.made().hlc, Hlc::from_ms(std::min(head.expiry_ms, Hlc::ms_max)));

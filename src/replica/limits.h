@@ -25,6 +25,9 @@ inline constexpr std::size_t run_gaps_max = 1000;
 inline constexpr std::uint64_t rollbacks_logged_max = 100;
 
 // ---- elements ---------------------------------------------------------------------------------
+// A replacement retires the TTL records among this many of the newest rows. Looking beyond that of
+// the replaced value finds those that were in transit when another host replaced theirs.
+inline constexpr std::size_t retire_rows_max = 16;
 // A replacement itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // An element gets a mark (types/README.md) if this many dead shares precede its live ones.

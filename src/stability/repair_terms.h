@@ -15,6 +15,7 @@ struct RepairTerms {
   bool is_peer_current = false;
   // That of the roster in force, which both sides share. Null: no member was ever removed.
   const MembershipHistory* history = nullptr;
+  bool are_all_upgraded = false;  // Every member runs 0.5 or later.
 
   bool is_of_absent(const core::Stamp& write) const {
     return history != nullptr && history->is_of_absent(write);

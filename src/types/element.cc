@@ -140,14 +140,17 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
   return core::unescape(key.escaped).substr(0, short_name_bytes_max);
 }
 
-bool is_possible_at(core::BytesView key, core::ChangeKind kind) {
+bool is_possible_at(core::BytesView key, const core::RecordHead& head) {
   using enum core::ChangeKind;
+  if (head.is_retired()) return core::is_ttl_record(key);
+  const auto kind = head.kind;
   if (!core::is_element(key)) {
     return kind == write || kind == ttl_change || kind == ttl_limit || kind == replacement;
   }
   const auto element = core::split_element(key);
   if (element.is_share) return kind == increment || kind == reset;
-  if (element.is_ttl) return kind == write || kind == ttl_copy || kind == creation;
+  if (element.is_ttl)
+    return kind == write || kind == ttl_copy || kind == ttl_limit || kind == creation;
   return kind == write || (kind == ttl_change && element.kind != Kind::entry);
 }
 

@@ -70,7 +70,7 @@ ElementValue split_value(const core::ElementKey& key, core::BytesView value);
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 
 // Whether a record of this kind can exist at this encoded key.
-bool is_possible_at(core::BytesView key, core::ChangeKind kind);
+bool is_possible_at(core::BytesView key, const core::RecordHead& head);
 // Whether this is a valid element, share or TTL record. The record must not be bare.
 // False for a stub, because that has no payload to use.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
@@ -105,9 +105,10 @@ struct Row {
   core::Stamp stamp;
   std::uint64_t expiry_ms = 0;
   bool is_reset = false;
+  bool is_retired = false;
 
   static Row of(core::BytesView key, core::BytesView value, const core::RecordHead& head) {
-    return {key, value, head.stamp, head.expiry_ms, head.is_reset()};
+    return {key, value, head.stamp, head.expiry_ms, head.is_reset(), head.is_retired()};
   }
 };
 

@@ -9,7 +9,9 @@ namespace starling::types {
 
 End End::of(const core::RecordHead& head) {
   if (head.expiry_ms == 0) return {};
-  return {head.expiry_ms, *core::purgeable_from(head)};
+  // A retired record is purged early, but that does not end its generation.
+  const auto end = core::Hlc::from_ms(std::min(head.expiry_ms, core::Hlc::ms_max));
+  return {head.expiry_ms, std::max(head.made().hlc, end)};
 }
 
 void prefer(std::optional<Candidate>& chosen, const Candidate& other) {
@@ -36,6 +38,11 @@ core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp&
   auto head = ttl_record(value.expiry_ms, command);
   head.amend(core::ChangeKind::ttl_copy, now);
   return head;
+}
+
+core::RecordHead reinstated(core::RecordHead retired) {
+  retired.amend(core::ChangeKind::ttl_limit, {.hlc = {retired.made().hlc.value + 1}, .origin = {}});
+  return retired;
 }
 
 bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete) {

@@ -61,6 +61,15 @@ core::RecordHead ttl_record(std::uint64_t end_ms, const core::Stamp& now);
 // TTL does: it has the stamp of the last change of `value`, and is amended now.
 core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp& now);
 
+// Once a string or field value is replaced, its TTL record matters only to increments that the
+// replacement had not seen. The replacing node therefore retires it. A retired record keeps its TTL
+// and its place in the merge order, but counts as dead and is purged like a tombstone.
+//
+// No node holds a retired record together with a share that has a gain in its generation: it stores
+// this version instead, which lasts until its expiry. The horizon is settled, so every member has
+// those shares before the purge. All nodes compute the same version, and need not be able to write.
+core::RecordHead reinstated(core::RecordHead retired);
+
 // For a record stamped below our horizon whose version we do not hold. Its rumour can still be
 // accepted if it cannot resurrect data and was made after `complete`. In that case it is not a late
 // copy of a purged record, and its writer knew about everything that we have purged.

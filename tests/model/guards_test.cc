@@ -38,7 +38,7 @@ const std::set<Guard> not_told{
     Guard::longest_generation, Guard::new_generation, Guard::reuse_removes_ttl,
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,
     Guard::late_writes_journaled, Guard::no_late_rumours, Guard::increment_copies_ttl,
-    Guard::expire_of_number,
+    Guard::expire_of_number, Guard::merge_reinstates_ttl, Guard::write_reinstates_ttl,
     // returns_test.cc has these.
     Guard::purged_persist, Guard::unseen_keeps_ttl, Guard::unseen_element_ends,
     // stubs_test.cc has these.

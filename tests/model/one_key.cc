@@ -31,6 +31,20 @@ Commands bits_of(core::BytesView key, const core::Record& record) {
                         : bits_of(payload);
 }
 
+bool has_gain_under_retired_ttl(const Host& host) {
+  const auto& records = host.store.records;
+  return std::ranges::any_of(records, [&](const auto& one) {
+    const auto& [key, record] = one;
+    if (!core::is_share(key) || record.head.is_reset()) return false;
+    const auto share = core::split_element(key);
+    const auto id = share.first_generation();
+    const auto ttl =
+        records.find(share.kind == core::Kind::field ? core::encode_field_ttl(share.element, id)
+                                                     : core::encode_key_ttl(share.base, id));
+    return ttl != records.end() && ttl->second.head.is_retired();
+  });
+}
+
 View view_of(Item item, Collection& key, Transaction& transaction) {
   const auto state = key.state();
   View view{0, state.expiry_ms};
@@ -190,6 +204,7 @@ class World {
       rumours_.push_back({record, log_.size(), record.record.head.made()});
       rumours_.back().has_reached[step.host] = true;
     }
+    require(!has_gain_under_retired_ttl(host), "the TTL of an increment is about to be purged");
     const auto after = read(host, item);
     made.told_ms = after.end_ms;
     require(step.act > Act::set || (after.writes & bit) != 0, "a host does not read its own write");

@@ -30,6 +30,7 @@ void Host::restart() {
   options.window = window;
   process_ = std::make_unique<testing::BareReplica>(store, store.tree(horizon_), options, now_);
   replica().storage.stability.set_membership_history(roster.membership_history());
+  replica().storage.are_all_upgraded = true;
   replica().begin_serving();
   on_complete(complete_);
   move_horizon(horizon_);

@@ -119,6 +119,27 @@ TEST_CASE("a number that gets its TTL before it is sent reaches no peer without 
   }
 }
 
+TEST_CASE("an increment keeps its TTL in whatever order it meets the retirement of that TTL") {
+  // The rumours are the value, its amendment, its TTL record, the increment, the retired record,
+  // and the new value. The third host hears some of them first.
+  for (const auto item : {number, field}) {
+    for (std::uint64_t first = 0; first < 64; ++first) {
+      keeps_laws({item}, {{set},
+                          {hear, 1, 0, all_rumours},
+                          {expire, 0, 9},
+                          {add, 1, 0, all_rumours},
+                          {set},
+                          {hear, 2, 0, first},
+                          {acknowledge},
+                          {tick},
+                          {acknowledge},
+                          {learn, 0},
+                          {learn, 1},
+                          {learn, 2}});
+    }
+  }
+}
+
 TEST_CASE("without any one of the rules for TTLs, a law is broken" *
           doctest::test_suite("mutants")) {
   using core::Guard;
@@ -128,6 +149,9 @@ TEST_CASE("without any one of the rules for TTLs, a law is broken" *
     Item item;
     Steps steps;
   };
+  // The second host has the retired TTL record, but not the delete.
+  const Steps increment_after_retirement{
+      {set}, {hear, 1, 0, all}, {expire, 0, 4}, {erase}, {add, 1, 0, 0b1111}};
   const Story stories[]{
       {Guard::longest_generation,
        hash,
@@ -173,6 +197,10 @@ TEST_CASE("without any one of the rules for TTLs, a law is broken" *
       {Guard::increment_copies_ttl, field, {{set, 0, 1}, {erase, 1, 0, all}, {add}}},
       {Guard::expire_of_number, number, {{set}, {add, 1, 0, all}, {expire, 0, 1}, {erase}}},
       {Guard::expire_of_number, field, {{set}, {add, 1, 0, all}, {expire, 0, 1}, {erase}}},
+      {Guard::merge_reinstates_ttl, number, {{set, 0, 4}, {add, 1, 0, all}, {erase, 0, 0, 2}}},
+      {Guard::merge_reinstates_ttl, field, {{set, 0, 4}, {add, 1, 0, all}, {erase, 0, 0, 2}}},
+      {Guard::write_reinstates_ttl, number, increment_after_retirement},
+      {Guard::write_reinstates_ttl, field, increment_after_retirement},
   };
   for (const auto& [rule, item, steps] : stories) {
     CAPTURE(static_cast<int>(rule));

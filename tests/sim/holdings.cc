@@ -11,6 +11,7 @@
 #include "sim/checkers.h"
 #include "support/writes.h"
 #include "types/element.h"
+#include "types/generations.h"
 
 namespace starling::sim {
 namespace {
@@ -117,7 +118,7 @@ bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::
   const auto has_ended = [&](const core::Stamp& id, core::BytesView value, core::BytesView ttl) {
     const bool has_value = head_at(value).stamp == id && id >= head_at(split.base).stamp;
     const auto head = head_at(has_value ? value : ttl);
-    return head.expiry_ms != 0 && has_passed(horizon, head);
+    return types::End::of(head).is_final(horizon);
   };
   if (has_ended(version.generation, split.base,
                 core::encode_key_ttl(split.base, version.generation)))

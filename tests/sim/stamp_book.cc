@@ -27,6 +27,8 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
     // Neither is issued. TypeBook checks that such a tombstone has a reason.
     if (!change.is_ours && change.before == head) continue;
     if (core::is_element(change.key)) {
+      // Every node computes a reinstated TTL record itself, and its amendment has no origin.
+      if (head.kind == core::ChangeKind::ttl_limit) continue;
       if (!head.tombstone) elements_.insert({head.stamp, change.key});
       if (head.tombstone && elements_.contains({head.stamp, change.key})) continue;
     }

@@ -139,7 +139,8 @@ void Sessions::update_local_state(bool is_ready) {
       .tombstones_on_full_disk = tombstones_on_full_disk(storage_),
       .late_purges = tracker_.late_purges(),
       .must_compare_all = early_purge_.is_comparing(),
-      .history = &stability.membership_history()};
+      .history = &stability.membership_history(),
+      .are_all_upgraded = storage_.are_all_upgraded};
   const auto& before = reconcile_.local_state();
   if (local_state == before) return;
   if (local_state.is_current) {

@@ -27,13 +27,15 @@ struct LocalState {
   // cannot store, to find every record that one of its tombstones ends.
   bool must_compare_all = false;
   const stability::MembershipHistory* history = nullptr;  // See RepairTerms.
+  bool are_all_upgraded = false;
 
   bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
   stability::RepairTerms terms_with(bool is_peer_current) const {
     return {.horizon = horizon,
             .are_we_current = is_current,
             .is_peer_current = is_peer_current,
-            .history = history};
+            .history = history,
+            .are_all_upgraded = are_all_upgraded};
   }
   friend bool operator==(const LocalState&, const LocalState&) = default;
 };

@@ -91,12 +91,15 @@ void OfferJob::decide_on_ttl_records() {
       // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
       // They may also come in another offer, or from above the horizon.
       const bool may_have_unseen = has_unseen || terms_.is_of_absent(head.stamp);
-      const bool is_needed = may_have_unseen && head.expiry_ms > terms_.horizon.ms();
+      // Increments need that of their string or field, which the members may have retired.
+      const auto generation = core::split_element(key).first_generation();
+      const bool may_be_purged = generation.origin && terms_.are_all_upgraded;
+      const bool is_running = !head.is_retired() && head.expiry_ms > terms_.horizon.ms();
+      const bool is_needed = is_running && (may_have_unseen || may_be_purged);
       if (is_needed && decisions_[place] == Decision::leave) decisions_[place] = Decision::send;
       if (decisions_[place] != Decision::send) continue;
       // The members cannot have changed the TTL of a generation that began while its host was away.
-      const auto began = core::split_element(key).first_generation().hlc;
-      if (!terms_.history->began_during_absence(began, head.stamp.origin))
+      if (!terms_.history->began_during_absence(generation.hlc, head.stamp.origin))
         doubtful_ttls_.emplace(key, place);
     }
     if (doubtful_ttls_.size() > doubtful_before)
@@ -172,6 +175,11 @@ void OfferJob::on_element(core::BytesView key, const core::Record& ours) {
       decisions_[ttl.mapped()] = Decision::leave;
   };
   const auto element = core::split_element(key);
+  // The returning host may have just pushed this increment, so it proves nothing.
+  const auto& stamp = ours.head.stamp;
+  const bool is_late =
+      stamp.hlc > terms_.horizon && !terms_.history->covers(stamp.origin, stamp.hlc);
+  if (is_late && element.is_share && element.first_generation().origin) return;
   refuse(core::encode_key_ttl(element.base, *generation));
   if (element.is_share && element.kind == core::Kind::field)
     refuse(core::encode_field_ttl(element.element, element.first_generation()));

@@ -55,6 +55,7 @@ RangeCache::Rows rows_of(const ports::Listing& listing, const RangeCache::Change
 CachedRow::CachedRow(core::BytesView key, const core::Record& record)
     : key_bytes_{static_cast<std::uint32_t>(key.size())},
       is_reset_{record.head.is_reset()},
+      is_retired_{record.head.is_retired()},
       stamp_{record.head.stamp},
       expiry_ms_{record.head.expiry_ms} {
   bytes_.reserve(key.size() + record.value.size());

@@ -30,7 +30,8 @@ class CachedRow {
 
   core::BytesView key() const { return core::BytesView{bytes_}.substr(0, key_bytes_); }
   types::Row row() const {
-    return {key(), core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_, is_reset_};
+    return {key(),      core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_, is_reset_,
+            is_retired_};
   }
   std::size_t memory() const { return sizeof *this + bytes_.capacity(); }
 
@@ -38,6 +39,7 @@ class CachedRow {
   core::Bytes bytes_;  // The key, then the value.
   std::uint32_t key_bytes_;
   bool is_reset_;
+  bool is_retired_;
   core::Stamp stamp_;
   std::uint64_t expiry_ms_;
 };

@@ -21,6 +21,7 @@ constexpr std::uint64_t wait_ms_max = 1000;
 
 // Members and shares expire only with their generation, whose TTL record is reported.
 bool has_ttl(core::BytesView key, const core::RecordHead& head) {
+  if (head.is_retired()) return false;  // Nothing ends with it.
   if (head.expiry_ms == 0 || !core::is_element(key)) return head.expiry_ms != 0;
   const auto element = core::split_element(key);
   return element.is_ttl || (element.kind == core::Kind::field && !element.is_share);

@@ -160,7 +160,7 @@ PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult
 bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
-  if (!types::is_possible_at(key, head.kind)) return false;
+  if (!types::is_possible_at(key, head)) return false;
   if (record.is_bare) return true;
   if (types::is_stub(key, record))
     return !core::is_element(key) || types::has_valid_prefix(core::split_element(key), record);
@@ -399,6 +399,9 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
     ++work.merged.refused;
     return transaction.drop();
   }
+  if (record.head.is_retired() && core::holds(core::Guard::merge_reinstates_ttl) &&
+      collection.has_gain_under(key))
+    record.head = types::reinstated(record.head);
   const bool is_found = stored->presence == ports::Presence::found;
   const auto& ours = stored->record;
   // An older version of a share may still be the newest one of some cut.
@@ -439,6 +442,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   if (withdrawn && !collection.is_hidden(split, ours))
     collection.journal_withdrawn(key, *std::move(withdrawn), record.head);
   const auto waiting = collection.entry().stream.waiting;
+  auto reinstated = wins ? collection.reinstate_ttl_of(key, record.head) : std::nullopt;
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
   const bool must_wait = collection.entry().stream.waiting > waiting;
@@ -451,6 +455,8 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const auto gained_before = work.gained;
   const bool is_stored = split.is_share ? wins && take_share(work, key, std::move(record))
                                         : merge_record(work, std::move(incoming), is_no_conflict);
+  if (is_stored && reinstated)
+    storage_.records.merge_in(reinstated->key, std::move(reinstated->record));
   if (is_refetched) work.gained = gained_before;  // This node had dropped it, and not lost it.
   // An entry for the whole gain would overlap with one for the rest.
   if (is_stored && divided) storage_.records.drop_journaled(key, *divided);

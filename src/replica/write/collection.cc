@@ -509,6 +509,8 @@ bool Collection::write_element(core::BytesView element, core::Record record, cor
   return change_element(element, no_generation, [&](const Reading&) {
     if (entry_.has_shares && entry_.has_element_shares && !keeps_increments_)
       reset_shares_of(element);
+    if (entry_.has_element_shares && core::split_element(element, key_.size()).kind == Kind::field)
+      retire_ttl_records(types::range_of_element(element));
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
   });
@@ -737,6 +739,12 @@ void Collection::add_to_share(Type type, core::BytesView name, types::Amount amo
   if (type == Type::hash) begin = field_generation_to_write(begin);
   const auto self = storage_.options.id;
   auto key = core::encode_share(begin, generation, self, entry_.own_series);
+  // A replacement of the value may be in transit. Peers may be about to purge the record, so they
+  // need a newer version than the one that they would compute.
+  if (const auto ttl = retired_ttl_of(core::split_element(key, key_.size()));
+      ttl && core::holds(core::Guard::write_reinstates_ttl)) {
+    amend_ttl_record(ttl->key, ttl->record.head, core::ChangeKind::ttl_copy);
+  }
   const auto* const stored = hold_own_share(key, generation);
   const auto first = core::split_element(key, key_.size()).first_generation().hlc;
   const auto made = stored != nullptr ? stored->record.head.made().hlc : core::Hlc{};
@@ -791,6 +799,8 @@ void Collection::replace(core::Record base) {
   if (keeps_increments_ && entry_.has_shares) return write_beside_increments(base);
   const bool needs_sweep = entry_.sweep.is_clearing() || has_many_shares();
   needs_sweep ? transaction_.answer_after_sweep(key_) : reset_shares(range_of_shares());
+  if (entry_.has_string)
+    retire_ttl_records(core::range_beginning(core::begin_of_elements(key_, Kind::ttl)));
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
     base.context.push_back({std::min(hlc, writer_.heard().up_to(origin)), origin});

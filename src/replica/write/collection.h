@@ -177,6 +177,12 @@ class Collection {
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with
   // the same stamp. That still beats older versions, but loses to the element itself.
   void replace_by_tombstone(core::BytesView key);
+  // These two uphold the rule of types::reinstated(). The first says whether a share has a gain in
+  // the generation of this TTL record, even if that has ended.
+  bool has_gain_under(core::BytesView ttl_place);
+  // Stages and returns the TTL record that the caller must store along with this share, if any.
+  std::optional<ports::KeyedRecord> reinstate_ttl_of(core::BytesView key,
+                                                     const core::RecordHead& head);
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
@@ -262,6 +268,9 @@ class Collection {
   core::Bytes field_generation_to_write(core::BytesView field);
   bool awaits_value(const core::Stamp& generation, const core::Stamp& known) const;
   core::Hlc last_change_of(core::BytesView place);
+  void retire_ttl_records(const core::Range& range);
+  std::optional<ports::KeyedRecord> retired_ttl_of(const core::ElementKey& share);
+  void amend_ttl_record(core::BytesView place, core::RecordHead head, core::ChangeKind kind);
   void copy_ttl(core::BytesView place, const core::RecordHead& value);
   void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
   void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,

@@ -5,6 +5,7 @@
 
 #include "core/guards.h"
 #include "core/siblings.h"
+#include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
 
@@ -441,6 +442,78 @@ bool Collection::has_data_under(core::BytesView ttl_place) {
       [&](const types::Part&) { return has_gain = true; },
       [](const auto&, const auto&) { return true; });
   return has_gain;
+}
+
+// ---- retired TTL records: see types::reinstated() -----------------------------------------------
+
+bool Collection::has_gain_under(core::BytesView ttl_place) {
+  if (!entry_.has_shares) return false;
+  const auto ttl = core::split_element(ttl_place);
+  const auto id = ttl.first_generation();
+  const auto element = ttl.kind == core::Kind::ttl
+                           ? core::encode_element(key_, core::Kind::number, {})
+                           : core::Bytes{ttl.element};
+  const core::Range shares{core::encode_field_ttl(element, {id.hlc, {}}),
+                           core::encode_field_ttl(element, {{id.hlc.value + 1}, {}})};
+  bool has_gain = false;
+  transaction_.each(shares, core::Direction::forwards, 0, [&](const types::Row& row) {
+    const auto key = core::split_element(row.key, key_.size());
+    has_gain = key.is_share && !row.is_reset && key.first_generation() == id;
+    return !has_gain;
+  });
+  return has_gain;
+}
+
+// This call replaces the string or field whose TTL records lie in `range`.
+void Collection::retire_ttl_records(const core::Range& range) {
+  // Release 0.4 rejects retired records.
+  if (!entry_.has_ttl_records || !storage_.are_all_upgraded) return;
+  // Under a max_ttl they age without waiting for other members, so shares could miss them.
+  if (storage_.max_ttl.find(key_) != nullptr) return;
+  std::vector<core::Bytes> places;
+  std::size_t rows = 0;
+  transaction_.each(range, core::Direction::backwards, 0, [&](const types::Row& row) {
+    const auto key = core::split_element(row.key, key_.size());
+    // Other generations are those of collections and plain counters, which may be used again.
+    const bool is_of_value = key.is_ttl && key.first_generation().origin;
+    if (is_of_value && !row.is_retired && row.expiry_ms > now_ms_) places.emplace_back(row.key);
+    return ++rows < limits::retire_rows_max;
+  });
+  for (const auto& place : places) {
+    const auto head = head_at(place);
+    // A record from the future cannot be amended, and must not make the call fail.
+    if (!head || clock_.is_future(head->made().hlc) || has_gain_under(place)) continue;
+    amend_ttl_record(place, *head, core::ChangeKind::replacement);
+  }
+}
+
+void Collection::amend_ttl_record(core::BytesView place, core::RecordHead head,
+                                  core::ChangeKind kind) {
+  head.amend(kind, transaction_.stamp_above(head.made().hlc));
+  transaction_.write_stamped(place, {head});
+}
+
+std::optional<ports::KeyedRecord> Collection::retired_ttl_of(const core::ElementKey& share) {
+  const auto id = share.first_generation();
+  if (!entry_.has_ttl_records || !id.origin || share.kind == core::Kind::scored)
+    return std::nullopt;
+  auto place = share.kind == core::Kind::number ? core::encode_key_ttl(key_, id)
+                                                : core::encode_field_ttl(share.element, id);
+  const auto head = head_at(place);
+  if (!head || !head->is_retired()) return std::nullopt;
+  return ports::KeyedRecord{std::move(place), {*head}};
+}
+
+std::optional<ports::KeyedRecord> Collection::reinstate_ttl_of(core::BytesView key,
+                                                               const core::RecordHead& head) {
+  const auto share = core::split_element(key, key_.size());
+  if (!share.is_share || head.is_reset() || !core::holds(Guard::merge_reinstates_ttl))
+    return std::nullopt;
+  auto ttl = retired_ttl_of(share);
+  if (!ttl) return std::nullopt;
+  ttl->record.head = types::reinstated(ttl->record.head);
+  stage(ttl->key, ttl->record);
+  return ttl;
 }
 
 }

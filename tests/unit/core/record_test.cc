@@ -118,6 +118,8 @@ TEST_CASE("a head decodes only with the kinds that its other fields allow") {
   CHECK(kinds_of({.expiry_ms = 9}) == std::vector{write, creation, increment});
   CHECK(kinds_of({.amended = by_peer}) == std::vector{ttl_change, ttl_copy, increment, reset});
   CHECK(kinds_of({.expiry_ms = 9, .amended = by_nobody}) == std::vector{ttl_limit});
+  CHECK(kinds_of({.expiry_ms = 9, .amended = by_peer}) ==
+        std::vector{ttl_change, ttl_copy, increment, replacement});
   CHECK(kinds_of({.amended = by_nobody}).empty());
   CHECK(kinds_of({.tombstone = true}) == std::vector{write, creation});
   CHECK(kinds_of({.tombstone = true, .amended = by_writer}) == std::vector{ttl_copy, replacement});

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "core/key.h"
+#include "replica/state/dead_records.h"
 #include "unit/node/fake_pair.h"
 
 namespace starling::node::unsent_values_test {
@@ -59,6 +60,16 @@ struct Hosts : testing::FakePair {
       records.collection(key).amend_field("f", end_ms);
     });
     carry();
+  }
+
+  // Each number is sent before it gets its TTL.
+  void set_and_expire_late(int rounds) {
+    for (int round = 0; round < rounds; ++round) {
+      set(round);
+      pass(500ms);
+      expire();
+      pass(500ms);
+    }
   }
 
   // Other writes of `a`, each of about a hundred bytes.
@@ -181,6 +192,69 @@ TEST_CASE("a number gets a TTL record if an increment could miss its TTL") {
   }
   hosts.expire();
   CHECK(ttl_records_of(hosts.a) == 1);
+}
+
+TEST_CASE("the TTL records of replaced numbers are purged like tombstones") {
+  for (const auto type : {Type::string, Type::hash}) {
+    Hosts hosts{type};
+    hosts.set_and_expire_late(100);
+    hosts.pass(3min);
+    for (auto* const host : {&hosts.a, &hosts.b}) {
+      CHECK(ttl_records_of(*host) == 1);
+      CHECK(hosts.record_on(*host).head.expiry_ms != 0);
+      CHECK(host->node.status(host->now).dead_bytes == 0);
+      CHECK(host->node.status(host->now).counters.lost_below_horizon == 0);
+    }
+  }
+}
+
+TEST_CASE("while a member is off, those records count as dead heads, also after a restart") {
+  for (const auto type : {Type::string, Type::hash}) {
+    Hosts hosts{type};
+    hosts.partition();
+    hosts.set_and_expire_late(1);
+    for (int round = 0; round < 100; ++round) {
+      hosts.set(round);
+      hosts.pass(1s);
+      hosts.expire();
+    }
+    const auto bytes = 99 * core::footprint(key, 0);
+    CHECK(ttl_records_of(hosts.a) >= 100);
+    CHECK(hosts.a.node.status(hosts.a.now).dead_bytes >= bytes);
+    CHECK(replica::DeadRecords{hosts.a.store.tree({})}.heads().total() >= bytes);
+
+    hosts.link();
+    hosts.pass(4min);
+    CHECK(ttl_records_of(hosts.a) == 1);
+    CHECK(ttl_records_of(hosts.b) == 1);
+  }
+}
+
+TEST_CASE("an increment that a replacement has not seen keeps the old TTL record") {
+  for (const auto type : {Type::string, Type::hash}) {
+    Hosts hosts{type};
+    hosts.set_and_expire_late(1);
+    hosts.partition();
+    change(hosts.b, [&](RecordAccess& records) {
+      const auto one = types::Decimal::from_integer(1);
+      auto& number = records.collection(key);
+      type == Type::string ? number.add(one) : number.add_to_field("f", one);
+    });
+    hosts.set(5);
+    hosts.pass(1min);
+    hosts.link();
+    hosts.pass(4min);
+    for (auto* const host : {&hosts.a, &hosts.b}) {
+      CHECK(ttl_records_of(*host) == 1);
+      CHECK(host->node.status(host->now).counters.lost_below_horizon == 0);
+      CHECK(host->node.status(host->now).counters.same_stamp_conflicts == 0);
+    }
+
+    // Now the replacement has seen the increment.
+    hosts.set(6);
+    hosts.pass(3min);
+    CHECK(ttl_records_of(hosts.b) == 0);
+  }
 }
 
 }

@@ -66,6 +66,7 @@ struct Return {
   OfferReply answer(std::vector<merkle::KeyHead> heads) {
     auto terms = above_all;
     terms.history = &history;
+    terms.are_all_upgraded = true;
     OfferJob job{ours.index(), {.heads = std::move(heads)}, terms};
     testing::serve(job, ours.side, noon);
     return job.take_reply();
@@ -80,6 +81,14 @@ TEST_CASE("a record that no member has seen is requested, and one that they have
   CHECK(reply.leave == Indexes{0});
   CHECK(reply.requested == Indexes{1});
   CHECK(Return{stability::RemovalReason::forgotten}.answer(heads).leave == Indexes{0, 1});
+}
+
+TEST_CASE_FIXTURE(Return, "the TTL record of a string is requested, as we may have retired ours") {
+  const auto place = core::encode_key_ttl(base, seen);
+  core::RecordHead head{.stamp = seen, .expiry_ms = far_ms};
+  CHECK(answer({{place, head}}).requested == Indexes{0});
+  head.amend(core::ChangeKind::replacement, {{950}, absent});
+  CHECK(answer({{place, head}}).leave == Indexes{0});
 }
 
 TEST_CASE_FIXTURE(Return, "an offline PERSIST does not bring back a value that the members lack") {
