@@ -166,7 +166,7 @@ constexpr std::array table{
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_full_bytes);
             }},
-    // Hidden. Below this much free space, repair accepts only deletes and small backlogs.
+    // Hidden. Below this much free space, the disk counts as low on space.
     Setting{"", "disk_tight", Shape::text, "auto", "auto, or a size from 1MiB, such as \"128MiB\"",
             "",
             [](const Written& value, Settings& to) {

@@ -412,7 +412,7 @@ void Node::on(DiskMeasured&& event) {
           core::Notice{core::Severity::info, "disk", used + "all data is accepted again"});
     case replica::DiskWatch::State::tight:
       return out_.at_once(core::Notice{core::Severity::warning, "disk",
-                                       used + "repair fetches only deletes until space is freed"});
+                                       used + "repair fetches only the records that fit"});
     case replica::DiskWatch::State::full:
       return out_.at_once(core::Notice{
           core::Severity::alarm, "disk",

@@ -42,6 +42,8 @@ class Reconcile {
   // Sets the conditions under which roots are compared and records may move. Every change ends the
   // open repairs, except one of `is_ready`: they wait for the next root.
   void set_local_state(const LocalState& local_state, core::Instant now, Effects& effects);
+  // This part of the state changes with every write, and ends no repair.
+  void set_space_for_backlog(std::uint64_t bytes) { local_state_.space_for_backlog = bytes; }
   const LocalState& local_state() const { return local_state_; }
   // The first cut that will contain all that has been written so far. Set it before each message
   // and each answer.

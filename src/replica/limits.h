@@ -171,16 +171,14 @@ inline constexpr std::size_t merge_slice_records = 128;
 // compact and to delete. That reserve is capped at this percentage of the disk, and at this size.
 inline constexpr std::uint64_t disk_full_percent = 8;
 inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
-// When the free space is below both twice the reserve and this percentage, repair leaves it to
-// applications.
+// A disk is low on space when the free space is below both twice the reserve and this percentage.
 inline constexpr std::uint64_t disk_tight_percent = 15;
-// A full disk with this many tombstones waits for their purge, rather than for more deletes.
-inline constexpr std::uint64_t many_tombstones = 512;
-// A stored head takes about this much. The purge of a tombstone frees more: its key and index
-// entry.
-inline constexpr std::uint64_t record_disk_bytes_least = 64;
-// Repairs may borrow the free space divided by this number. Purging needs the rest.
-inline constexpr std::uint64_t borrowed_share = 8;
+// Once only the margin for clients is left, repairs may use the free space above the reserve
+// divided by this number. Small records take up to five times the bytes that are counted for them.
+inline constexpr std::uint64_t margin_share = 8;
+// Between two compactions, smaller values may use the free space divided by this number. Purging
+// needs the rest.
+inline constexpr std::uint64_t smaller_values_share = 8;
 
 // ---- clients ----------------------------------------------------------------------------------
 // A call is large if its elements take more memory than this. The caches then shrink to make room.

@@ -628,8 +628,7 @@ constexpr Metric rows[] = {
     gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
           status<&Status::is_disk_full>),
     gauge("disk_low", Unit::flag,
-          "1 while the node accepts only deletes and small backlogs from repair, because the disk "
-          "is nearly full.",
+          "1 while the disk is nearly full, so that repair fetches only the records that fit.",
           status<&Status::is_disk_tight>),
     gauge("store_files_in_quarantine", Unit::count, "Damaged store files that were quarantined.",
           daemon<&Daemon::files_in_quarantine>),

@@ -556,7 +556,7 @@ std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_di
     return HealthFinding{"disk", Level::failure, text + ": writes are refused" + path, fix};
   if (status.is_disk_tight)
     return HealthFinding{"disk", Level::warning,
-                         text + ": repair is limited to deletes and small backlogs" + path, fix};
+                         text + ": repair fetches only the records that fit" + path, fix};
   return HealthFinding{"disk", Level::ok, text};
 }
 

@@ -87,9 +87,9 @@ struct SmallDisks {
       fleet.host(host).set_room(4 * small_disk_bytes);
     }
   }
-  void check_recovery() {
+  void check_recovery(core::Duration within = 3min) {
     const auto is_short = [](Host& host) { return host.node().disk().is_tight(); };
-    CHECK(fleet.run_until([&] { return fleet.count(is_short) == 0 && fleet.is_equal(); }, 3min));
+    CHECK(fleet.run_until([&] { return fleet.count(is_short) == 0 && fleet.is_equal(); }, within));
     for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
     for (std::size_t host = 0; host < fleet.size(); ++host) {
       CAPTURE(host);
@@ -120,7 +120,8 @@ TEST_CASE("equal disks that have filled while a member was off recover when it r
     disks.write_live(0, 100);
     disks.fill(1, 1, garbage);
     disks.fleet.start(2);
-    disks.check_recovery();
+    // Host 2 stops above its reserve, so the others may have to remove it for their purge.
+    disks.check_recovery(30min);
   }
 }
 
@@ -178,6 +179,54 @@ TEST_CASE("with more space, a full office passes on the writes and deletes of it
   disks.fleet.start(3);
   disks.enlarge_disks();
   disks.check_recovery();
+}
+
+// Host 1 is off while `write` runs, and then returns with this much free space.
+void miss_writes(SmallDisks& disks, std::uint64_t free_bytes, const auto& write) {
+  auto& fleet = disks.fleet;
+  fleet.host(1).set_room(fleet.host(1).bytes_used() + free_bytes);
+  fleet.kill(1);
+  write();
+  fleet.run_for(1s);
+  fleet.kill(0);  // Now only a repair can bring the writes.
+  fleet.start(1);
+  fleet.start(0);
+}
+
+TEST_CASE("a node that is low on space fetches a backlog that fits") {
+  SmallDisks disks{{.hosts = 2}, {1}};
+  std::uint64_t free_bytes = 190'000;
+  std::size_t keys = 300;
+  SUBCASE("above the margin") {}
+  SUBCASE("a small one, within the margin") {
+    free_bytes = 120'000;
+    keys = 5;
+  }
+  miss_writes(disks, free_bytes, [&] {
+    for (; keys > 0; --keys) disks.fleet.write(0, disks.next_key++);
+  });
+  disks.fleet.run_for(1min);
+  CHECK(disks.fleet.is_equal());
+}
+
+TEST_CASE("a backlog that is too large leaves a node writable, and resumes when space is freed") {
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
+  auto& fleet = disks.fleet;
+  fleet.kill(2);
+  SUBCASE("values") {
+    miss_writes(disks, 250'000, [&] { disks.write_live(0, 300); });
+  }
+  SUBCASE("tombstones") {
+    miss_writes(disks, 250'000, [&] { disks.write_garbage(0, Garbage::tombstones, 1'000); });
+  }
+  CHECK_FALSE(fleet.run_until([&] { return disks.is_full(1); }, 5min));
+  REQUIRE_FALSE(fleet.is_equal());
+
+  // The disk is still low on space after this.
+  const auto records = [&] { return disks.status(1).live_records[0] + disks.status(1).tombstones; };
+  const auto before = records();
+  fleet.host(1).set_room(fleet.host(1).bytes_used() + 190'000);
+  CHECK(fleet.run_until([&] { return records() > before + 20; }, 20s));
 }
 
 // Host 2 rejoins. After a restart, its inviter has no frontier of host 1 to share.

@@ -26,8 +26,7 @@ void expect_bug(const std::string& symptom, bool has_appeared) {
 }
 
 // A purge needs the missed writes, and they need the space that the purge would free. Below half of
-// its reserve, a node can borrow only an eighth of its free space (Storage::borrow_room), however
-// much expired data it holds.
+// its reserve, a node accepts only changes that free space.
 TEST_CASE("KI-292: a disk full of expired values refuses the few writes that would allow a purge") {
   constexpr std::size_t office = 0;
   constexpr std::size_t shop = 1;

@@ -24,15 +24,24 @@ const PeerRepair& Sessions::state_of(core::NodeId peer) const {
 }
 
 void Sessions::reset_backoff(core::NodeId peer) {
-  if (const auto found = peers_.find(peer); found != peers_.end()) found->second.backoff.reset();
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return;
+  found->second.backoff.reset();
+  found->second.causes.space.reset();
+}
+
+std::uint64_t Sessions::space_for_backlog() const {
+  return replica::space_for_backlog(storage_.disk_usage());
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
-  return (causes.has_made_room && !storage_.is_disk_used_up()) ||
-         (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) ||
-         (causes.is_locked_out && storage_.isolated_keys.empty()) ||
-         (causes.free_bytes && storage_.disk.free_bytes() / 5 * 4 > *causes.free_bytes &&
-          admission_of(storage_.disk).peer_writes);
+  if (causes.has_made_room && !storage_.is_disk_used_up()) return true;
+  if (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) return true;
+  if (causes.is_locked_out && storage_.isolated_keys.empty()) return true;
+  if (!causes.space) return false;
+  // Free space varies with every flush, and each retry costs a comparison.
+  const auto gain_least = *causes.space / 4 + storage_.disk.reserve_bytes() / 16;
+  return space_for_backlog() > *causes.space + gain_least;
 }
 
 void Sessions::watch_obstacles(const membership::Membership& members) {
@@ -144,10 +153,6 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
     peers_[peer].has_passed_winners = false;
     peers_[peer].backoff.on_begun(changes(peer), storage_.index.oldest_cut(), clock_.instant());
     peers_[peer].causes = {};
-    if (!admission_of(storage_.disk).full_repairs) {
-      note_obstacle(peer, Obstacle::no_room);
-      peers_[peer].causes.free_bytes = storage_.disk.free_bytes();
-    }
   }
   if (charged != session || records_in(message) != nullptr) return;
   peers_[peer].backoff.on_spent(static_cast<std::int64_t>(reconcile::size_of(message)),
@@ -155,8 +160,14 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
 }
 
 void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
-  peers_[peer].backoff.on_obstacle(
-      admission_of(storage_.disk).full_repairs ? obstacle : Obstacle::no_room, clock_.instant());
+  auto& state = peers_[peer];
+  // A lack of space explains all other symptoms of the same repair.
+  state.backoff.on_obstacle(state.causes.space ? Obstacle::no_room : obstacle, clock_.instant());
+}
+
+void Sessions::note_lack_of_space(core::NodeId peer) {
+  peers_[peer].causes.space = space_for_backlog();
+  note_obstacle(peer, Obstacle::no_room);
 }
 
 }

@@ -22,7 +22,7 @@ void RepairBackoff::on_begun(Changes changes, core::Cut cut, core::Instant now) 
   if (!has_missed(changes) || now > ended_at_ + 2 * backoff_most) missing_since_.reset();
   if (has_missed(changes) && !missing_since_) missing_since_ = now;
   is_stalled_ = is_retrying_ = false;
-  waste_ = 0;
+  waste_ = large_values_waste_ = 0;
   changes_ = changes.count;
   cut_ = cut;
   ended_at_ = now;
@@ -47,10 +47,15 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
   const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
   const bool is_missed = has_missed(changes);
   const auto since = is_missed ? std::max(since_, missing_since_.value_or(ended_at_)) : since_;
-  const auto most = obstacle_ == Obstacle::no_room && !is_missed && waste_ > large_waste_bytes
-                        ? backoff_without_room_most
-                        : std::min(backoff_most, (ended_at_ - since - passing_obstacle) / 4);
-  return std::max(ended_at_ + std::min(paid_after, most) - now, core::Duration{});
+  const auto by_duration = (ended_at_ - since - passing_obstacle) / 4;
+  auto wait = std::min({paid_after, backoff_most, by_duration});
+  if (obstacle_ == Obstacle::no_room && !is_missed) {
+    if (waste_ > large_waste_bytes) wait = paid_after;
+    const core::Duration values_paid_after = 1s * (large_values_waste_ / bytes_per_second);
+    wait = std::max(wait, std::min(values_paid_after, by_duration));
+    wait = std::min(wait, backoff_without_room_most);
+  }
+  return std::max(ended_at_ + wait - now, core::Duration{});
 }
 
 bool RepairBackoff::is_quiet(Changes changes, core::Instant now) const {

@@ -6,6 +6,7 @@
 //
 //   low disk     after a large waste, waits immediately until space is freed or keys are deleted;
 //                like the others while rumours keep missing changes that a repair can move
+//                or if only a few large values were refused, but then without an upper limit
 //   all others   often clear by themselves, so the wait is a quarter of their duration so far
 //
 // When an obstacle may have cleared, one repair runs immediately. Its probe informs the peer, which
@@ -35,6 +36,8 @@ class RepairBackoff {
   void on_begun(Changes changes, core::Cut cut, core::Instant now);
   // The repair has sent or received this many bytes. Negative: they have brought records.
   void on_spent(std::int64_t bytes, core::Instant now);
+  // As on_spent(), for a few values that did not fit. Such values are often deleted soon.
+  void on_large_values_refused(std::int64_t bytes) { large_values_waste_ += bytes; }
   void on_obstacle(Obstacle obstacle, core::Instant now);
   // The peer has refused a repair, because it backs off.
   void on_peer_stalled(core::Instant now) { refused_at_ = now; }
@@ -67,6 +70,7 @@ class RepairBackoff {
   // The rest describes the last repair.
   bool is_stalled_ = false;
   std::int64_t waste_ = 0;
+  std::int64_t large_values_waste_ = 0;
   std::uint64_t changes_ = 0;
   core::Cut cut_{};
   core::Instant ended_at_{};

@@ -34,7 +34,8 @@ struct PeerRepair {
     bool is_locked_out = false;
     bool has_made_room = false;
     std::uint64_t refused = 0;
-    std::optional<std::uint64_t> free_bytes{};  // Of a tight disk.
+    // If the disk was too full: the space that the repair has left for a backlog.
+    std::optional<std::uint64_t> space{};
   };
 
   RepairBackoff backoff{};

@@ -1,7 +1,6 @@
 #include "node/replication/sessions.h"
 
 #include <algorithm>
-#include <bit>
 #include <chrono>
 #include <ranges>
 #include <set>
@@ -12,8 +11,6 @@
 #include "core/key.h"
 #include "node/limits.h"
 #include "reconcile/common/size.h"
-#include "replica/limits.h"
-#include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
 #include "types/stub.h"
 #include "types/ttl_keys.h"
@@ -33,21 +30,6 @@ types::StubFilter stub_filter_for(const replica::Storage& storage, const replica
 constexpr std::chrono::seconds ask_if_current_delay{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
 constexpr std::chrono::seconds ask_if_current_pause{30};
-
-// Expired data counts as the number of tombstones that would take the same space.
-std::uint64_t tombstones_to_purge(const replica::Storage& storage) {
-  return storage.bytes_to_purge() / replica::limits::record_disk_bytes_least;
-}
-
-std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
-  const auto count = tombstones_to_purge(storage);
-  // A backlog can stop the writes of a node that is merely tight. That is worth it if its purge
-  // frees most records.
-  const bool is_full =
-      storage.disk.is_full() ||
-      (storage.disk.is_tight() && 2 * storage.records.tombstones() > storage.records.size());
-  return is_full && count >= replica::limits::many_tombstones ? std::bit_floor(count) : 0;
-}
 
 void count_merged(Counters& counters, std::uint64_t received,
                   const replica::Merger::Merged& merged) {
@@ -128,15 +110,16 @@ void Sessions::continue_repairs() {
 
 void Sessions::update_local_state(bool is_ready) {
   const auto& stability = storage_.stability;
+  reconcile_.set_space_for_backlog(space_for_backlog());
   const reconcile::LocalState local_state{
       .is_ready = is_ready,
       .is_frozen = shared_.is_frozen(),
-      .has_room = admission_of(storage_.disk).full_repairs,
+      .has_room = !storage_.disk.is_tight(),
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
       .is_large = stability.member_count() > limits::small_cluster_members_max,
-      .tombstones_on_full_disk = tombstones_on_full_disk(storage_),
+      .space_for_backlog = reconcile_.local_state().space_for_backlog,
       .late_purges = tracker_.late_purges(),
       .must_compare_all = early_purge_.is_comparing(),
       .history = &stability.membership_history(),
@@ -149,16 +132,14 @@ void Sessions::update_local_state(bool is_ready) {
   }
   const bool has_other_terms =
       local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
-  const bool takes_more = (local_state.has_room && !before.has_room) ||
-                          local_state.tombstones_on_full_disk > before.tombstones_on_full_disk;
-  // The removal of a member may allow the purge for which a full disk waits.
-  const bool may_purge =
-      local_state.has_room || tombstones_to_purge(storage_) >= replica::limits::many_tombstones;
-  const bool begins_anew = before.is_frozen || takes_more || (has_other_terms && may_purge);
+  const bool begins_anew = before.is_frozen || (local_state.has_room && !before.has_room);
   for (auto& state : std::views::values(peers_)) {
-    const bool had_obstacle = state.backoff.obstacle() != Obstacle::none;
-    if (begins_anew) state.backoff.reset();
-    if (had_obstacle && (begins_anew || local_state.horizon != before.horizon))
+    const auto obstacle = state.backoff.obstacle();
+    // New terms may allow the purge that a disk waits for, but they free no space yet.
+    if (begins_anew || (has_other_terms && obstacle != Obstacle::no_room)) state.backoff.reset();
+    if (obstacle == Obstacle::none) continue;
+    if (has_other_terms) state.backoff.set_opened(false);
+    if (begins_anew || has_other_terms || local_state.horizon != before.horizon)
       state.backoff.retry();
   }
   proofs_.on_terms_changed();
@@ -250,7 +231,7 @@ void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
 // count as rumours, which may come at any time. A replacement needs the rest of its session.
 void Sessions::merge_late(reconcile::Message& message) {
   auto* const records = records_in(message);
-  if (records == nullptr || rumours_.refuses() || !admission_of(storage_.disk).full_repairs) return;
+  if (records == nullptr || rumours_.refuses() || storage_.disk.is_tight()) return;
   std::erase_if(*records, [](const ports::KeyedRecord& one) {
     return !core::is_encoded_key(one.key) || stability::is_replacement(one.key, one.record.head);
   });
@@ -274,14 +255,13 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
                       reconcile::Verdict verdict) {
   const auto& stability = storage_.stability;
   perform(reconcile::Send{
-      peer,
-      reconcile::ProbeReply{.session = probe.session,
-                            .verdict = verdict,
-                            .newest_cut = storage_.index.newest_cut(),
-                            .horizon = stability.horizon(),
-                            .roster_hash = stability.roster_hash(),
-                            .is_current = stability.is_current(),
-                            .takes_deletes_only = reconcile_.local_state().takes_deletes_only()}});
+      peer, reconcile::ProbeReply{.session = probe.session,
+                                  .verdict = verdict,
+                                  .newest_cut = storage_.index.newest_cut(),
+                                  .horizon = stability.horizon(),
+                                  .roster_hash = stability.roster_hash(),
+                                  .is_current = stability.is_current(),
+                                  .takes_deletes_only = obstacle_of(peer) == Obstacle::no_room}});
 }
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
@@ -292,6 +272,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   } else if (may_meet(from)) {
     merge_late(message);
   }
+  const bool was_open = state_of(from).charged == session_of(message);
   charge(from, message);
   if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
     if (reply->verdict == reconcile::Verdict::differ ||
@@ -300,7 +281,9 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     if (reply->verdict == reconcile::Verdict::stalled)
       peers_[from].backoff.on_peer_stalled(clock_.instant());
     if (reply->takes_deletes_only) {
-      note_obstacle(from, Obstacle::no_room_there);
+      // Only the end of a repair shows whether this node's own lack of space is over.
+      if (was_open || obstacle_of(from) != Obstacle::no_room)
+        note_obstacle(from, Obstacle::no_room_there);
     } else if (reply->verdict == reconcile::Verdict::stalled) {
       note_obstacle(from, Obstacle::refused_there);
     }
@@ -343,7 +326,7 @@ void Sessions::on_link_down(core::NodeId peer) {
 
 void Sessions::on_time() {
   // A frozen peer refuses pushed writes, and needs a repair as soon as it is thawed.
-  if (!admission_of(storage_.disk).full_repairs) {
+  if (storage_.disk.is_tight()) {
     for (auto& [peer, state] : peers_) {
       const auto* const known = heartbeats_.peer(peer);
       if (state.charged && known != nullptr && known->is_frozen) state.backoff.reset();
@@ -370,6 +353,15 @@ void Sessions::perform(reconcile::Effects effects) {
 
 void Sessions::perform(reconcile::Send&& send) {
   charge(send.peer, send.message);
+  const auto* const pull = std::get_if<reconcile::Pull>(&send.message);
+  if (pull != nullptr && pull->deletes_only) note_lack_of_space(send.peer);
+  auto* const reply = std::get_if<reconcile::ProbeReply>(&send.message);
+  if (reply != nullptr && reply->verdict == reconcile::Verdict::differ) {
+    if (reply->takes_deletes_only) note_lack_of_space(send.peer);
+    // At the end of its repair, the peer learns why some of its records were refused.
+    if (storage_.disk.is_tight() && state_of(send.peer).causes.space)
+      reply->takes_deletes_only = true;
+  }
   auto* const probe = std::get_if<reconcile::Probe>(&send.message);
   if (probe != nullptr) {
     const auto& backoff = state_of(send.peer).backoff;
@@ -473,13 +465,19 @@ void Sessions::perform(reconcile::Merge&& merge) {
         auto& causes = peers_[peer].causes;
         causes.refused += merged.refused;
         peers_[peer].has_passed_winners |= merged.has_passed_winners();
-        // On a tight disk, a few large values must not delay the repair that brings their deletes.
+        // A few large values must not delay the repair that follows their deletes for long.
         constexpr std::uint64_t few = 32;
         constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
-        if (admission_of(storage_.disk).full_repairs || bytes_of_each <= delete_bytes_max ||
-            causes.refused > few)
-          peers_[peer].backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
+        const bool are_few_and_large =
+            merged.lacks_space && bytes_of_each > delete_bytes_max && causes.refused <= few;
+        auto& backoff = peers_[peer].backoff;
+        if (are_few_and_large && in_vain > 0) {
+          backoff.on_large_values_refused(in_vain * bytes_of_each);
+        } else {
+          backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
+        }
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
+        if (merged.lacks_space || causes.space) note_lack_of_space(peer);
         causes.has_made_room |= merged.has_made_room;
         causes.too_early = std::max(causes.too_early, merged.too_early);
         causes.is_locked_out |= merged.is_locked_out;
@@ -547,6 +545,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   const bool is_done = proofs_.on_ended(ended) || is_equal;
   if (is_equal) reset_backoff(ended.peer);
+  if (is_done && stats.records_received > 0) storage_.on_backlog_stored();
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.lacks_current_member) {

@@ -96,6 +96,9 @@ class Sessions {
   }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
+  // This node cannot store some records of the peer.
+  void note_lack_of_space(core::NodeId peer);
+  std::uint64_t space_for_backlog() const;
   void seek_current_peer();
   void mark_caught_up_from_peer(const reconcile::Ended& ended);
   // This node is behind, and may hold passed records that no member has seen.

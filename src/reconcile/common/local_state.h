@@ -12,14 +12,13 @@ namespace starling::reconcile {
 struct LocalState {
   bool is_ready = false;   // The index is filled and its stamps are below its cut: roots are valid.
   bool is_frozen = false;  // This node neither opens nor answers repairs.
-  bool has_room = true;    // If not, a repair brings this node deletes and only few other records.
+  bool has_room = true;    // If not, the disk is low on space, and `space_for_backlog` applies.
   core::Hlc horizon{};
   std::uint64_t roster_hash = 0;
   bool is_current = false;  // Holds all records at or below the horizon (stability/rules.h).
   bool is_large = false;    // The cluster has ten members or more.
-  // Rounded down to a power of two, so that it rarely changes. Zero if they are few, or the disk is
-  // not full. Expired data counts, too, by its size.
-  std::uint64_t tombstones_on_full_disk = 0;
+  // The bytes of new records that still fit. See Reconcile::set_space_for_backlog.
+  std::uint64_t space_for_backlog = 0;
   // Counts the purges that have begun later than their horizon. They end all repairs, as a new
   // horizon does: a deleted value may still be on its way.
   std::uint64_t late_purges = 0;
@@ -29,7 +28,6 @@ struct LocalState {
   const stability::MembershipHistory* history = nullptr;  // See RepairTerms.
   bool are_all_upgraded = false;
 
-  bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
   stability::RepairTerms terms_with(bool is_peer_current) const {
     return {.horizon = horizon,
             .are_we_current = is_current,

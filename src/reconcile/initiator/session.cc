@@ -253,6 +253,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   }
   const auto ours = context_.index.root(basis_.cut).count;
   lacking_ = reply.count - std::min(ours, reply.count);
+  download_bytes_max_ = stats_.exchange_received + context_.local_state.space_for_backlog;
   estimated_ = records_to_get(ours, reply.count, reply.differences);
   gives_bulk_ = context_.local_state.is_large && !reply.gives_only &&
                 records_to_get(reply.count, ours, reply.differences) > bulk_records;

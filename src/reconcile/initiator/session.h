@@ -183,8 +183,7 @@ class Session {
   std::uint16_t outline_records() const {
     return context_.local_state.has_room ? options_.outline_records : 0;
   }
-  bool has_room_for_what_waits() const;
-  void give_if_few(Pushes::Offer offer);
+  bool must_fetch_deletes_only() const;
   // How many requests of each kind may be in flight.
   std::size_t credit() const;
   bool has_all_moved() const;
@@ -223,9 +222,10 @@ class Session {
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;         // The peer has this many more records than this node.
-  std::uint64_t estimated_ = 0;       // Records that will come, according to the tallies.
-  std::uint64_t outdated_bytes_ = 0;  // Of the values here that the peer's records may replace.
+  std::uint64_t lacking_ = 0;             // The peer has this many more records than this node.
+  std::uint64_t estimated_ = 0;           // Records that will come, according to the tallies.
+  std::uint64_t download_bytes_max_ = 0;  // What fits on a disk that is low on space.
+  std::uint64_t outdated_bytes_ = 0;      // Of the values here that the peer's records may replace.
   bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.
@@ -251,7 +251,6 @@ class Session {
   std::size_t merging_ = 0;
   std::size_t leaving_ = 0;
   std::set<core::Bytes> want_last_;  // Keys at which our record has left the tree, or has lost.
-  std::vector<Pushes::Offer> give_last_;  // For a peer without room, unless they become many.
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;

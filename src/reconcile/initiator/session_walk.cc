@@ -23,10 +23,6 @@ constexpr std::size_t leaves_waiting_max = 256;
 constexpr std::size_t keys_waiting_max = 16 * 1024;
 // Long keys reach this limit first. Some queue has a full batch then, so the session goes on.
 constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
-// From a repair that a node without room takes whole.
-constexpr std::size_t records_without_room_max = 256;
-// Larger values are not pushed to such a node, which may refuse them in every repair.
-constexpr std::size_t value_without_room_bytes_max = 4 * 1024;
 
 // The keys of the records that can beat or end those that we send from below the horizon while we
 // are behind.
@@ -111,29 +107,18 @@ void Session::take(Differing differing, std::uint64_t round) {
   if (ahead == Ahead::theirs || fetches_only_) return;
   const bool amends_theirs = ahead == Ahead::both && ours.head.is_amended() && !ours.is_left_out;
   if (terms_.may_give(ours.head) || amends_theirs) {
-    Pushes::Offer offer{std::move(ours.key), ours.value_bytes, round};
-    if (gives_deletes_only_ && !ours.head.tombstone) return give_if_few(std::move(offer));
-    pushes_.offer(std::move(offer));
+    if (gives_deletes_only_ && !ours.head.tombstone) {
+      ++kept_back_;
+      if (core::is_element(ours.key)) replacements_.give_up(HeldSide::ours);
+      return;
+    }
+    pushes_.offer({std::move(ours.key), ours.value_bytes, round});
   } else if (terms_.may_drop()) {
     is_withheld_ = true;
     offers_.offer({std::move(ours.key), ours.head}, round, ahead != Ahead::only_ours);
   } else {
     ++kept_back_;
   }
-}
-
-// A peer without room would fetch a few records itself: see has_room_for_what_waits(). But it may
-// never open a repair, because this node is behind, or always asks first.
-void Session::give_if_few(Pushes::Offer offer) {
-  const auto leave_out = [this](const Pushes::Offer& one) {
-    if (core::is_element(one.key)) replacements_.give_up(HeldSide::ours);
-  };
-  if (++kept_back_ > records_without_room_max) {
-    std::ranges::for_each(std::exchange(give_last_, {}), leave_out);
-  } else if (offer.bytes <= value_without_room_bytes_max) {
-    return give_last_.push_back(std::move(offer));
-  }
-  leave_out(offer);
 }
 
 // ---- the exchange -----------------------------------------------------------------------------
@@ -303,10 +288,6 @@ void Session::pump(core::Instant now, Effects& effects) {
   fetch_offers(now, effects);
   ask_what_leaves(now, effects);
   if (state_ != State::walking || !has_all_moved()) return;
-  if (!give_last_.empty()) {
-    for (auto& offer : std::exchange(give_last_, {})) pushes_.offer(std::move(offer));
-    return fetch_offers(now, effects);
-  }
   if (!want_last_.empty()) {
     want_what_is_left();
     ask_records(now, effects);
@@ -335,16 +316,18 @@ bool Session::may_list() const {
   return leaves_.size() < leaves_waiting_max && !has_enough_waiting();
 }
 
-// A full disk has room for a few records. Without them, members that are all full would never be
-// equal again, and nothing that they have deleted could be purged. A larger backlog is worth its
-// room if that purge frees as many records, or if it is no larger than the data that it replaces.
-bool Session::has_room_for_what_waits() const {
-  const auto& state = context_.local_state;
-  const auto bytes_least =
-      stats_.exchange_received + pulls_.keys_waiting() * core::footprint({}, 0);
-  return state.has_room || bytes_least <= outdated_bytes_ ||
-         stats_.records_received + pulls_.keys_waiting() <=
-             std::max(records_without_room_max, state.tombstones_on_full_disk);
+// A backlog that cannot fit would only waste the link, and take the last space from clients. The
+// sizes of the missing values are unknown, so each record counts as a head until it has arrived.
+bool Session::must_fetch_deletes_only() const {
+  if (context_.local_state.has_room || context_.local_state.must_compare_all) return false;
+  const auto download_least = [this](std::uint64_t records) {
+    return stats_.exchange_received + records * core::footprint({}, 0);
+  };
+  // Smaller values free space, even if the rest of the backlog is hopeless.
+  if (download_least(pulls_.keys_waiting()) <= outdated_bytes_) return false;
+  const auto still_missing = lacking_ - std::min(lacking_, stats_.records_received);
+  return download_least(std::max<std::uint64_t>(pulls_.keys_waiting(), still_missing)) >
+         download_bytes_max_ + outdated_bytes_;
 }
 
 // On a shared link, one batch may wait in the queue. The others only cover the round trip.
@@ -373,15 +356,16 @@ void Session::ask_records(core::Instant now, Effects& effects) {
   // Small batches would use up the credit while leaves that are still being read bring more keys.
   while (pulls_.has_question() && (!is_reading() || pulls_.has_full_batch()) &&
          pulls_.in_flight() + merging_ < credit()) {
-    const bool deletes_only = !context_.local_state.must_compare_all && !has_room_for_what_waits();
+    const bool deletes_only = must_fetch_deletes_only();
     if (!may_spend(pulls_.expected_bytes(), now)) return;
     auto question = pulls_.take_question(++requests_);
     question->session = options_.id;
     question->deletes_only = deletes_only;
-    has_skipped_values_ |= deletes_only;
-    if (deletes_only) replacements_.give_up(HeldSide::theirs);
-    // The node may take none of these records.
-    if (!context_.local_state.has_room) ++kept_back_;
+    if (deletes_only) {
+      replacements_.give_up(HeldSide::theirs);
+      has_skipped_values_ = true;
+      ++kept_back_;
+    }
     pull_size_.on_begun(now);
     say(std::move(*question), now, effects);
   }

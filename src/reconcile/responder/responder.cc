@@ -75,7 +75,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
                    .horizon = local_state_.horizon,
                    .roster_hash = local_state_.roster_hash,
                    .is_current = local_state_.is_current,
-                   .takes_deletes_only = local_state_.takes_deletes_only()};
+                   .takes_deletes_only = must_take_deletes_only(probe)};
   auto* known = find_asker(from, probe.session);
   if (known != nullptr) {
     // This node removes aged records, and has roots again in a moment.
@@ -126,6 +126,16 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
   const auto verdict = reply.verdict;
   effects.push_back(Send{from, std::move(reply)});
   return verdict;
+}
+
+// Whether the heads alone of the records that the peer would push are too large for this disk.
+bool Responder::must_take_deletes_only(const Probe& probe) const {
+  if (local_state_.has_room) return false;
+  // A peer that is behind may hold any number of records that it will set aside instead.
+  const auto theirs = probe.is_current ? probe.root.count : 0;
+  const auto missing = theirs - std::min(theirs, index_.newest().count);
+  return std::max<std::uint64_t>(missing, 1) >
+         local_state_.space_for_backlog / core::footprint({}, 0);
 }
 
 // Whether the peer lacks many records that this node may give.

@@ -22,20 +22,21 @@
 namespace starling::replica {
 namespace {
 
-// On a tight disk, no repair closes a large gap in a stream. No client can delete the entries that
-// wait behind it, so they must not fill the disk. Each is taken to be as large as this one.
+// On a tight disk, repair may be unable to close a gap in a stream. No client can delete the
+// entries that wait behind it, so they must not fill the disk. Each is taken to be as large as this
+// one.
 bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
                       const ports::KeyedRecord& entry) {
   constexpr std::uint64_t share = 32;
   const auto bytes = 2 * entry.key.size() + entry.record.value.size();
-  return admission_of(disk).stream_backlog || waiting * bytes <= disk.free_bytes() / share;
+  return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
 }
 
 // Small records take several times the bytes that are counted for them, so a repair could use up
-// the room for a purge between two measurements. A refusal would cost another repair.
+// the reserve between two measurements. A refusal would cost another repair.
 bool awaits_measurement(const Storage& storage) {
-  return storage.is_disk_used_up() && admission_of(storage.disk).peer_writes &&
-         storage.has_many_dead();
+  const auto& disk = storage.disk;
+  return storage.disk_usage().unmeasured_bytes > disk.allowance() && disk.has_room_for_peers();
 }
 
 // The record amends the very version that is stored here.
@@ -143,17 +144,19 @@ PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult
                      const MergeDecision& decision, const RecordTable& records) {
   const auto& [key, record] = incoming;
   const auto& loser = decision.wins ? stored.record : record;
-  PeerChange change{.key_bytes = key.size(), .is_delete = record.head.tombstone};
-  if (decision.journals_loser) change.value_bytes += loser.value.size();
-  if (decision.keeps_loser) change.value_bytes += loser.value.size();
-  if (decision.wins) {
-    change.value_bytes += bytes_to_store(record, stored);
-    change.replaced_bytes = stored.value_bytes();
-  }
-  if (decision.wins && stored.presence == ports::Presence::found)
-    change.frees_space = frees_space(record.head, change.value_bytes, stored);
-  if (stored.presence == ports::Presence::absent)
-    change.is_new_key = !records.metadata_filter().may_have(key);
+  const bool is_found = stored.presence == ports::Presence::found;
+  PeerChange change;
+  if (decision.journals_loser) change.bytes += loser.value.size();
+  if (decision.keeps_loser) change.bytes += loser.value.size();
+  if (decision.wins) change.bytes += bytes_to_store(record, stored);
+  if (is_found) change.grows = change.bytes > (decision.wins ? stored.value_bytes() : 0);
+  if (is_found && decision.wins)
+    change.frees_space = frees_space(record.head, change.bytes, stored);
+  // The tombstone of a key that this node does not have only takes space, like a value.
+  const bool is_new_key =
+      stored.presence == ports::Presence::absent && !records.metadata_filter().may_have(key);
+  change.is_delete = record.head.tombstone && !is_new_key;
+  if (decision.wins && !change.is_delete) change.bytes += core::footprint(key, 0);
   return change;
 }
 
@@ -305,12 +308,19 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
 }
 
 void Merger::take_slice(Work work) {
+  bool must_wait = false;
   for (auto& record : std::exchange(work.records, {})) {
+    must_wait = must_wait || (work.terms && awaits_measurement(storage_));
+    if (must_wait) {
+      work.records.push_back(std::move(record));
+      continue;
+    }
     const auto collection = collection_of(record);
     const auto refused_before = work.merged.refused;
     take(work, std::move(record));
     if (work.merged.refused > refused_before) work.merged.incomplete.add(collection);
   }
+  if (must_wait) return sliced_.push_back(std::move(work));
   if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
   work.working_set = {};
   if (work.next == work.later.size()) return finish(std::move(work));
@@ -512,10 +522,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& record) {
   // A share that has ended is part of a delete, which a full disk takes, too.
   const bool is_delete = record.head.is_expired(clock_.hlc().ms());
-  if (!is_admitted(
-          work,
-          {.key_bytes = key.size(), .value_bytes = record.value.size(), .is_delete = is_delete}))
-    return false;
+  if (!is_admitted(work, {.bytes = record.value.size(), .is_delete = is_delete})) return false;
   account_for_stored(storage_, writer_, record.head.made());
   ++work.merged.taken;
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
@@ -568,9 +575,10 @@ bool Merger::is_admitted(Work& work, PeerChange change) {
   const auto admission = admit(storage_.disk_usage(), change);
   if (admission == Admission::refuse) {
     ++work.merged.refused;  // Repair brings it when there is space again.
+    work.merged.lacks_space = true;
     return false;
   }
-  if (admission == Admission::borrow) storage_.borrow_room(change);
+  if (admission == Admission::accept_into_margin) storage_.use_margin(change.bytes);
   work.merged.has_made_room |= admission == Admission::accept_to_free_space;
   return true;
 }
@@ -648,10 +656,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
   }
   const auto& stored = records.pinned(key);
   const auto bytes = bytes_to_store(record, stored);
-  if (!is_admitted(
-          work,
-          {.key_bytes = key.size(), .value_bytes = bytes, .is_delete = record.head.tombstone}))
-    return;
+  if (!is_admitted(work, {.bytes = bytes, .is_delete = record.head.tombstone})) return;
   if (record.is_bare && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return;

@@ -18,7 +18,6 @@ DiskWatch::Bounds DiskWatch::bounds_for(const DiskMeasured& measured) const {
 }
 
 bool DiskWatch::on_measured(const DiskMeasured& measured) {
-  const bool is_first = total_ == 0;
   free_ = std::min(measured.free_bytes, measured.total_bytes);
   total_ = measured.total_bytes;
   const auto bounds = bounds_for(measured);
@@ -29,7 +28,6 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
   if (is_below(bounds.tight, is_tight())) state = State::tight;
   if (measured.is_out_of_room || is_below(bounds.full, is_full())) state = State::full;
   reserve_ = bounds.full;
-  is_overdrawn_ = is_first ? free_ < reserve_ / 4 : is_overdrawn_ && free_ < reserve_ / 2;
   is_out_of_room_ = measured.is_out_of_room;
   return std::exchange(state_, state) != state;
 }

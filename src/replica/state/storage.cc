@@ -189,7 +189,7 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
   if (has_changed || was_freed || !disk.is_full()) {
     bytes_before_allowance_ = records.bytes_stored();
   }
-  borrowed_bytes_ = disk.is_full() ? std::min(borrowed_bytes_, bytes_to_purge()) : 0;
+  if (!disk.is_almost_full()) margin_used_bytes_ = 0;
   const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
                                                limits::horizon_step_seconds_if_tight)
                                     : options.horizon_step_seconds;
@@ -202,23 +202,11 @@ bool Storage::is_disk_used_up(std::uint64_t times) const {
 }
 
 DiskUsage Storage::disk_usage() const {
+  const auto written = records.bytes_written() - bytes_before_allowance_;
   return {.measured = disk,
-          .written_bytes = records.bytes_written() - bytes_before_allowance_,
-          .batch_bytes = records.batch_bytes(),
-          .history_bytes = records.recorder().open_bytes(),
+          .unmeasured_bytes = written + records.batch_bytes() + records.recorder().open_bytes(),
           .keeps_history = records.recorder().is_on(),
-          .has_many_dead = has_many_dead(),
-          .bytes_to_purge = bytes_to_purge(),
-          .borrowed_bytes = borrowed_bytes_};
-}
-
-bool Storage::has_many_dead() const {
-  return std::ranges::fold_left(records.dead().expired(), records.tombstones(), std::plus{}) >=
-         limits::many_tombstones;
-}
-
-std::uint64_t Storage::bytes_to_purge() const {
-  return records.tombstones() * limits::record_disk_bytes_least + records.dead().expired_bytes();
+          .margin_used_bytes = margin_used_bytes_};
 }
 
 void Storage::on_clients_hold(std::size_t bytes) {

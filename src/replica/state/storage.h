@@ -120,10 +120,10 @@ class Storage {
   bool is_disk_used_up(std::uint64_t times = 1) const;
   // The input of admit().
   DiskUsage disk_usage() const;
-  // Records that admit() has let this change borrow its space.
-  void borrow_room(const PeerChange& change) { borrowed_bytes_ = debt_after(disk_usage(), change); }
-  bool has_many_dead() const;
-  std::uint64_t bytes_to_purge() const;
+  // Counts a change that got Admission::accept_into_margin.
+  void use_margin(std::uint64_t bytes) { margin_used_bytes_ += bytes; }
+  // A repair has stored all that it found, so the next one may use its share of the margin again.
+  void on_backlog_stored() { margin_used_bytes_ = 0; }
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
   void on_clients_hold(std::size_t bytes);
   // A call has needed `bytes` for its elements. The caches make room for more such calls.
@@ -168,7 +168,7 @@ class Storage {
   std::size_t clients_bytes_ = 0;
   std::size_t large_call_bytes_ = 0;
   core::Instant large_call_at_;
-  std::uint64_t borrowed_bytes_ = 0;          // See borrow_room(). Purges pay it back.
+  std::uint64_t margin_used_bytes_ = 0;       // See DiskUsage.
   std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_stored() when it began.
   std::uint64_t times_freed_ = 0;             // At the last measurement.
 };

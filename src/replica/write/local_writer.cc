@@ -51,10 +51,9 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       handed_over_to_{persisted.handed_over_to} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
-  const auto admission = admission_of(storage_.disk);
   return refusal_of(change, {.lifecycle = storage_.lifecycle(),
-                             .is_disk_full = !admission.client_writes,
-                             .is_out_of_room = !admission.client_deletes,
+                             .is_disk_full = storage_.disk.is_full(),
+                             .is_out_of_room = storage_.disk.is_out_of_room(),
                              .are_rules_broken = is_refused_by_rules_,
                              .departure = departure_});
 }
@@ -161,7 +160,7 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // otherwise a full node could never catch up.
   const auto bytes = stored.record.value.size();
   if (storage_.is_disk_used_up()) return;
-  const PeerChange change{.value_bytes = bytes, .is_delete = true};
+  const PeerChange change{.bytes = bytes, .is_delete = true};
   if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;

@@ -90,7 +90,7 @@ TEST_CASE(
   CHECK(answer(pair.a.get("theirs")) == "v");
 }
 
-TEST_CASE("a repair brings a node without room deletes, and few other records") {
+TEST_CASE("a repair brings a node without space only the deletes of its keys") {
   FakePair pair;
   pair.start();
   constexpr int many = 400;
@@ -102,7 +102,7 @@ TEST_CASE("a repair brings a node without room deletes, and few other records") 
   pair.pass(10s);
   REQUIRE(answer(pair.a.get("old7")) == "v");
 
-  pair.a.deliver(DiskMeasured{10'000'000, 100'000'000, false});
+  pair.a.deliver(DiskMeasured{3'000'000, 100'000'000, false});
   pair.a.deliver(LocalAdmin{pair.a.make_reply_to(901), LocalAdmin::Act::thaw});
   pair.pass(30s);
   CHECK(answer(pair.a.get("old7")) == "(none)");

@@ -122,11 +122,15 @@ TEST_CASE("a repair brings a nearly full disk no more than it has room for") {
   pair.start();
   pair.partition();
   for (int i = 0; i < 20; ++i) pair.a.set("large" + std::to_string(i), std::string(30'000, 'v'));
-  pair.b.deliver(
-      DiskMeasured{.free_bytes = 150'000, .total_bytes = 100'000'000, .needed_bytes = 100'000});
-  pair.link();
-  pair.pass(30s);
-  CHECK(pair.b.node.status(pair.b.now).live_records[0] == 3);
+  const auto stored = [&] { return pair.b.node.status(pair.b.now).live_records[0]; };
+  for (int second = 0; second < 30; ++second) {
+    pair.b.deliver(DiskMeasured{.free_bytes = 195'000 - stored() * 30'100,
+                                .total_bytes = 100'000'000,
+                                .needed_bytes = 100'000});
+    if (second == 0) pair.link();
+    pair.pass(1s);
+  }
+  CHECK(stored() == 2);  // A third value would take the margin, which ends at 125,000.
   pair.b.deliver(DiskMeasured{.free_bytes = 50'000'000, .total_bytes = 100'000'000});
   pair.pass(30s);
   CHECK(pair.b.node.status(pair.b.now).live_records[0] == 20);
@@ -171,30 +175,6 @@ TEST_CASE("a repair has one large value in flight") {
   (is_pushed ? pair.a : pair.b).deliver(RepairNow{{is_pushed ? 2U : 1U}});
   CHECK(most_large_in_flight(pair, 15s) == 1);
   CHECK(pair.a.store.records.size() == pair.b.store.records.size());
-}
-
-TEST_CASE("deletes let full disks take the last records that their purge needs") {
-  FakePair pair;
-  pair.start();
-  for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), "v");
-  pair.pass(3s);
-  pair.partition();
-  SUBCASE("new keys") {}
-  SUBCASE("a large value loses a conflict") { pair.b.set("of a", std::string(50'000, 'v')); }
-  pair.pass(1s);
-  pair.a.set("of a", "v");
-  pair.b.set("of b", "v");
-  for (auto* host : {&pair.a, &pair.b}) {
-    host->deliver(DiskMeasured{
-        .free_bytes = 4'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
-  }
-  pair.link();
-  pair.pass(10s);
-  CHECK(answer(pair.b.get("of a")) != "v");
-  for (int i = 0; i < 100; ++i) pair.a.del(std::to_string(i));
-  pair.pass(20s);
-  CHECK(answer(pair.b.get("of a")) == "v");
-  CHECK(answer(pair.a.get("of b")) == "v");
 }
 
 TEST_CASE("a full disk takes the backlog that keeps it from purging expired values") {
@@ -279,19 +259,21 @@ TEST_CASE("a missed write ends a long backoff, unless writes are missed again an
   CHECK(backoff.wait_for({.newest_missed = fresh()}, now) == 10min);
 }
 
-TEST_CASE("a repair pushes a few records to a tight disk, but no backlog") {
-  for (const auto missed : {10U, 300U}) {
+TEST_CASE("a repair pushes a backlog to a tight disk only if it can fit") {
+  for (const auto free_bytes : {15'000'000U, 10'010'000U}) {
+    constexpr auto missed = 300U;
     FakePair pair;
     pair.start();
     pair.b.deliver(LocalAdmin{pair.b.make_reply_to(900), LocalAdmin::Act::freeze});
     for (auto i = 0U; i < missed; ++i) pair.a.set(std::to_string(i), "v");
     pair.b.deliver(DiskMeasured{
-        .free_bytes = 15'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+        .free_bytes = free_bytes, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
     pair.pass(5s);
     pair.b.deliver(LocalAdmin{pair.b.make_reply_to(901), LocalAdmin::Act::thaw});
     pair.a.deliver(RepairNow{{2}});
     pair.pass(100ms, 20ms);
-    CHECK(pair.b.node.status(pair.b.now).live_records[0] == (missed == 10 ? missed : 0));
+    CHECK(pair.b.node.status(pair.b.now).live_records[0] ==
+          (free_bytes == 15'000'000 ? missed : 0));
   }
 }
 

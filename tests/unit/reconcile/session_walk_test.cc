@@ -186,10 +186,11 @@ TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at
   CHECK(listed < records / 2);
 }
 
-TEST_CASE("a node without room asks for deletes only, and gets nothing else") {
+TEST_CASE("a node that is low on space asks for deletes only if the heads cannot fit") {
   constexpr std::size_t records = 600;
   Played one{1};
   one.local_state.has_room = false;
+  one.local_state.space_for_backlog = 10'000;
   one.start();
   one.answer_probe(Verdict::differ);
   std::vector<Item> lacking{one.ours.item(numbered_key(0))};
@@ -200,6 +201,7 @@ TEST_CASE("a node without room asks for deletes only, and gets nothing else") {
 
   Played few{1};
   few.local_state.has_room = false;
+  few.local_state.space_for_backlog = 10'000;
   few.start();
   few.answer_probe(Verdict::differ);
   lacking.resize(10);

@@ -108,65 +108,44 @@ TEST_CASE("a disk that has refused changes is full, whatever was measured") {
   CHECK(watch.state() == State::roomy);
 }
 
-TEST_CASE("a filling disk stops repairs, then clients, then peers, and deletes last") {
-  const auto with_free = [](std::uint64_t percent, bool is_out_of_room = false) {
-    DiskWatch watch;
-    watch.on_measured({percent * mebibyte, 100 * mebibyte, is_out_of_room});
-    return admission_of(watch);
-  };
-  DiskAdmission expected{true, true, true, true, true};
-  CHECK(admission_of(DiskWatch{}) == expected);
-  CHECK(with_free(15) == expected);
-  expected.full_repairs = expected.stream_backlog = false;
-  CHECK(with_free(8) == expected);
-  expected.client_writes = false;
-  CHECK(with_free(4) == expected);
-  expected.peer_writes = false;
-  CHECK(with_free(3) == expected);
-  expected.client_deletes = false;
-  CHECK(with_free(50, true) == expected);
-}
-
 TEST_CASE("a peer's change is admitted by its kind and the free space") {
   using enum Admission;
   struct Row {
     const char* name;
-    std::uint64_t free_mebibytes;  // Of 100, with a reserve of 8.
+    std::uint64_t free_mebibytes;  // Of 100. The reserve is 8, and the margin ends at 10.
     PeerChange change;
     Admission expected;
-    bool has_many_dead = false;
+    std::uint64_t margin_used_bytes = 0;
   };
-  const PeerChange value{.value_bytes = 1000};
-  const PeerChange repaired{.value_bytes = 1000, .is_repair = true};
-  const PeerChange new_delete{.is_delete = true, .is_new_key = true};
+  const auto repair = [](std::uint64_t bytes) { return PeerChange{bytes, true}; };
   const Row rows[] = {
-      {"a value, above the reserve", 50, value, accept},
-      {"a value, above half of the reserve", 5, value, accept},
-      {"a value that would cross half of it", 5, {.value_bytes = 2 * mebibyte}, refuse},
-      {"a value, below half of it", 3, value, refuse},
+      {"a repair on a roomy disk", 50, repair(mebibyte), accept},
+      {"a repair on a tight disk", 12, repair(2 * mebibyte), accept},
+      {"a repair that would take the margin", 12, repair(3 * mebibyte), refuse},
+      {"a repair whose second copy would reach the reserve", 20, repair(7 * mebibyte), refuse},
+      {"a small repair within the margin", 9, repair(1000), accept_into_margin},
+      {"the same, after many others", 9, repair(1000), refuse, mebibyte / 8},
+      {"a repair that replaces as much",
+       9,
+       {.bytes = mebibyte / 2, .is_repair = true, .grows = false},
+       accept},
+      {"a repair on a full disk", 5, repair(mebibyte), accept},
+      {"a repair that would cross half of the reserve", 5, repair(2 * mebibyte), refuse},
+      {"a rumour that takes the margin", 12, {.bytes = 8 * mebibyte}, accept},
+      {"a rumour below half of the reserve", 3, {.bytes = 1000}, refuse},
       {"a delete", 0, {.is_delete = true}, accept},
-      {"a delete whose loser fits", 3, {.value_bytes = mebibyte, .is_delete = true}, accept},
-      {"a delete whose loser is too large",
-       3,
-       {.value_bytes = 4 * mebibyte, .is_delete = true},
-       refuse},
-      {"a smaller value", 3, {.value_bytes = 1000, .frees_space = true}, accept_to_free_space},
-      {"a smaller value that is large", 3, {.value_bytes = mebibyte, .frees_space = true}, refuse},
-      {"a delete of an unknown key", 3, new_delete, accept},
-      {"the same, among many tombstones", 3, new_delete, refuse, true},
-      {"a repair, with nothing to purge", 3, repaired, refuse},
-      {"a repair that allows a purge", 3, repaired, borrow, true},
-      {"a rumour that would allow a purge", 3, value, refuse, true},
-      {"a repair, after a start with an overdrawn reserve", 1, repaired, refuse, true},
+      {"a delete whose loser fits", 3, {.bytes = mebibyte, .is_delete = true}, accept},
+      {"a delete whose loser is too large", 3, {.bytes = 4 * mebibyte, .is_delete = true}, refuse},
+      {"a smaller value", 3, {.bytes = 1000, .frees_space = true}, accept_to_free_space},
+      {"a smaller value that is large", 3, {.bytes = mebibyte, .frees_space = true}, refuse},
   };
   for (const auto& row : rows) {
     INFO(doctest::String{row.name});
     DiskWatch watch;
     watch.on_measured({row.free_mebibytes * mebibyte, 100 * mebibyte, false});
-    const DiskUsage disk{.measured = watch,
-                         .has_many_dead = row.has_many_dead,
-                         .bytes_to_purge = row.has_many_dead ? mebibyte : 0};
+    const DiskUsage disk{.measured = watch, .margin_used_bytes = row.margin_used_bytes};
     CHECK(admit(disk, row.change) == row.expected);
+    CHECK(admit(disk, repair(space_for_backlog(disk) + 1)) == refuse);
   }
 }
 

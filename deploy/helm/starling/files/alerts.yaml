@@ -232,7 +232,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is low on disk space, so repair is limited to deletes and small backlogs"
+          summary: "{{ $labels.instance }} is low on disk space, so repair fetches only the records that fit"
           description: The node is reserving the remaining space for writes from its own applications.
           runbook: |
             This node will fall behind the others. If the disk continues to fill, it will refuse writes.
