@@ -108,6 +108,7 @@ struct RocksStore::Impl {
   // What was deleted or replaced since free_space() last gave it back.
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
+  std::atomic<std::uint64_t> stale_rescued = 0;
   bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
   const core::Duration resume_timeout;
@@ -347,6 +348,7 @@ rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
     }
     ++stale_records;
   }
+  stale_rescued += batch.rescues_dropped.size();
   for (const auto& place : batch.rescues_dropped) out.Delete(families[rescue], slice(place));
   for (const auto& [key, record, mark] : batch.rescues) {
     out.Put(families[rescue], ports::rescue_place(key, record.head, mark),
@@ -595,7 +597,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
                            unmerged >= unmerged_files_max;
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
   const bool has_long_log = impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= room_to_resume;
-  if (!has_values && !has_records && !has_long_log) return {};
+  const auto stale_rescued = impl_->stale_rescued.exchange(0);
+  if (!has_values && !has_records && !has_long_log && stale_rescued == 0) return {};
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
   if (auto flushed = impl_->flush_all(); !flushed) return flushed;
@@ -605,12 +608,14 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   if (has_values) status = reclaimer.merge(impl_->families[values]);
   if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
   if (has_records && status.ok()) status = reclaimer.merge(impl_->families[records]);
+  if (stale_rescued > 0 && status.ok()) status = reclaimer.merge(impl_->families[rescue]);
   if (!status.ok() && !impl_->is_ending && !impl_->want->note(status)) {
     return failure(status, impl_->path);
   }
   if (!status.ok() || reclaimer.has_left_some()) {
     impl_->stale_values += stale_values;
     impl_->stale_records += stale_records;
+    impl_->stale_rescued += stale_rescued;
   }
   return {};
 }

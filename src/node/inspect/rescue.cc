@@ -1,6 +1,7 @@
 #include "node/inspect/rescue.h"
 
 #include <algorithm>
+#include <format>
 #include <iterator>
 #include <ranges>
 #include <utility>
@@ -426,6 +427,59 @@ void Rescue::drop(const core::Bytes& place) {
   for (const auto& [last, applied] : std::exchange(applied_deletes_, {}))
     storage_.records.write_table(
         {ports::Table::audit, key_of_applied_delete(last, applied.former), std::nullopt});
+}
+
+void Rescue::watch_disk(bool lacks_space) {
+  const auto now = shared_.clock.instant();
+  if (!lacks_space) {
+    evict_at_.reset();
+  } else if (!evict_at_) {
+    evict_at_ = now + limits::rescue_eviction_delay;
+  }
+  const bool is_due = evict_at_ && now >= *evict_at_;
+  if (is_due && !eviction_ && storage_.records.rescued().unmarked > 0) eviction_.emplace();
+  if (eviction_ && !eviction_->is_listing) continue_eviction();
+}
+
+void Rescue::continue_eviction() {
+  if (!evict_at_ || eviction_->bytes >= storage_.disk.reserve_bytes()) return end_eviction();
+  // Each eviction is a write. watch_disk() tries again.
+  if (storage_.lifecycle() != replica::Lifecycle::serving) return;
+  if (replica_.must_pause() || storage_.disk.is_out_of_room()) return;
+  eviction_->is_listing = true;
+  auto done = [this, dropped = dropped_](const KeptListing& listing) {
+    eviction_->is_listing = false;
+    // An operator may have removed some of these entries meanwhile.
+    if (dropped == dropped_ && storage_.lifecycle() == replica::Lifecycle::serving) evict(listing);
+  };
+  const ports::ListOptions options{ports::Want::heads, limits::rescue_chunk_records,
+                                   core::limits::batch_bytes_max};
+  shared_.read_kept({ports::KeptList::rescue, eviction_->rest, options, std::move(done)}, true);
+}
+
+void Rescue::evict(const KeptListing& listing) {
+  for (const auto& listed : listing.records) {
+    if (listed.mark == ports::Mark::unsent) continue;
+    // The versions of a share are applied together, and another one may be unsent.
+    if (core::is_share(listed.key) && storage_.records.rescued().unsent > 0) continue;
+    drop(place_on_list(listed));
+    ++eviction_->records;
+    eviction_->bytes += core::footprint(listed.key, listed.value_bytes);
+  }
+  if (listing.rest.empty()) return end_eviction();
+  eviction_->rest.begin = listing.rest;
+  continue_eviction();
+}
+
+void Rescue::end_eviction() {
+  const auto ended = *std::exchange(eviction_, std::nullopt);
+  if (evict_at_) evict_at_ = shared_.clock.instant() + limits::rescue_eviction_delay;
+  if (ended.records == 0) return;
+  out_.notice(
+      core::Severity::warning, "rescue",
+      std::format("discarded {} unmarked records ({} bytes) from the rescue list to free "
+                  "disk space; the members had probably deleted them. Unsent records are kept",
+                  ended.records, ended.bytes));
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

@@ -8,6 +8,8 @@
 // a power failure it is in exactly one of the two places. If the current record is newer, neither
 // is changed. Applying an element adds it to its key, and applying a share adds its increments to
 // the counter. Applying a collection's delete keeps any elements newer than that delete.
+//
+// A node that lacks disk space evicts unmarked entries, which the members have probably deleted.
 
 #include <cstdint>
 #include <deque>
@@ -45,6 +47,8 @@ class Rescue {
   void look_for(const core::Bytes& key, std::move_only_function<void(bool)> done);
   // Runs paused calls if the disk has caught up.
   void resume();
+  // Call it regularly. `lacks_space`: the node refuses writes, or cannot store what it has missed.
+  void watch_disk(bool lacks_space);
 
  private:
   struct Job {
@@ -57,6 +61,14 @@ class Rescue {
     replica::WorkingSet working_set{};  // For the next record.
     // If the next record is a partly applied delete, the element at which to resume.
     core::Bytes erased_to{};
+  };
+
+  // One round of eviction. It ends after one reserve's worth of entries, which may be enough.
+  struct Eviction {
+    core::Range rest = core::all_keys();  // Of places.
+    std::uint64_t records = 0;
+    std::uint64_t bytes = 0;
+    bool is_listing = false;
   };
 
   // Changes whenever records are added to or removed from the list.
@@ -79,6 +91,9 @@ class Rescue {
   RescueOutcome write_element(const ports::Kept& listed);
   core::Record uncounted_part_of(const ports::Kept& listed);
   void drop(const core::Bytes& place);
+  void continue_eviction();
+  void evict(const KeptListing& listing);
+  void end_eviction();
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
   Shared& shared_;
@@ -91,6 +106,8 @@ class Rescue {
   std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
   std::deque<LocalRescue> paused_;
   AppliedDeletes applied_deletes_;
+  std::optional<core::Instant> evict_at_;  // None: the node does not lack space.
+  std::optional<Eviction> eviction_;
 };
 
 }

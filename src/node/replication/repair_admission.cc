@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -32,6 +33,12 @@ void Sessions::reset_backoff(core::NodeId peer) {
 
 std::uint64_t Sessions::space_for_backlog() const {
   return replica::space_for_backlog(storage_.disk_usage());
+}
+
+bool Sessions::lacks_space() const {
+  return std::ranges::any_of(std::views::values(peers_), [](const PeerRepair& state) {
+    return state.backoff.obstacle() == Obstacle::no_room;
+  });
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {

@@ -71,6 +71,8 @@ class Sessions {
   // The two nodes have been found equal.
   void on_equal(core::NodeId peer) { reset_backoff(peer); }
   Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
+  // This node cannot store all records of some peer.
+  bool lacks_space() const;
   // One of the two nodes backs off, so another root would start no repair.
   bool is_stalled(core::NodeId peer) const {
     return state_of(peer).backoff.is_quiet(changes(peer), clock_.instant());

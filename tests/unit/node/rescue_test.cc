@@ -212,6 +212,25 @@ TEST_CASE("an unmarked record is applied only on request") {
   CHECK(answer(host.get("job")) == "2");
 }
 
+TEST_CASE("a disk that stays full evicts unmarked records, and keeps the unsent ones") {
+  constexpr std::size_t unmarked = 2 * limits::rescue_chunk_records;
+  Persisted persisted;
+  persisted.rescued_records = {.unsent = 1, .unmarked = unmarked};
+  FakeHost host{1, {}, persisted};
+  host.store.rescue(core::encode_key("5"), record(later, "unsent"));
+  for (std::size_t key = 0; key < unmarked; ++key)
+    host.store.rescue(core::encode_key(std::to_string(key)), record(early, "v"), ports::Mark::none);
+  host.start();
+  host.pass(2 * limits::rescue_eviction_delay);
+  host.deliver(DiskMeasured{5'000'000, 100'000'000, false});
+  host.pass(limits::rescue_eviction_delay / 2);
+  CHECK(host.store.rescued.size() == unmarked + 1);
+  host.pass(limits::rescue_eviction_delay);
+  CHECK(host.store.rescued.size() == 1);
+  CHECK(host.node.status(host.now).rescued_records == 1);
+  CHECK(host.node.status(host.now).rescued_unmarked == 0);
+}
+
 TEST_CASE("a long list is handled in chunks") {
   std::vector<std::pair<std::string, core::Record>> records;
   for (int i = 0; i < 100; ++i) records.emplace_back("k" + std::to_string(1000 + i), grave(later));

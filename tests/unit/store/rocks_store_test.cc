@@ -168,6 +168,24 @@ TEST_CASE("a checkpoint copies a new log that gets its first write meanwhile") {
         Presence::found);
 }
 
+TEST_CASE("discarded rescue entries give their space back") {
+  constexpr std::size_t count = 2'000;
+  constexpr std::size_t size = 1'000;
+  RocksHome home;
+  ports::Batch added;
+  ports::Batch dropped;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto [key, record, mark] =
+        added.rescues.emplace_back(std::to_string(i), make_value(i + 1, make_noise(size, i)));
+    dropped.rescues_dropped.push_back(ports::rescue_place(key, record.head, mark));
+  }
+  REQUIRE(home.rocks().write_blocking(added).has_value());
+  home.chill();
+  REQUIRE(home.rocks().write_blocking(dropped).has_value());
+  REQUIRE(home.rocks().free_space(true).has_value());
+  CHECK(shrinks_below(count * size / 4, home.path()));
+}
+
 TEST_CASE("deleted records give their space back, whatever their size") {
   for (const std::size_t size : {100, 1'000, 10'000, 100'000}) {
     CAPTURE(size);
