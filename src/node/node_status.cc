@@ -84,6 +84,9 @@ Status Node::status(core::Now now, Members members) {
   status.is_disk_full = storage_.disk.is_full();
   status.disk_free_bytes = storage_.disk.free_bytes();
   status.disk_total_bytes = storage_.disk.total_bytes();
+  status.disk_reserve_bytes = storage_.disk.reserve_bytes();
+  if (const auto stall = sessions_.stall())
+    status.stall = {name_of(stall->peer), stall->reason, stall->missing_records};
   status.hlc = clock_.hlc();
   status.clock_lead_ms = clock_.lead_ms();
   status.is_clock_confirmed = clock_.is_confirmed();
@@ -442,6 +445,9 @@ membership::Condition Node::condition() const {
         {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
     if (holds) found |= one;
   }
+  // Release 0.4 cannot read this flag.
+  if (storage_.are_all_upgraded && storage_.records.rescued().unsent > 0)
+    found |= flag::has_unsent_rescued;
   return found | stuck_watch_.condition();
 }
 

@@ -13,7 +13,9 @@ constexpr std::size_t attendance_row_bytes = 10;  // The id, and both counts.
 
 // Judges a member by the condition that it reports, and by what this node sees.
 bool is_in_order(const node::MemberStatus& member, const node::Status& status) {
-  if (member.state != membership::MemberState::alive || member.condition != 0 || member.is_frozen)
+  // A rescue list waits for an operator, but does not keep its member from voting.
+  const auto problems = member.condition & ~membership::condition::has_unsent_rescued;
+  if (member.state != membership::MemberState::alive || problems != 0 || member.is_frozen)
     return false;
   if (member.is_self)
     return status.refuses_writes.empty() && !status.is_disk_tight && status.is_current;

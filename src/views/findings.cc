@@ -340,9 +340,11 @@ void conditions(const Status& status, Findings& findings) {
              !is_implied(flag, member);
     });
     if (names.empty()) continue;
+    const bool is_rescue = flag == membership::condition::has_unsent_rescued;
     findings.push_back({"member", Level::warning,
                         names + " reported a problem: " + std::string{words},
-                        "on that host: starling doctor"});
+                        is_rescue ? "on that host: starling conflicts rescue list"
+                                  : "on that host: starling doctor"});
   }
 }
 
@@ -626,6 +628,12 @@ HealthFinding horizon(const Measurements& from) {
 }
 
 HealthFinding sync_state(const Status& status) {
+  if (status.stall && status.stall->reason == node::Obstacle::no_room) {
+    return {"sync", Level::failure, "this node " + status.stall_text(),
+            "delete other files from the disk that holds data_dir, or enlarge it"};
+  }
+  if (status.stall && status.stall->reason == node::Obstacle::refused)
+    return {"sync", Level::warning, "this node " + status.stall_text(), "see the data check"};
   // The advice below would found a second cluster.
   if (status.awaits_cluster())
     return {"sync", Level::warning, "this node has no data yet", "see the node check"};
@@ -636,7 +644,8 @@ HealthFinding sync_state(const Status& status) {
   }
   if (status.is_current) return {"sync", Level::ok, "this node has not missed any purged deletes"};
   return {"sync", Level::warning,
-          "this node is behind and will not send old records until it has caught up",
+          status.stall ? "this node " + status.stall_text()
+                       : "this node is behind and will not send old records until it has caught up",
           "wait for the other members; only if no up-to-date member remains: starling node adopt"};
 }
 

@@ -33,6 +33,7 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
     {membership::condition::clock_off, "clock off"},
     {membership::condition::frozen, "frozen"},
     {membership::condition::behind, "behind"},
+    {membership::condition::has_unsent_rescued, "unsent writes on its rescue list"},
     {membership::condition::differs, "differs from its neighbours"},
     {membership::condition::uncompared, "not compared with its neighbours"}};
 

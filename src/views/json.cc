@@ -190,6 +190,7 @@ std::string status_json(const Measurements& from) {
                           {"progress", status.first_sync_text()}};
   }
   put_stability(json, status);
+  if (status.stall) json["stalled"] = status.stall_text();
   if (status.is_removed()) json["removed"] = true;
   if (from.daemon.is_restored) json["restored"] = {{"advice", restored_advice}};
   json["refused_peers"] = refused_peers_json(status);

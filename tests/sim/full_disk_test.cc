@@ -221,12 +221,16 @@ TEST_CASE("a backlog that is too large leaves a node writable, and resumes when 
   }
   CHECK_FALSE(fleet.run_until([&] { return disks.is_full(1); }, 5min));
   REQUIRE_FALSE(fleet.is_equal());
+  CHECK(disks.status(1).stall_text().contains("disk is too full"));
+  CHECK_FALSE(disks.status(0).stall);
 
   // The disk is still low on space after this.
   const auto records = [&] { return disks.status(1).live_records[0] + disks.status(1).tombstones; };
   const auto before = records();
   fleet.host(1).set_room(fleet.host(1).bytes_used() + 190'000);
   CHECK(fleet.run_until([&] { return records() > before + 20; }, 20s));
+  fleet.host(1).set_room({});
+  CHECK(fleet.run_until([&] { return !disks.status(1).stall && records() > 300; }, 20s));
 }
 
 // Host 2 rejoins. After a restart, its inviter has no frontier of host 1 to share.

@@ -1,7 +1,14 @@
 #include "node/api/status.h"
 
+#include <format>
+
 namespace starling::node {
 namespace {
+
+std::string mebibytes_text(std::uint64_t bytes) {
+  const auto tenths = bytes * 10 >> 20;
+  return std::format("{}.{} MiB", tenths / 10, tenths % 10);
+}
 
 std::string progress_text(const FirstSyncProgress& progress) {
   const auto& [records, expected] = progress;
@@ -53,6 +60,17 @@ std::string Status::why_not_ready() const {
       return "it is stopping";
   }
   return {};
+}
+
+std::string Status::stall_text() const {
+  if (!stall) return {};
+  auto text = std::format("cannot catch up with {}: {}", stall->member, text_of(stall->reason));
+  if (stall->reason != Obstacle::no_room) return text;
+  text += std::format(" ({} free, with a reserve of {}", mebibytes_text(disk_free_bytes),
+                      mebibytes_text(disk_reserve_bytes));
+  if (stall->missing_records > 1)
+    text += std::format("; at least {} records are missing", stall->missing_records);
+  return text + ")";
 }
 
 std::string_view text_of(Obstacle obstacle) {

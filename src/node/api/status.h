@@ -206,6 +206,13 @@ struct FirstSyncProgress {
   std::optional<std::uint64_t> expected{};
 };
 
+// Why this node does not get the records of a member to which it has a link.
+struct CatchUpStall {
+  std::string member;
+  Obstacle reason = Obstacle::none;
+  std::uint64_t missing_records = 0;  // A lower bound.
+};
+
 struct Status {
   core::NodeId id;
   std::string name;
@@ -220,7 +227,9 @@ struct Status {
   bool is_disk_tight = false;  // Repair brings the node only what fits.
   bool is_disk_full = false;   // In addition, it refuses writes.
   std::uint64_t disk_free_bytes = 0;
+  std::uint64_t disk_reserve_bytes = 0;
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.
+  std::optional<CatchUpStall> stall{};
   core::Hlc hlc;
   std::uint64_t clock_lead_ms = 0;      // How far node time is ahead of the wall clock.
   bool is_clock_confirmed = false;      // See stability/clock_rules.h.
@@ -318,6 +327,8 @@ struct Status {
   }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
+  // A clause that starts with "cannot catch up" and gives the cause; empty without a `stall`.
+  std::string stall_text() const;
   bool is_removed() const {
     return readiness == Readiness::left || readiness == Readiness::forgotten;
   }

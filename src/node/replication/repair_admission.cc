@@ -41,6 +41,25 @@ bool Sessions::lacks_space() const {
   });
 }
 
+std::optional<Sessions::Stall> Sessions::stall() const {
+  const auto is_behind_too = [this](core::NodeId peer) {
+    return obstacle_of(peer) == Obstacle::both_behind;
+  };
+  std::optional<Stall> found;
+  for (const auto& [peer, state] : peers_) {
+    if (!state.backoff.is_lasting(clock_.instant())) continue;
+    const auto count = state.record_count;
+    const Stall one{peer, state.backoff.obstacle(),
+                    count - std::min(count, storage_.index.newest().count)};
+    if (one.reason == Obstacle::no_room) return one;
+    if (one.reason == Obstacle::refused) found = one;
+    if (found || one.reason != Obstacle::both_behind || storage_.stability.is_current()) continue;
+    // Any other peer may still bring this node up to date.
+    if (std::ranges::all_of(shared_.links.up(), is_behind_too)) found = one;
+  }
+  return found;
+}
+
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
   if (causes.has_made_room && !storage_.is_disk_used_up()) return true;
   if (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) return true;

@@ -37,6 +37,7 @@ void RepairBackoff::on_spent(std::int64_t bytes, core::Instant now) {
 void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
   if (obstacle_ == Obstacle::none) since_ = now;
   obstacle_ = obstacle;
+  last_met_at_ = now;
   is_stalled_ = obstacle != Obstacle::no_room_there && obstacle != Obstacle::refused_there;
 }
 
@@ -56,6 +57,12 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
     wait = std::min(wait, backoff_without_room_most);
   }
   return std::max(ended_at_ + wait - now, core::Duration{});
+}
+
+bool RepairBackoff::is_lasting(core::Instant now) const {
+  if (obstacle_ == Obstacle::none) return false;
+  // Without space, the next repair may be hours away. Other obstacles must have appeared again.
+  return (obstacle_ == Obstacle::no_room ? now : last_met_at_) - since_ >= passing_obstacle;
 }
 
 bool RepairBackoff::is_quiet(Changes changes, core::Instant now) const {

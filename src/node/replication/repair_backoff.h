@@ -57,12 +57,15 @@ class RepairBackoff {
   bool is_quiet(Changes changes, core::Instant now) const;
   // The last obstacle since reset().
   Obstacle obstacle() const { return obstacle_; }
+  // Whether the obstacle has lasted too long to be a passing one.
+  bool is_lasting(core::Instant now) const;
 
  private:
   bool has_missed(Changes changes) const { return changes.newest_missed > core::end_of(cut_); }
 
   Obstacle obstacle_ = Obstacle::none;
   core::Instant since_{};
+  core::Instant last_met_at_{};
   bool is_retrying_ = false;
   bool has_opened_ = false;
   // Since then, one repair after another was needed for a missed change.

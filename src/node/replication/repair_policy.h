@@ -46,6 +46,7 @@ struct PeerRepair {
   Incomplete incomplete{};
   Failures failures{};
   bool has_passed_winners = false;      // In the last repair. See replica::Merger::Merged.
+  std::uint64_t record_count = 0;       // In the last root of the peer that differed.
   membership::Condition condition = 0;  // As the peer last reported it.
 };
 

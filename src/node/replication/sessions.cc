@@ -149,6 +149,8 @@ void Sessions::update_local_state(bool is_ready) {
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
+  if (const auto found = peers_.find(peer); found != peers_.end())
+    found->second.record_count = root.count;
   auto facts = facts_of(peer);
   if (state_of(peer).backoff.must_open()) facts.backoff = {};
   if (!apply(peer, decide_repair(facts))) return;

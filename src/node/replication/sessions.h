@@ -73,6 +73,13 @@ class Sessions {
   Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
   // This node cannot store all records of some peer.
   bool lacks_space() const;
+  // A lasting reason why this node does not get the records of a linked peer.
+  struct Stall {
+    core::NodeId peer;
+    Obstacle reason;
+    std::uint64_t missing_records;  // A lower bound.
+  };
+  std::optional<Stall> stall() const;
   // One of the two nodes backs off, so another root would start no repair.
   bool is_stalled(core::NodeId peer) const {
     return state_of(peer).backoff.is_quiet(changes(peer), clock_.instant());

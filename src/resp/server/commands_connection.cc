@@ -113,7 +113,7 @@ class AwaitOperation final : public AskingOperation {
     if (awaited == nullptr) return fail(reply, failure_of(answer));
     switch (awaited->outcome) {
       case node::Awaited::Outcome::timed_out:
-        return fail(reply, "INCOMPLETE " + reason_of(*awaited));
+        return fail(reply, "INCOMPLETE " + reason_of(*awaited) + cause());
       case node::Awaited::Outcome::too_many_waits:
         return fail(reply, "ERR too many clients are waiting in STARLING AWAIT; try again");
       case node::Awaited::Outcome::complete:
@@ -129,6 +129,12 @@ class AwaitOperation final : public AskingOperation {
     const bool may_name = key && (!session_.user || session_.user->readable.matches(*key));
     return "this node might be missing writes that " + awaited.writer + " made before it changed " +
            (may_name ? "'" + *key + "'" : "a key with this prefix");
+  }
+
+  // Empty if waiting longer may help.
+  std::string cause() const {
+    const auto stall = service_.world.status().stall_text();
+    return stall.empty() ? "" : "; it " + stall;
   }
 
   const Session& session_;

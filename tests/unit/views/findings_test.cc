@@ -403,6 +403,20 @@ TEST_CASE("the monitor shows the members that need attention, and no more than a
   CHECK(json["findings"].size() > 10);
 }
 
+TEST_CASE("findings say why this node cannot catch up, and whose writes wait on a rescue list") {
+  auto from = healthy();
+  from.node.stall = {"edge-b", node::Obstacle::no_room, 1200};
+  from.node.disk_free_bytes = 51 << 20;
+  from.node.disk_reserve_bytes = 41 << 20;
+  from.node.members[2].condition = membership::condition::has_unsent_rescued;
+  std::string text;
+  for (const auto& finding : findings_of(from, {}, now)) text += finding.text + "\n";
+  CHECK(
+      text.contains("this node cannot catch up with edge-b: this node's disk is too full for its "
+                    "records (51.0 MiB free, with a reserve of 41.0 MiB; at least 1200 records"));
+  CHECK(text.contains("edge-c reported a problem: unsent writes on its rescue list"));
+}
+
 TEST_CASE("findings name the worst disk condition, the data directory and this node's freeze") {
   namespace condition = membership::condition;
   auto from = healthy();

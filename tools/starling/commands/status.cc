@@ -112,6 +112,9 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
   for (const auto& peer : refused_peers(status)) {
     rows.push_back({"no link", output.painted(Paint::bad, "refused") + ": " + peer});
   }
+  if (const auto stall = text(status, "stalled"); !stall.empty()) {
+    rows.push_back({"stalled", output.painted(Paint::bad, "this node " + stall)});
+  }
   if (const auto lead = number_field(status, "clock_lead_ms"); lead > ignored_lead_ms_max) {
     rows.push_back({"clock", lead_text(lead)});
   }
