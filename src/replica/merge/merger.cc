@@ -546,6 +546,10 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
     work.records.push_back(std::move(incoming));
     return false;
   }
+  // An early purge must hear of this winner, even if the disk has no space to keep the loser.
+  const bool has_lost = stored.presence == ports::Presence::found && !decision.wins;
+  if (has_lost && storage_.index.has_passed(key, stored.record.head))
+    work.merged.passed_winners.insert(key);
   if (!is_admitted(work, change_of(incoming, stored, decision, records))) return false;
   store(work, std::move(incoming), stored, sibling_keys, decision);
   return true;
@@ -609,8 +613,6 @@ void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadR
     record.value = stored.record.value;
     record.is_bare = false;
   }
-  if (is_found && !wins && storage_.index.has_passed(key, winner.head))
-    work.merged.passed_winners.insert(key);
   if (core::is_element(key) && !record.head.tombstone && !core::is_ttl_record(key)) {
     writer_.heard().on_element(merkle::value_hash(core::key_for_users(key)), record.head.stamp);
   }
