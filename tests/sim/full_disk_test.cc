@@ -223,6 +223,9 @@ TEST_CASE("a backlog that is too large leaves a node writable, and resumes when 
   REQUIRE_FALSE(fleet.is_equal());
   CHECK(disks.status(1).stall_text().contains("disk is too full"));
   CHECK_FALSE(disks.status(0).stall);
+  fleet.deliver(1, node::LocalAwait{fleet.reply_to(1), core::range_of_prefix("unused:"), {}});
+  fleet.run_for(1ms);
+  CHECK(std::get<node::Awaited>(fleet.replies.back()).outcome == node::Awaited::Outcome::stale);
 
   // The disk is still low on space after this.
   const auto records = [&] { return disks.status(1).live_records[0] + disks.status(1).tombstones; };

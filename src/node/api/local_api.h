@@ -65,7 +65,7 @@ struct Ran : Answer {
   bool is_write = false;   // As in its LocalCall.
 };
 struct Awaited {
-  enum class Outcome : std::uint8_t { complete, timed_out, too_many_waits };
+  enum class Outcome : std::uint8_t { complete, timed_out, too_many_waits, stale };
   Outcome outcome = Outcome::complete;
   // After a timeout, if known: the name of a node whose earlier writes may be missing, and the
   // encoded key of a later write.

@@ -19,9 +19,10 @@ constexpr std::chrono::seconds ask_for_all_interval{8};
 
 }
 
-void BoundExchange::on_await(LocalAwait call) {
+void BoundExchange::on_await(LocalAwait call, bool is_stale) {
   auto& waits = shared_.replica.prefix_waits;
   const auto& [client, on_answer] = call.reply_to;
+  if (is_stale) return shared_.out.at_once(Reply{on_answer, Awaited{Awaited::Outcome::stale}});
   if (waits.is_full())
     return shared_.out.at_once(Reply{on_answer, Awaited{Awaited::Outcome::too_many_waits}});
   auto done = [this, on_answer](std::optional<replica::PrefixWaits::Timeout> timeout) {

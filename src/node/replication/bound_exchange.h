@@ -30,7 +30,8 @@ class BoundExchange {
   BoundExchange(Shared& shared, ReadinessTracker& readiness, NameOf name_of)
       : shared_{shared}, readiness_{readiness}, name_of_{std::move(name_of)} {}
 
-  void on_await(LocalAwait call);
+  // Refuses the call if this node `is_stale`: its data may be consistent, but is known to be old.
+  void on_await(LocalAwait call, bool is_stale);
   void on_request(core::NodeId peer, gossip::BoundsRequest request);
   void on_reply(core::NodeId peer, gossip::BoundsReply reply);
   // The last request or reply to this peer may not have arrived.

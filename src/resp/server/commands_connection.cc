@@ -114,6 +114,8 @@ class AwaitOperation final : public AskingOperation {
     switch (awaited->outcome) {
       case node::Awaited::Outcome::timed_out:
         return fail(reply, "INCOMPLETE " + reason_of(*awaited) + cause());
+      case node::Awaited::Outcome::stale:
+        return fail(reply, "INCOMPLETE this node's data is out of date" + cause());
       case node::Awaited::Outcome::too_many_waits:
         return fail(reply, "ERR too many clients are waiting in STARLING AWAIT; try again");
       case node::Awaited::Outcome::complete:

@@ -151,11 +151,14 @@ TEST_CASE("STARLING AWAIT waits for a prefix of its database, and a timeout is a
   server.node.status.stall = {"office", node::Obstacle::no_room};
   CHECK(server.ask("STARLING AWAIT cfg: 5")
             .contains("; it cannot catch up with office: this node's disk"));
+  server.node.awaited = {node::Awaited::Outcome::stale};
+  CHECK(server.ask("STARLING AWAIT cfg: 0")
+            .starts_with("-INCOMPLETE this node's data is out of date; it cannot catch up"));
   CHECK(server.ask("STARLING AWAIT cfg: -1").starts_with("-ERR"));
   CHECK(server.ask("EVAL redis.call('starling','await','cfg:',5) 0").contains("not allowed"));
   server.ask("MULTI");
   CHECK(server.ask("STARLING AWAIT cfg: 5").starts_with("-ERR"));
-  CHECK(server.node.awaits.size() == 3);
+  CHECK(server.node.awaits.size() == 4);
 }
 
 TEST_CASE("WAIT without an earlier write waits for nothing, and a timeout of zero is no deadline") {
