@@ -81,6 +81,7 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
     const auto element = core::split_element(key);
     const auto [long_name, payload, generation] = types::split_value(element, record.value);
     const auto name = long_name.substr(0, core::limits::short_name_bytes_max + 1);
+    const bool is_stub = !element.is_share && types::has_stub_mark(record.value);
     bytes = payload.size();
     if (element.is_share) {
       const auto share = types::Share::decode(payload);
@@ -93,6 +94,7 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
     } else if (!name.empty()) {
       replace_value(types::element_value(generation, name, payload));
     }
+    if (is_stub) record.value[types::stub_mark_offset] |= types::stub_mark;
   }
   return {std::move(key), std::move(record), static_cast<std::uint32_t>(bytes)};
 }

@@ -111,6 +111,7 @@ inline constexpr std::size_t purge_batch_records_max = 512;
 // and writing stubs would only cost throughput.
 inline constexpr std::uint64_t stub_delay_ms = 5 * 60'000;
 // With more dead data than this, there is no such delay: the values are large, and stubs are few.
+// Elements must wait for theirs, so this much beyond the budget shrinks the window instead.
 inline constexpr std::uint64_t stub_delay_bytes_max = 512 * 1024 * 1024;
 // Elements become stubs in steps of this time, so that a key with many generations is not walked
 // for each of them.

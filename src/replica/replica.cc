@@ -52,7 +52,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
       expiry_counter_{storage, clock, sweeper, persisted.next_end_ms},
       purger_{storage, clock, sweeper, expiry_watch_},
-      stub_job_{storage, clock, sweeper},
+      stub_job_{storage, clock, transaction, sweeper},
       max_ttl_job_{
           storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
       loader_{storage, clock},

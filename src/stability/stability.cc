@@ -161,6 +161,13 @@ void Stability::on_published() {
   spread_ = {};
 }
 
+bool Stability::on_placeholder() {
+  if (!is_join_open() && !spreads_until_) return false;
+  if (spreads_until_ == until_covered && spread_ == core::Cut{}) return false;
+  on_published();
+  return true;
+}
+
 bool Stability::resume(const Progress& saved) {
   const bool is_of_roster =
       saved.roster_hash == roster_hash_ && saved.members.size() == members_.size();

@@ -17,6 +17,7 @@
 //   - When a generation runs again, its stubs become tombstones with the same stamps. Equal roots
 //     would hide that values are missing, and without any record, older versions could return.
 //   - Such a tombstone loses to the element, so repair fetches that from any node that has it.
+//     That includes a host that returns from below the horizon (reconcile/responder/offer_job.h).
 
 #include <cstddef>
 #include <cstdint>

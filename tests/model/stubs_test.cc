@@ -317,6 +317,71 @@ TEST_CASE_FIXTURE(Hosts, "fetching a revived element from below the horizon rais
   CHECK_FALSE(has_alarms(0));
 }
 
+TEST_CASE_FIXTURE(Hosts,
+                  "a host that is behind brings the values of a hash that it has persisted") {
+  exceed_budget(0);
+  hset(0, "a", 'v');
+  expire(0, 1h);
+  repair(0, 1);
+  pass_all(1min);
+  const auto persist = expire(1, 0s);
+  pass_all(1min);
+  const auto horizon = all[0].clock().hlc();
+  auto& stability = storage(0).stability;
+  all[0].on_complete(horizon);
+  all[0].move_horizon(horizon);
+  pass_all(3h);
+  REQUIRE(has_stub(0));
+
+  auto history = stability.membership_history();
+  history.add({.id = {2}, .until = {1}, .reason = stability::RemovalReason::absent, .newest = {2}});
+  history.add({.id = {4}, .since = all[0].clock().hlc()});
+  stability.set_membership_history(history);
+  // These hosts have no HorizonTracker, which keeps the purge below spread_up_to().
+  all[0].replica().set_horizon(horizon, {});
+  const auto push = [&](Records records) {
+    const stability::RepairTerms terms{.horizon = horizon, .are_we_current = true};
+    all[0].replica().merger.merge(std::move(records), terms, [](auto) {});
+    pass_all(2s);
+  };
+  push(persist);
+  REQUIRE_FALSE(has_stub(0));
+  push({all[1].tree().back()});
+  CHECK((hgetall(0) == Fields{{"a", 'v'}}));
+  CHECK_FALSE(has_alarms(0));
+}
+
+TEST_CASE_FIXTURE(Hosts,
+                  "a host whose date jumps ahead while it hears no member keeps its values") {
+  exceed_budget(0);
+  all[0].clock().set_needs_confirmation(true);
+  all[0].clock().confirm();
+  set(0, 'v', 3'600'000);
+  clocks[0].wall.ms += 24 * 3'600'000;
+  all[0].clock().set_disputed(false);
+  pass_all(50min);
+  CHECK_FALSE(has_stub(0));
+  SUBCASE("until they have expired by its running time") { pass_all(20min); }
+  SUBCASE("or a member confirms the date") { all[0].clock().confirm(); }
+  pass_all(1s);
+  CHECK(has_stub(0));
+}
+
+TEST_CASE_FIXTURE(Hosts,
+                  "key metadata counts the stub of a field with its own TTL, not the value") {
+  exceed_budget(0);
+  hset(0, "a", 'v');
+  hset(0, "b", 'w');
+  hexpire(0, "a", 1s);
+  pass_all(2h);
+  REQUIRE(has_stub(0));
+  hdel(0, "a");
+  all[0].call([](replica::Collection& key, replica::Transaction&) {
+    CHECK(key.entry().counts.weight + key.entry().dead_weight < 2000);
+  });
+  CHECK((hgetall(0) == Fields{{"b", 'w'}}));
+}
+
 // ---- one history for each rule ------------------------------------------------------------------
 
 // `history` returns whether all went well.

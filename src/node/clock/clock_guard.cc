@@ -168,6 +168,7 @@ void ClockGuard::poll() {
   clock_.set_disputed(awaits_members || std::ranges::any_of(heard_, [&](const auto& one) {
                         return !are_near(clock_.hlc(), one.second.reading_at(now));
                       }));
+  clock_.set_needs_confirmation(joining_.roster().size() > 1 && !is_synchronised());
 
   const auto apart = std::ranges::find_if(
       heard_, [this](const auto& one) { return apart_ms(one.first).has_value(); });
@@ -185,14 +186,17 @@ void ClockGuard::poll() {
           "; their data will differ until the wrong date is corrected; run starling doctor"});
 }
 
+// After a suspend the date comes from the real-time clock, whatever the kernel still reports.
+bool ClockGuard::is_synchronised() const {
+  return is_wall_synchronised() && ntp_seen_at_ >= clock_.resumed_at() &&
+         clock_.lead_ms() <= core::limits::clock_follow_ms_max;
+}
+
 void ClockGuard::fill_state(Effects& effects) const {
-  // After a suspend the date comes from the real-time clock, whatever the kernel still reports.
-  const bool is_synchronised = is_wall_synchronised() && ntp_seen_at_ >= clock_.resumed_at() &&
-                               clock_.lead_ms() <= core::limits::clock_follow_ms_max;
   const auto state_for = [&](core::NodeId peer) {
     return ClockState{.lead_ms = clock_.lead_ms(),
                       .is_confirmed = clock_.is_confirmed(),
-                      .is_synchronised = is_synchronised,
+                      .is_synchronised = is_synchronised(),
                       .has_kept_time = clock_.is_confirmed() && agreed_.contains(peer)};
   };
   for (auto& effect : effects) {

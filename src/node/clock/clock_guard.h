@@ -55,6 +55,8 @@ class ClockGuard {
   };
 
   bool is_wall_synchronised() const;
+  // The same for node time.
+  bool is_synchronised() const;
   stability::OwnClock own_clock() const;
   void follow(core::NodeId peer, core::Hlc reading);
   void go_back_to(core::Hlc reading);

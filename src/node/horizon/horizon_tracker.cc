@@ -165,8 +165,9 @@ bool HorizonTracker::is_spreading() const {
 // Settling has taken at least that long.
 core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
   const auto& stability = storage_.stability;
-  auto limit =
-      stability::passable(window(), storage_.records.dead().heads(), horizon_to_be(), acknowledged);
+  const auto& dead =
+      storage_.records.dead().against_budget(window().bytes_max, storage_.disk.is_tight());
+  auto limit = stability::passable(window(), dead, horizon_to_be(), acknowledged);
   // The removed host has no space for the dead records of the window.
   if (is_return_waiting()) limit = std::max(limit, returns_after());
   const auto step = core::end_of({stability.step_seconds()});

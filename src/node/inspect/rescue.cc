@@ -387,9 +387,8 @@ bool Rescue::follows_applied_delete(const core::Stamp& rescued,
 RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   const auto key = core::split_element(listed.key);
-  // It had expired, and there is nothing to write.
-  if (types::is_stub(listed.key, listed.record)) return RescueOutcome::written;
-  if (!types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
+  const bool is_stub = types::is_stub(listed.key, listed.record);
+  if (!is_stub && !types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
   auto& collection = transaction.collection(key.base);
   if (key.is_ttl) {  // What it ends comes later on the list.
     replica::rewrite(collection, listed.key, listed.record, nullptr);
@@ -402,6 +401,8 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
       collection.has_ended(types::split_value(key, listed.record.value).generation)) {
     return RescueOutcome::written;
   }
+  // The clock was set back, or the TTL was extended, after the value had been dropped.
+  if (is_stub) return RescueOutcome::corrupt;
   auto record = listed.record;
   const core::Record* string = nullptr;
   if (key.is_share) {

@@ -118,10 +118,16 @@ void OfferJob::take_answers(core::Instant) {
     if (next == doubtful_ttls_.end() || next->first >= elements_.front().end)
       elements_.drop_front();
   }
+  // Last, because a later chunk may have more placeholders of the same key.
+  if (!listings_.is_empty()) return;
+  while (auto chunk = ttl_records_.take()) {
+    for (const auto& [key, record, bytes] : chunk->listing.records) on_ttl_record(key, record.head);
+  }
 }
 
 void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
+    note_placeholder(key, record.head);
     if (index_.has_passed(key, record.head)) continue;
     on_held(key, record.head);
     if (core::is_element(key)) continue;
@@ -158,6 +164,34 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
     // Neither a dead record nor an amendment of our version can bring back a deleted value.
     const bool revives_nothing = index_.has_passed(key, theirs) || ours.stamp == theirs.stamp;
     if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[place] = Decision::send;
+  }
+}
+
+// A tombstone with the stamp of the element is no delete: we have only dropped the value
+// (types::is_placeholder_for).
+void OfferJob::note_placeholder(core::BytesView key, const core::RecordHead& ours) {
+  if (!ours.tombstone || !core::is_element(key)) return;
+  for (const auto place : offered_at(key)) {
+    const auto& theirs = offer_.heads[place].head;
+    if (theirs.tombstone || theirs.stamp != ours.stamp) continue;
+    const auto base = core::key_for_users(key);
+    auto& places = dropped_[core::Bytes{base}];
+    if (places.empty())
+      ttl_records_.add(core::range_beginning(core::begin_of_elements(base, core::Kind::ttl)));
+    places.push_back(place);
+  }
+}
+
+// The dropped values are needed only if their generation runs again. An element that has expired on
+// a returning host leaves the same tombstone, and must not come back without its TTL.
+void OfferJob::on_ttl_record(core::BytesView key, const core::RecordHead& ours) {
+  const bool is_running = ours.tombstone || ours.expiry_ms > terms_.horizon.ms();
+  if (!is_running) return;
+  const auto began = core::split_element(key).first_generation().hlc;
+  for (const auto place : dropped_[core::Bytes{core::key_for_users(key)}]) {
+    const auto& theirs = offer_.heads[place].head;
+    if (began <= theirs.stamp.hlc && terms_.may_decide_on(theirs))
+      decisions_[place] = Decision::send;
   }
 }
 

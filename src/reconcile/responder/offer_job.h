@@ -3,9 +3,8 @@
 // record:
 //
 //   keep    we hold it or a newer version, or a record above the horizon that will remove it
-//   send    no member has seen it, or it is a delete of a host that was absent
-//   (stability/README.md,
-//           "Hosts that return"); or our copy is corrupt
+//   send    no member has seen it, or it is a delete of a host that was absent ("Hosts that
+//           return" in stability/README.md); or our copy is corrupt, or only a placeholder
 //   leave   anything else: the members have deleted it, or may have
 //
 // Records excluded from our tree count as absent, because every member knows that they were
@@ -35,9 +34,12 @@ class OfferJob {
   void ask(Effects& effects, const Done<>& go_on) {
     listings_.ask(effects, go_on);
     elements_.ask(effects, go_on);
+    ttl_records_.ask(effects, go_on);
   }
   void take_answers(core::Instant now);
-  bool is_done() const { return listings_.is_empty() && elements_.is_empty(); }
+  bool is_done() const {
+    return listings_.is_empty() && elements_.is_empty() && ttl_records_.is_empty();
+  }
   OfferReply take_reply();
 
  private:
@@ -46,6 +48,8 @@ class OfferJob {
   void take_chunk(const ports::Listing& listing);
   void on_held(core::BytesView key, const core::RecordHead& ours);
   void on_element(core::BytesView key, const core::Record& ours);
+  void note_placeholder(core::BytesView key, const core::RecordHead& ours);
+  void on_ttl_record(core::BytesView key, const core::RecordHead& ours);
   void decide_on_ttl_records();
   // The indexes of the offered heads with this key.
   std::ranges::iota_view<std::size_t, std::size_t> offered_at(core::BytesView key) const;
@@ -58,9 +62,12 @@ class OfferJob {
   // The indexes of the offered TTL records that would shorten the life of data which we may hold
   // without a TTL, by key.
   std::map<core::Bytes, std::size_t, std::less<>> doubtful_ttls_;
+  // The indexes of the offered elements for which we hold a placeholder, by base key.
+  std::map<core::Bytes, std::vector<std::size_t>, std::less<>> dropped_;
   std::vector<Decision> decisions_;  // For each head.
   Listings listings_;
-  Listings elements_;  // Of the keys with such TTL records. Their values name their generations.
+  Listings elements_;     // Of the keys with such TTL records. Their values name their generations.
+  Listings ttl_records_;  // Of the keys in `dropped_`.
 };
 
 }

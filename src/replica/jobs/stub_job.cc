@@ -6,6 +6,7 @@
 
 #include "core/limits.h"
 #include "replica/limits.h"
+#include "replica/write/collection.h"
 #include "types/key_metadata.h"
 #include "types/stub.h"
 
@@ -60,8 +61,14 @@ bool StubJob::must_wait() const {
          sweeper_.pending() >= limits::expiry_part_entries;
 }
 
+// A host that hears no member may have booted with a date far ahead, and may hold the only copy of
+// its values. But a host that is offline for months must not fill its disk.
+std::uint64_t StubJob::present_ms() const {
+  return (storage_.disk.is_tight() ? clock_.hlc() : clock_.certain_time()).ms();
+}
+
 core::Hlc StubJob::string_bound() const {
-  const auto now_ms = clock_.hlc().ms();
+  const auto now_ms = present_ms();
   const bool is_urgent = storage_.disk.is_tight() ||
                          storage_.records.dead().bytes().total() > limits::stub_delay_bytes_max;
   const auto delay_ms = is_urgent ? 0 : limits::stub_delay_ms;
@@ -69,7 +76,7 @@ core::Hlc StubJob::string_bound() const {
 }
 
 core::Hlc StubJob::element_bound() const {
-  const auto now_ms = clock_.hlc().ms();
+  const auto now_ms = present_ms();
   const auto bound_ms = now_ms - std::min(now_ms, types::element_stub_delay_ms);
   return core::Hlc::from_ms(bound_ms - bound_ms % limits::element_stub_step_ms);
 }
@@ -113,24 +120,57 @@ void StubJob::on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListi
   keys.erase(std::ranges::unique(keys).begin(), keys.end());
   const auto want = wants_elements ? ports::Want::values : ports::Want::heads;
   storage_.when_readable(keys, want, bytes, [this, keys, up_to] {
-    is_busy_ = false;
-    if (storage_.is_renewing()) return;
-    for (const auto& key : keys)
-      core::is_derived(key) ? sweep_if_needed(key, up_to.ms()) : stub(key, up_to.ms());
+    if (storage_.is_renewing()) {
+      is_busy_ = false;
+      return;
+    }
+    std::vector<core::Bytes> elements;
+    for (const auto& key : keys) {
+      if (core::is_derived(key)) {
+        sweep_if_needed(key, up_to.ms());
+      } else if (core::is_element(key)) {
+        elements.push_back(key);
+      } else {
+        stub_string(key, up_to.ms());
+      }
+    }
+    stub_elements(std::move(elements), up_to.ms(), {});
   });
 }
 
 // The record may have changed since it was listed.
-void StubJob::stub(const core::Bytes& key, std::uint64_t expired_by_ms) {
+void StubJob::stub_string(const core::Bytes& key, std::uint64_t expired_by_ms) {
   auto& records = storage_.records;
   const auto& stored = records.pinned(key);
   const auto& head = stored.record.head;
   if (stored.presence != ports::Presence::found || !head.is_expired(expired_by_ms)) return;
-  if (!types::has_droppable_value(key, head, stored.value_bytes())) return;
-  auto value = core::is_element(key)
-                   ? types::stub_of_element(key, head, stored.record.value, 0, expired_by_ms)
-                   : core::Bytes{};
-  if (value) records.write_stub(records.pin_of(key), *std::move(value));
+  if (types::has_droppable_value(key, head, stored.value_bytes()))
+    records.write_stub(records.pin_of(key), {});
+}
+
+// Key metadata accounts for the size of each element, so this needs the transaction of its key.
+void StubJob::stub_elements(std::vector<core::Bytes> keys, std::uint64_t expired_by_ms,
+                            WorkingSet working_set) {
+  if (storage_.is_renewing()) keys.clear();
+  Lacks lacks;
+  std::vector<core::Bytes> left;
+  for (auto& key : keys) {
+    transaction_.begin(Transaction::Role::upkeep);
+    transaction_.collection(core::key_for_users(key)).stub_if_expired(key, expired_by_ms);
+    if (transaction_.finish()) {
+      transaction_.commit();
+      continue;
+    }
+    transaction_.drop(&lacks);
+    left.push_back(std::move(key));
+  }
+  is_busy_ = !left.empty();
+  if (!is_busy_) return;
+  auto needs = working_set.extend(std::move(lacks));
+  needs.keys.insert(needs.keys.end(), left.begin(), left.end());
+  sweeper_.when_available(std::move(needs), [this, left, expired_by_ms, working_set] {
+    stub_elements(left, expired_by_ms, working_set);
+  });
 }
 
 void StubJob::sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms) {

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "core/purge_point.h"
 #include "core/time.h"
@@ -18,13 +19,15 @@
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
 #include "replica/write/sweeper.h"
+#include "replica/write/transaction.h"
+#include "replica/write/working_set.h"
 
 namespace starling::replica {
 
 class StubJob {
  public:
-  StubJob(Storage& storage, const Clock& clock, Sweeper& sweeper)
-      : storage_{storage}, clock_{clock}, sweeper_{sweeper} {}
+  StubJob(Storage& storage, const Clock& clock, Transaction& transaction, Sweeper& sweeper)
+      : storage_{storage}, clock_{clock}, transaction_{transaction}, sweeper_{sweeper} {}
 
   // Starts a listing: see Storage::list.
   void end_turn();
@@ -46,15 +49,20 @@ class StubJob {
   void take_candidates();
   bool is_needed() const;
   bool must_wait() const;
+  std::uint64_t present_ms() const;
   core::Hlc string_bound() const;
   core::Hlc element_bound() const;
   void list(Cursor& cursor, core::Hlc up_to);
   void on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListing& listing);
-  void stub(const core::Bytes& key, std::uint64_t expired_by_ms);
+  void stub_string(const core::Bytes& key, std::uint64_t expired_by_ms);
+  // Ends the part, once it has read all that it needs.
+  void stub_elements(std::vector<core::Bytes> keys, std::uint64_t expired_by_ms,
+                     WorkingSet working_set);
   void sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms);
 
   Storage& storage_;
   const Clock& clock_;
+  Transaction& transaction_;
   Sweeper& sweeper_;
   Cursor strings_;
   Cursor elements_;

@@ -769,19 +769,20 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
     return stability::takes_rumour(stability.horizon(), head.stamp.hlc, amends_ours,
                                    (amends_ours || is_covered(head.stamp)) && is_change_covered);
   }
-  if (is_requested(*work.terms, incoming)) return true;
+  if (is_requested(*work.terms, incoming, stored)) return true;
   return terms_now(*work.terms).may_take(head, amends_ours);
 }
 
 // Whether this node may have asked a returning host for this record: see reconcile::OfferJob.
-bool Merger::is_requested(const stability::RepairTerms& terms,
-                          const ports::KeyedRecord& incoming) const {
+bool Merger::is_requested(const stability::RepairTerms& terms, const ports::KeyedRecord& incoming,
+                          const ports::ReadResult& stored) const {
   const auto& stability = storage_.stability;
   if (!terms.are_we_current || terms.horizon != stability.horizon()) return false;
   const auto& head = incoming.record.head;
   const auto& judged = core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
   const auto& history = stability.membership_history();
   if (history.is_unseen(judged)) return true;
+  if (types::is_placeholder_for(incoming.key, stored.record.head, head)) return true;
   if (storage_.index.has_passed(incoming.key, head)) return history.is_of_absent(head.made());
   return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
 }

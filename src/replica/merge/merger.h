@@ -113,7 +113,8 @@ class Merger {
   void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
   bool may_take(const Work& work, const ports::KeyedRecord& incoming,
                 const ports::ReadResult& stored) const;
-  bool is_requested(const stability::RepairTerms& terms, const ports::KeyedRecord& incoming) const;
+  bool is_requested(const stability::RepairTerms& terms, const ports::KeyedRecord& incoming,
+                    const ports::ReadResult& stored) const;
   bool is_fresh_amendment(const ports::KeyedRecord& incoming,
                           const ports::ReadResult& stored) const;
   bool is_stale_duplicate(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;

@@ -56,6 +56,14 @@ bool Clock::renew_lease() {
 void Clock::confirm() {
   is_confirmed_ = true;
   confirmed_at_ = hlc();
+  confirmed_instant_ = now_.instant;
+}
+
+core::Hlc Clock::certain_time() const {
+  if (is_confirmed_ || !needs_confirmation_) return hlc();
+  const auto running = now_.instant - confirmed_instant_.value_or(started_at_);
+  const auto running_ms = static_cast<std::uint64_t>(running / std::chrono::milliseconds{1});
+  return core::Hlc::from_ms(std::min(hlc().ms(), confirmed_at_.ms() + running_ms));
 }
 
 }

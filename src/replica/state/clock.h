@@ -67,6 +67,11 @@ class Clock {
   void set_disputed(bool is_disputed) { is_disputed_ = is_disputed; }
   // False if node time may be far ahead. Nothing may be removed because of its age then.
   bool is_trusted() const { return is_confirmed_ || !is_disputed_; }
+  // Whether only a member can show that node time is right: there are some, and NTP does not.
+  void set_needs_confirmation(bool needs) { needs_confirmation_ = needs; }
+  // A time that has certainly come, even if this host has booted with a wrong date and hears
+  // nobody. It leaves out the time during which the node was not running, until the next confirm().
+  core::Hlc certain_time() const;
 
  private:
   core::HybridClock hybrid_;
@@ -75,11 +80,13 @@ class Clock {
   core::Now now_;
   core::Instant started_at_;
   core::Instant resumed_at_{};
+  std::optional<core::Instant> confirmed_instant_;  // Of the last confirm() in this process.
   std::optional<core::Hlc> first_reading_;
   std::optional<core::Hlc> first_stamp_;
   std::uint64_t set_back_ms_ = 0;
   bool is_confirmed_ = false;
   bool is_disputed_ = false;
+  bool needs_confirmation_ = false;
 };
 
 }

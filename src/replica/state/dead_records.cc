@@ -128,6 +128,13 @@ void DeadRecords::end_listing(const ports::PurgeListing& listed) {
   for (const auto& [record, move] : listing.missed) count_if_expired(record, move);
 }
 
+const core::AgeHistogram& DeadRecords::against_budget(std::uint64_t budget_bytes,
+                                                      bool is_disk_low) const {
+  const auto excess = bytes_.total() - std::min(bytes_.total(), budget_bytes);
+  if (is_disk_low || excess > limits::stub_delay_bytes_max) return heads_with_whole_elements_;
+  return heads();
+}
+
 core::BySpace DeadRecords::without_expired(core::BySpace records) const {
   for (std::size_t space = 0; space < records.size(); ++space)
     subtract_at_most(records[space], expired_[space]);

@@ -59,6 +59,9 @@ class DeadRecords {
   const core::AgeHistogram& heads() const {
     return has_element_stubs_ ? heads_ : heads_with_whole_elements_;
   }
+  // The dead data by which the tombstone window shrinks: usually heads(). But elements stay whole
+  // for an hour, so they count in full if the node cannot afford to wait for their stubs.
+  const core::AgeHistogram& against_budget(std::uint64_t budget_bytes, bool is_disk_low) const;
   // Whether a stored record with this head is among expired().
   bool counts_as_expired(core::BytesView key, const core::RecordHead& head) const {
     return !head.is_dead_when_made() && position_.has_passed(key, head);

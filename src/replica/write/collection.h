@@ -172,6 +172,8 @@ class Collection {
   // here, or never have arrived, so clients may still read it. Call this before stage().
   void journal_withdrawn(core::BytesView key, core::Record lost,
                          const core::RecordHead& withdrawal);
+  // Drops the value of this element if its own expiry had passed by this time.
+  void stub_if_expired(core::BytesView element, std::uint64_t expired_by_ms);
   // Removes the record at this place from the node, for the delete of its key.
   void remove_deleted(core::BytesView key);
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with

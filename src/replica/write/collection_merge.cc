@@ -129,6 +129,19 @@ void Collection::replace_by_tombstone(core::BytesView key) {
   transaction_.replace_by_tombstone(key);
 }
 
+void Collection::stub_if_expired(core::BytesView element, std::uint64_t expired_by_ms) {
+  const auto* const stored = transaction_.hold(element, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return;
+  const auto& record = stored->record;
+  auto stub = types::stub_of_element(element, record.head, record.value, 0, expired_by_ms);
+  if (!stub) return;
+  const auto changes = entry_.changes;
+  change_element(element, no_generation, [&](const types::Reading&) {
+    transaction_.replace_by_stub(element, *std::move(stub));
+  });
+  entry_.changes = changes;  // Clients see no difference, so version() stays.
+}
+
 void Collection::journal_if_dead(core::BytesView key) {
   const auto* const stored = transaction_.hold(key, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;

@@ -183,10 +183,13 @@ void KeySweep::count_some() {
 // If the generation of this stub runs again, its value must come from a peer: see types/stub.h.
 void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& generation) {
   if (collection_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
-  if (core::holds(core::Guard::revived_stub_tombstone)) {
-    collection_.replace_by_tombstone(element);
-  } else {
-    transaction_.remove(element, {});
+  if (!core::holds(core::Guard::revived_stub_tombstone)) return transaction_.remove(element, {});
+  collection_.replace_by_tombstone(element);
+  // The horizon may have passed the placeholder already. If this run is dropped, purges only wait.
+  auto& storage = collection_.storage_;
+  if (storage.stability.on_placeholder()) {
+    storage.records.write_meta(ports::Meta::purge_progress,
+                               storage.stability.least_progress().encode());
   }
 }
 

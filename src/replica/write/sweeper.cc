@@ -207,7 +207,11 @@ void Sweeper::search() {
                     for (const auto& [key, record, bytes] : listing.records) {
                       const auto entry = types::KeyMetadata::decode(record.value);
                       // It counts as overdue until its first step has looked.
-                      if (entry.may_need_sweep(horizon)) visit(core::base_of_derived(key), true);
+                      if (entry.may_need_sweep(horizon)) {
+                        visit(core::base_of_derived(key), true);
+                      } else if (entry.needs_stubs(stub_bound_ms_)) {
+                        visit(core::base_of_derived(key));
+                      }
                     }
                     search_->begin = listing.covered.end;
                     if (search_->is_empty()) search_.reset();

@@ -119,6 +119,21 @@ TEST_CASE_FIXTURE(Return, "an unseen element is requested with a member's TTL re
   CHECK(answer({ttl, field}).requested == Indexes{0, 1});
 }
 
+TEST_CASE_FIXTURE(Return,
+                  "an element is requested if we have dropped its value and it runs again") {
+  const merkle::KeyHead field{core::encode_element(base, core::Kind::field, "f"),
+                              {.stamp = {{900}, {1}}, .value_hash = 1}};
+  auto& ttl = ours.side.store[core::encode_key_ttl(base, {{500}, {}})].head;
+  auto& placeholder = ours.side.store[field.key].head;
+  placeholder = {.stamp = field.head.stamp, .tombstone = true};
+  ttl = {.stamp = unseen, .tombstone = true};
+  CHECK(answer({field}).requested == Indexes{0});
+  ttl = {.stamp = unseen, .expiry_ms = far_ms};
+  CHECK(answer({field}).requested == Indexes{0});
+  ttl.expiry_ms = 1;
+  CHECK(answer({field}).leave == Indexes{0});
+}
+
 TEST_CASE("records above the horizon always stay") {
   const Filled ours{3};
   const merkle::KeyHead at{numbered_key(50), testing::tombstone(1000, 1).head};

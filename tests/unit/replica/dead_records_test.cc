@@ -12,6 +12,18 @@
 namespace starling::replica::dead_records_test {
 namespace {
 
+TEST_CASE("elements that await their stubs shrink the window only if they take too much space") {
+  constexpr std::uint64_t budget = 1000;
+  Persisted persisted;
+  persisted.purgeable.dead.add({1}, limits::stub_delay_bytes_max + budget);
+  persisted.dead_heads.emplace();
+  DeadRecords dead{persisted};
+  dead.set_has_element_stubs(true);
+  CHECK(dead.against_budget(budget, false).total() == 0);
+  CHECK(dead.against_budget(budget - 1, false).total() == dead.bytes().total());
+  CHECK(dead.against_budget(budget, true).total() == dead.bytes().total());
+}
+
 // Writes, deletes and removals meet listings that end early and arrive late.
 struct Churn {
   void change() {

@@ -224,6 +224,21 @@ TEST_CASE_FIXTURE(Joined, "only a record that the joiner brings delays the purge
   CHECK_FALSE(stability.may_arrive_late(brought));
 }
 
+TEST_CASE_FIXTURE(Joined, "a placeholder delays the purge until the joiner has caught up") {
+  stability.forget_above(end_of({70}));
+  CHECK(stability.on_placeholder());
+  CHECK_FALSE(stability.on_placeholder());
+  for (const auto member : {newcomer, ann, bob}) stability.on_equal(member, {95}, {});
+  stability.on_own_cut({96});
+  for (const auto member : {ann, bob, newcomer}) {
+    CHECK(stability.spread_up_to() == end_of({0}));
+    stability.on_equal(member, {96}, {});
+    stability.on_acknowledged(member, members.hash(), {96});
+  }
+  CHECK(stability.spread_up_to() == end_of({96}));
+  CHECK_FALSE(stability.on_placeholder());
+}
+
 TEST_CASE_FIXTURE(Joined, "an expulsion or a loss begins the collection anew") {
   SUBCASE("a member is expelled") {
     change({.id = newcomer, .until = end_of({90}), .reason = RemovalReason::expelled});
