@@ -330,7 +330,20 @@ void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
 }
 
 bool Fleet::is_link_admitted(std::size_t one, std::size_t other) {
-  return hosts_[one]->knows(*hosts_[other]) && hosts_[other]->knows(*hosts_[one]);
+  if (hosts_[one]->knows(*hosts_[other]) && hosts_[other]->knows(*hosts_[one])) return true;
+  report_removal(one, other);
+  report_removal(other, one);
+  return false;
+}
+
+// As the transport does, a member tells a host that was removed as absent whether it may return.
+void Fleet::report_removal(std::size_t member, std::size_t host) {
+  using enum node::LinkRefusal;
+  if (hosts_[member]->knows(*hosts_[host]) || !hosts_[host]->knows(*hosts_[member])) return;
+  const auto reason = hosts_[member]->judge(*hosts_[host]).reason;
+  if (reason != absent && reason != return_later) return;
+  if (reason == absent) rejoining_.insert(host);
+  deliver(host, node::PeerRefused{hosts_[member]->place(), hosts_[member]->id(), reason, true});
 }
 
 void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
@@ -345,13 +358,15 @@ void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
 void Fleet::report_up(std::size_t host, std::size_t peer, bool continues) {
   if (!hosts_[host]->is_up()) return;
   const auto& other = *hosts_[peer];
-  deliver(host, node::LinkUp{.peer = other.id(),
-                             .address = other.address(),
-                             .name = std::format("n{}", peer),
-                             .keys = {other.key()},
-                             .met_at = other.place(),
-                             .continues = continues,
-                             .path = network_.path_between(host, peer)});
+  node::LinkUp up{.peer = other.id(),
+                  .address = other.address(),
+                  .name = std::format("n{}", peer),
+                  .keys = {other.key()},
+                  .met_at = other.place(),
+                  .continues = continues,
+                  .path = network_.path_between(host, peer)};
+  if (other.is_up()) up.inviter = hosts_[host]->accepted_keys(other).inviter;
+  deliver(host, std::move(up));
 }
 
 void Fleet::on_link_paused(std::size_t host, std::size_t peer) {
@@ -395,7 +410,8 @@ void Fleet::on_metered(std::size_t host, node::SetMetered effect) {
 }
 
 void Fleet::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
-  network_.drop_link(host, host_of_id_.at(peer), reason);
+  const auto there = host_of_id_.at(peer);
+  if (hosts_[there]->id() == peer) network_.drop_link(host, there, reason);
 }
 
 }

@@ -109,6 +109,7 @@ class Fleet final : private Receiver, private Surroundings {
   // If set, these may change each message to the host `to` before it arrives.
   std::function<void(std::size_t to, node::Frame&)> alter_frame;
   std::function<void(std::size_t to, node::Datagram&)> alter_datagram;
+  std::function<void(std::size_t host, const core::Notice&)> watch_notice;
   std::vector<Write> writes;
   std::vector<Traffic> traffic;  // By host.
   std::uint64_t records_repaired = 0;
@@ -147,7 +148,9 @@ class Fleet final : private Receiver, private Surroundings {
     published.emplace_back(host, std::move(message.text));
   }
   void on_restart_process(std::size_t host, const std::string& reason) override;
-  void on_notice(std::size_t, const core::Notice&) override {}
+  void on_notice(std::size_t host, const core::Notice& notice) override {
+    if (watch_notice) watch_notice(host, notice);
+  }
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t) override {}
   void on_event(std::size_t host, const node::Event& event) override {
@@ -155,6 +158,7 @@ class Fleet final : private Receiver, private Surroundings {
   }
 
   void on_down(std::size_t host, bool is_noticed);
+  void report_removal(std::size_t member, std::size_t host);
   void report_up(std::size_t host, std::size_t peer, bool continues);
   void note_claims(const membership::Claims& claims);
   Write* write_of(const core::Record& record);
@@ -169,7 +173,7 @@ class Fleet final : private Receiver, private Surroundings {
   core::IdMap<std::size_t> host_of_id_;
   std::vector<std::multiset<std::size_t>> dials_;  // By host.
   std::set<std::size_t> were_down_;
-  std::set<std::size_t> rejoining_;
+  std::set<std::size_t> rejoining_;  // These may restart under a new id.
   std::set<std::size_t> writers_;
   std::set<std::size_t> audited_;
   std::map<core::Bytes, core::RecordHead> book_;  // The newest version of each key.
