@@ -349,6 +349,9 @@ void Fleet::report_removal(std::size_t member, std::size_t host) {
 void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
   deliver(host, node::DialAnswered{has_dialled ? hosts_[peer]->place() : "", hosts_[peer]->id()});
+  // If both have dialled, the transport reports both connections.
+  if (has_dialled && network_.has_dialled(peer, host) && network_.can_dial(peer, host))
+    deliver(host, node::DialAnswered{{}, hosts_[peer]->id()});
   const auto [one, other] = std::minmax(host, peer);
   hosts_[host]->open_channel(*hosts_[peer], secret_of_link(options_.seed, one, other, connection),
                              host == one);
@@ -390,8 +393,9 @@ void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
   const auto there = host_of_address_.at(effect.address);
   if (effect.is_test) {
     return timeline_.after(300ms, [this, host, there, address = effect.address] {
-      if (network_.connects(host, there))
-        deliver(host, node::DialAnswered{address, hosts_[there]->id()});
+      if (!network_.connects(host, there)) return;
+      deliver(host, node::DialAnswered{address, hosts_[there]->id()});
+      deliver(there, node::DialAnswered{{}, hosts_[host]->id()});
     });
   }
   dials_[host].insert(there);

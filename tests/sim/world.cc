@@ -820,6 +820,9 @@ void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
   const auto dialled = has_dialled ? at(peer).place() : membership::Address{};
   at(host).deliver(node::DialAnswered{dialled, heard->node});
+  // If both have dialled, the transport reports both connections.
+  if (has_dialled && network_.has_dialled(peer, host) && network_.can_dial(peer, host))
+    at(host).deliver(node::DialAnswered{{}, heard->node});
   // If two hosts have the same id, the newer link replaces the older one.
   const auto [link, is_new] = links_[host].try_emplace(heard->node, peer);
   if (!is_new) {
@@ -896,7 +899,10 @@ void World::on_dial(std::size_t host, const node::Dial& effect) {
   if (!effect.is_test) return;
   timeline_.after(100ms, [this, host, peer = there->second, address = effect.address] {
     const auto id = linked_as(host, peer);
-    if (id && network_.connects(host, peer)) at(host).deliver(node::DialAnswered{address, id});
+    if (!id || !network_.connects(host, peer)) return;
+    at(host).deliver(node::DialAnswered{address, id});
+    if (const auto dialler = linked_as(peer, host))
+      at(peer).deliver(node::DialAnswered{{}, dialler});
   });
 }
 
