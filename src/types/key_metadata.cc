@@ -148,8 +148,9 @@ void LiveGeneration::remove(const Part& part) {
 
 void Stubbed::limit_to(std::uint64_t dead_weight) {
   if (dead_weight >= weight) return;
-  const auto share = static_cast<double>(dead_weight) / static_cast<double>(weight);
-  bytes = static_cast<std::uint64_t>(static_cast<double>(bytes) * share);
+  // The product of two sizes could overflow, so the share is a fixed-point number.
+  constexpr std::uint64_t scale = 1 << 16;
+  bytes = bytes * (dead_weight * scale / weight) / scale;
   weight = dead_weight;
 }
 

@@ -138,7 +138,7 @@ struct Step {
 };
 using Steps = std::vector<Step>;
 
-enum Outcome : std::uint8_t {
+enum Effect : std::uint8_t {
   // Errors.
   hosts_differ,
   delete_undone,
@@ -151,10 +151,10 @@ enum Outcome : std::uint8_t {
   survives_unseen_change,  // An offline write outlives a later change that had not seen it.
   expired_elsewhere,       // A field had expired on a host that did not know of its longer TTL.
 };
-using Outcomes = std::set<Outcome>;
+using Effects = std::set<Effect>;
 
-bool has_error(const Outcomes& outcomes) {
-  return !outcomes.empty() && *outcomes.begin() < needs_rescue_list;
+bool has_error(const Effects& effects) {
+  return !effects.empty() && *effects.begin() < needs_rescue_list;
 }
 
 // Host 0 is the office, which is never removed.
@@ -165,7 +165,7 @@ class Shops {
     for (auto& host : hosts_) take_new_id(host);
   }
 
-  Outcomes run(const Steps& steps) {
+  Effects run(const Steps& steps) {
     for (const auto& step : steps) {
       ++time_;
       apply(step);
@@ -175,10 +175,10 @@ class Shops {
     time_ += skew;
     const auto shown = hosts_[0].readable(time_);
     for (const auto& host : hosts_) {
-      if (host.readable(time_) != shown) outcomes_.insert(hosts_differ);
+      if (host.readable(time_) != shown) effects_.insert(hosts_differ);
     }
     for (const Key key : {Key{Key::string}, Key{Key::field, 0}, Key{Key::field, 1}}) judge(key);
-    return outcomes_;
+    return effects_;
   }
 
  private:
@@ -363,7 +363,7 @@ class Shops {
   void set_aside(Host& host, Key key) {
     const auto record = *host.find(key);
     const bool is_unsent = record.made.origin == host.id || !roster_.was_received(record.made);
-    if (is_unsent && handed_over_.contains(record.made.hlc.value)) outcomes_.insert(offered_again);
+    if (is_unsent && handed_over_.contains(record.made.hlc.value)) effects_.insert(offered_again);
     const auto* const ttl =
         key.kind == Key::field ? host.find({Key::ttl, record.generation}) : nullptr;
     if (is_unsent || (ttl != nullptr && !roster_.was_received(ttl->made)))
@@ -519,7 +519,7 @@ class Shops {
       if (at == Key{Key::ttl, record.generation}) return true;
       return (at == key || at.kind == Key::floor) && listed.made >= record.stamp;
     });
-    outcomes_.insert(is_listed ? needs_rescue_list : difference(key, shown, wanted));
+    effects_.insert(is_listed ? needs_rescue_list : difference(key, shown, wanted));
   }
 
   // Its writer was removed, or may not have caught up yet.
@@ -534,7 +534,7 @@ class Shops {
     return is_offline(*ttl) || !known_to_ttl_.contains({ttl->written(), field.written()});
   }
 
-  Outcome difference(Key key, const Record* shown, const Record* wanted) const {
+  Effect difference(Key key, const Record* shown, const Record* wanted) const {
     if (shown != nullptr && replaced_.contains(shown->written())) return delete_undone;
     if (wanted != nullptr) return may_stay_expired(*wanted) ? expired_elsewhere : write_lost;
     const bool needs_ttl =
@@ -559,7 +559,7 @@ class Shops {
   std::set<Time> expired_;
   std::set<std::pair<Time, Time>> known_to_ttl_;  // A TTL record, and a field that its writer read.
   std::vector<std::pair<Key, Record>> listed_;    // The marked entries of all rescue lists.
-  Outcomes outcomes_;
+  Effects effects_;
 };
 
 // The hosts share some data, work apart, and meet again.
@@ -621,12 +621,12 @@ Steps shortened(Steps steps) {
   return steps;
 }
 
-void check_is_needed(Guard guard, Outcome error, const Steps& steps) {
+void check_is_needed(Guard guard, Effect error, const Steps& steps) {
   CHECK_FALSE(has_error(Shops{true}.run(steps)));
   core::left_out = guard;
-  const auto outcomes = Shops{true}.run(steps);
+  const auto effects = Shops{true}.run(steps);
   core::left_out = Guard::none;
-  CHECK(outcomes.contains(error));
+  CHECK(effects.contains(error));
 }
 
 TEST_CASE("an offline PERSIST does not bring back a deleted string") {
@@ -687,16 +687,16 @@ TEST_CASE("an unsent field keeps a TTL that the members have purged") {
 
 // STARLING_MODEL_WALKS=60000 gives the figures in README.md.
 TEST_CASE("returning hosts undo no delete, and rarely need the rescue list") {
-  std::array<std::map<Outcome, std::size_t>, 2> counts;
+  std::array<std::map<Effect, std::size_t>, 2> counts;
   for (const bool is_upgraded : {false, true}) {
     auto& count = counts[is_upgraded];
     const auto seeds = seeds_of_walks(3'000);
     for (const auto seed : seeds) {
       const auto steps = random_history(seed);
-      const auto outcomes = Shops{is_upgraded}.run(steps);
-      for (const auto outcome : outcomes) ++count[outcome];
-      if (is_upgraded && has_error(outcomes))
-        FAIL("error ", int{*outcomes.begin()}, ": ", text_of(shortened(steps)));
+      const auto effects = Shops{is_upgraded}.run(steps);
+      for (const auto effect : effects) ++count[effect];
+      if (is_upgraded && has_error(effects))
+        FAIL("error ", int{*effects.begin()}, ": ", text_of(shortened(steps)));
     }
     std::printf(
         "%s, %zu histories: %zu need the rescue list, %zu offer handed-over writes, %zu undo a "

@@ -1,13 +1,11 @@
 #include "node/api/status.h"
 
-#include <format>
-
 namespace starling::node {
 namespace {
 
 std::string mebibytes_text(std::uint64_t bytes) {
   const auto tenths = bytes * 10 >> 20;
-  return std::format("{}.{} MiB", tenths / 10, tenths % 10);
+  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MiB";
 }
 
 std::string progress_text(const FirstSyncProgress& progress) {
@@ -64,12 +62,12 @@ std::string Status::why_not_ready() const {
 
 std::string Status::stall_text() const {
   if (!stall) return {};
-  auto text = std::format("cannot catch up with {}: {}", stall->member, text_of(stall->reason));
+  auto text = "cannot catch up with " + stall->member + ": " + std::string{text_of(stall->reason)};
   if (stall->reason != Obstacle::no_room) return text;
-  text += std::format(" ({} free, with a reserve of {}", mebibytes_text(disk_free_bytes),
-                      mebibytes_text(disk_reserve_bytes));
+  text += " (" + mebibytes_text(disk_free_bytes) + " free, with a reserve of " +
+          mebibytes_text(disk_reserve_bytes);
   if (stall->missing_records > 1)
-    text += std::format("; at least {} records are missing", stall->missing_records);
+    text += "; at least " + std::to_string(stall->missing_records) + " records are missing";
   return text + ")";
 }
 

@@ -1,7 +1,6 @@
 #include "node/inspect/rescue.h"
 
 #include <algorithm>
-#include <format>
 #include <iterator>
 #include <ranges>
 #include <utility>
@@ -476,11 +475,11 @@ void Rescue::end_eviction() {
   const auto ended = *std::exchange(eviction_, std::nullopt);
   if (evict_at_) evict_at_ = shared_.clock.instant() + limits::rescue_eviction_delay;
   if (ended.records == 0) return;
-  out_.notice(
-      core::Severity::warning, "rescue",
-      std::format("discarded {} unmarked records ({} bytes) from the rescue list to free "
-                  "disk space; the members had probably deleted them. Unsent records are kept",
-                  ended.records, ended.bytes));
+  out_.notice(core::Severity::warning, "rescue",
+              "discarded " + std::to_string(ended.records) + " unmarked records (" +
+                  std::to_string(ended.bytes) +
+                  " bytes) from the rescue list to free disk space; " +
+                  "the members had probably deleted them. Unsent records are kept");
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
