@@ -67,6 +67,15 @@ bool MembershipHistory::is_unseen(const core::Stamp& write) const {
   return is_of_absent(write) && write.hlc > find(write.origin)->newest;
 }
 
+bool MembershipHistory::precedes_return(const core::Stamp& write, core::Hlc horizon) const {
+  if (!contains(write.origin)) return false;
+  const auto& interval = *find(write.origin);
+  if (removal_reason(interval.former) != RemovalReason::absent) return false;
+  // As in is_of_absent(): members on release 0.4 would refuse the record.
+  if (find(interval.former)->newest == core::Hlc{}) return false;
+  return std::max(write.hlc, horizon) <= interval.since && core::holds(core::Guard::unseen_merges);
+}
+
 bool MembershipHistory::began_during_absence(core::Hlc generation, core::NodeId writer) const {
   const auto margin_ms = std::min(generation.ms(), limits::last_contact_margin_ms);
   return is_unseen({core::Hlc::from_ms(generation.ms() - margin_ms), writer});

@@ -38,6 +38,10 @@ class MembershipHistory {
   // Whether, in addition, no member has ever stored it. Nobody can have deleted such a write, so it
   // may be merged even below the horizon.
   bool is_unseen(const core::Stamp& write) const;
+  // Whether a host made this write under the new id with which it returned from an absence, but
+  // before it was admitted, and is yet to catch up. Any delete of such a write by a member is later
+  // than `since`, so it cannot have been purged. The write counts as unseen.
+  bool precedes_return(const core::Stamp& write, core::Hlc horizon) const;
   // Whether a generation that `writer` has written to began well after its last contact with the
   // members. They cannot know that generation then.
   bool began_during_absence(core::Hlc generation, core::NodeId writer) const;

@@ -18,10 +18,12 @@ struct RepairTerms {
   bool are_all_upgraded = false;  // Every member runs 0.5 or later.
 
   bool is_of_absent(const core::Stamp& write) const {
-    return history != nullptr && history->is_of_absent(write);
+    return history != nullptr &&
+           (history->is_of_absent(write) || history->precedes_return(write, horizon));
   }
   bool is_unseen(const core::Stamp& write) const {
-    return history != nullptr && history->is_unseen(write);
+    return history != nullptr &&
+           (history->is_unseen(write) || history->precedes_return(write, horizon));
   }
   bool may_give(const core::RecordHead& head) const {
     return may_move(horizon, head.stamp.hlc, are_we_current);

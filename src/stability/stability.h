@@ -29,6 +29,7 @@
 #include "stability/limits.h"
 #include "stability/membership_history.h"
 #include "stability/progress.h"
+#include "stability/repair_terms.h"
 
 namespace starling::stability {
 
@@ -137,6 +138,13 @@ class Stability {
   // has stored of removed ids. It covers all members then, so no host is halfway through a return.
   bool must_publish() const {
     return acknowledgement_ != core::Cut{} && core::holds(core::Guard::publish_before_purge);
+  }
+  // As in MembershipHistory, but these include the writes that precede a return.
+  bool is_of_absent(const core::Stamp& write) const {
+    return RepairTerms{.horizon = horizon_, .history = &membership_history_}.is_of_absent(write);
+  }
+  bool is_unseen(const core::Stamp& write) const {
+    return RepairTerms{.horizon = horizon_, .history = &membership_history_}.is_unseen(write);
   }
   // Whether a current node could be missing this record below the horizon without having lost it:
   // either a joiner brought the record, or this node joined through a member that did not have it.

@@ -70,14 +70,14 @@ bool Cluster::publish(Host& host) {
 
 bool Cluster::may_return(const Host& host, int version) const {
   if (version == no_version) return false;
-  const auto& history = host.membership_history();
+  const auto& own = host.stability;
   const auto head = head_of(version);
-  if (history.is_unseen(core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made()))
+  if (own.is_unseen(core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made()))
     return true;
   // A dead record is only sent to a member with an older version, which it rightly replaces.
   const auto dead_from = core::purgeable_from(head);
   return core::holds(core::Guard::absent_deletes_count) && dead_from &&
-         *dead_from <= host.stability.horizon() && history.is_of_absent(head.made());
+         *dead_from <= own.horizon() && own.is_of_absent(head.made());
 }
 
 void Cluster::purge_early(Host& host, Host& member) {
@@ -104,7 +104,7 @@ void Cluster::excuse_what_others_accept(const Host& host, const Host& member) {
     for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
       if (!is_in(host.stored, i)) continue;
       const bool has_taken = is_in(returned_, i) && is_in(other.held, i);
-      if (has_taken || other.membership_history().is_unseen(head_of(i).stamp)) outrun_ |= bit(i);
+      if (has_taken || other.stability.is_unseen(head_of(i).stamp)) outrun_ |= bit(i);
     }
   }
 }

@@ -12,6 +12,7 @@
 #include "model/histories.h"
 #include "model/plays.h"
 #include "model/walks.h"
+#include "support/guards.h"
 
 namespace starling::model::model_test {
 namespace {
@@ -198,6 +199,18 @@ TEST_CASE("a value comes back if only removed hosts have stored it, and its succ
                                 {repair, 0, 1}, {tick_all}, {talk},         {talk},
                                 {purge, 0},     {purge, 1}};
   CHECK(holds_in_the_end({4, 4}, way, 0));
+}
+
+// The first meeting only gives host 2 its new id.
+TEST_CASE("what a returning host writes before it is admitted is merged below the horizon") {
+  using enum Action::Kind;
+  const std::vector<Action> way{{tick_all},   {talk},     {talk},     {remove, 0, 3}, {meet, 0, 1},
+                                {meet, 0, 2}, {write, 2}, {tick_all}, {talk},         {talk},
+                                {tick_all},   {talk},     {talk}};
+  CHECK(holds_in_the_end({4, 3}, way, 0));
+  core::left_out = core::Guard::unseen_merges;
+  CHECK_FALSE(holds_in_the_end({4, 3}, way, 0));
+  core::left_out = core::Guard::none;
 }
 
 TEST_CASE("a join keeps the frontier of a member that is away") {

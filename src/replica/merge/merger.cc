@@ -504,11 +504,11 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   }
   // The next session pushes a delete that was made during an absence. The same goes for a TTL,
   // unless the members hold older data of its generation: they may have purged a later PERSIST.
-  const auto& history = storage_.stability.membership_history();
+  const auto& stability = storage_.stability;
   const bool may_be_outdated = core::is_element(ender) &&
-                               !history.is_unseen(incoming.record.head.stamp) &&
+                               !stability.is_unseen(incoming.record.head.stamp) &&
                                core::holds(core::Guard::purged_persist);
-  if (history.is_of_absent(stored.record.head.made()) && !may_be_outdated) return;
+  if (stability.is_of_absent(stored.record.head.made()) && !may_be_outdated) return;
   work.merged.passed_winners.erase(ender);
   work.merged.has_outdated_winner = true;
   if (stored.bytes_left_out > 0) {
@@ -646,7 +646,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
                            storage_.index.has_passed(of_users, newest.record.head);
     if (is_hidden) work.merged.passed_winners.emplace(of_users);
     if (!is_hidden || !is_peer_authoritative(work)) return;
-    if (storage_.stability.membership_history().is_of_absent(newest.record.head.made())) return;
+    if (storage_.stability.is_of_absent(newest.record.head.made())) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
     } else {
@@ -780,10 +780,9 @@ bool Merger::is_requested(const stability::RepairTerms& terms, const ports::Keye
   if (!terms.are_we_current || terms.horizon != stability.horizon()) return false;
   const auto& head = incoming.record.head;
   const auto& judged = core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
-  const auto& history = stability.membership_history();
-  if (history.is_unseen(judged)) return true;
+  if (stability.is_unseen(judged)) return true;
   if (types::is_placeholder_for(incoming.key, stored.record.head, head)) return true;
-  if (storage_.index.has_passed(incoming.key, head)) return history.is_of_absent(head.made());
+  if (storage_.index.has_passed(incoming.key, head)) return stability.is_of_absent(head.made());
   return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
 }
 

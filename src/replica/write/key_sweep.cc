@@ -290,8 +290,9 @@ void KeySweep::remove_dead(const core::Bytes& key, const core::Stamp& stamp) {
   if (stamp <= entry_.floor) return collection_.remove_deleted(key);
   // The element has expired. If it was written during an absence, the members may still hold an
   // older one that it has replaced, or that was deleted before it was written.
-  const auto& history = collection_.storage_.stability.membership_history();
-  const bool is_unsent = history.is_of_absent(stamp) && !history.was_received(stamp);
+  const auto& stability = collection_.storage_.stability;
+  const bool is_unsent =
+      stability.is_of_absent(stamp) && !stability.membership_history().was_received(stamp);
   if (is_unsent && core::holds(core::Guard::unseen_element_ends))
     return collection_.replace_by_tombstone(key);
   transaction_.remove(key, {});

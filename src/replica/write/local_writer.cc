@@ -181,13 +181,16 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
     if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
       return false;
     if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
-    return stability_.membership_history().is_unseen(ttl.stamp);
+    return stability_.is_unseen(ttl.stamp);
   };
   const bool is_unsent_write = is_unsent(key, head);
   const bool is_marked =
       is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
   const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
-  if (is_unsent_write && core::space_of(key) != core::documents) {
+  // An unseen change is set aside only if the members have deleted or changed what it applies to.
+  // It is not missing then, and must not make STARLING AWAIT fail for all later writes of its host.
+  const bool leaves_gap = is_unsent_write && !stability_.is_unseen(head.made());
+  if (leaves_gap && core::space_of(key) != core::documents) {
     for (const auto& stamp : {head.stamp, head.made()}) {
       if (heard_.on_rescued(stamp)) save_heard();
     }

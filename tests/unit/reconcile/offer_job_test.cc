@@ -83,6 +83,16 @@ TEST_CASE("a record that no member has seen is requested, and one that they have
   CHECK(Return{stability::RemovalReason::forgotten}.answer(heads).leave == Indexes{0, 1});
 }
 
+TEST_CASE_FIXTURE(Return, "a write under the new id is requested until its host has caught up") {
+  constexpr core::NodeId successor{10};
+  const std::vector<merkle::KeyHead> heads{{base, {.stamp = {{1200}, successor}}}};
+  core::Hlc since = above_all.horizon;
+  SUBCASE("the horizon waits for the host") {}
+  SUBCASE("a member may have deleted the write, and purged the delete") { --since.value; }
+  history.add({.id = successor, .since = since, .former = absent});
+  CHECK(answer(heads).requested.empty() == (since < above_all.horizon));
+}
+
 TEST_CASE_FIXTURE(Return, "the TTL record of a string is requested, as we may have retired ours") {
   const auto place = core::encode_key_ttl(base, seen);
   core::RecordHead head{.stamp = seen, .expiry_ms = far_ms};
