@@ -34,8 +34,8 @@ constexpr Terms all_terms[] = {
      "delete or TTL; counted for each node and each check"},
     {Exemption::offline_change_listed, "offline_change_listed", all_profiles, "Rescued writes", 0.1,
      Basis::writes, "TTL changes and increments of an absent id that are on a rescue list"},
-    {Exemption::interrupted_transfer, "interrupted_transfer", accident_and_overlapping,
-     "Beyond the window", 0.1, Basis::writes,
+    {Exemption::interrupted_transfer, "interrupted_transfer", all_profiles, "Beyond the window",
+     0.1, Basis::writes,
      "records of an absent id that are listed as unsent, if a member had stored them or a later "
      "one"},
     {Exemption::power_loss, "power_loss", all_profiles, "Power loss", 0.1, Basis::writes,

@@ -1056,6 +1056,9 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
                                  ? std::string{}
                                  : std::format("{}", until.ms()));
       if (lost != core::Hlc{}) members += std::format("!{}", lost.ms());
+      if (interval.newest != core::Hlc{})
+        members +=
+            std::format("(received {}, newest {})", interval.received.ms(), interval.newest.ms());
     }
     tell(std::format("host {}: roster:{}", host, members));
   }

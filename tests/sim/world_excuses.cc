@@ -8,8 +8,12 @@
 namespace starling::sim {
 
 bool World::allows(Exemption exemption) const {
-  return terms_of(exemption).is_allowed_in(plan_.profile) &&
-         (applies_within_window(exemption) || !plan_.is_within_window());
+  if (plan_.is_within_window() && !applies_within_window(exemption)) return false;
+  if (terms_of(exemption).is_allowed_in(plan_.profile)) return true;
+  // A host that was removed as absent joins with its data, so the limits of a join apply to it.
+  constexpr Exemption limits_of_join[] = {Exemption::write_before_catching_up,
+                                          Exemption::gap_after_join, Exemption::outside_under_rule};
+  return !returned_.empty() && std::ranges::contains(limits_of_join, exemption);
 }
 
 // ---- when it happens ----------------------------------------------------------------------------
