@@ -165,8 +165,11 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
   purge_after_ = std::move(listing.covered);
   if (!listing.is_complete) return;
   purge_after_ = {};
+  const auto passed = storage_.records.passed_records();
+  // A record that was stored during this walk may be missing from its listings.
+  if (passed > passed_left_) has_left_some_ = true;
   is_purged_ = !std::exchange(has_left_some_, false);
-  passed_left_ = storage_.records.passed_records();
+  passed_left_ = passed;
   quota_ = 0;  // Skipped records are tried again in the next pass, a second later.
 }
 
