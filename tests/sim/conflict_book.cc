@@ -10,6 +10,7 @@
 #include "sim/type_book.h"
 #include "support/writes.h"
 #include "types/element.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 
@@ -140,6 +141,8 @@ bool ConflictBook::is_no_loss(std::size_t host, const testing::Write& change,
   const auto key = core::split_element(change.key);
   if (change.before->stamp <= floors_[{core::Bytes{key.base}, host}]) return true;
   if (change.before->tombstone) return false;
+  // The host saw it expire, and has no value to journal.
+  if (types::is_stub(change.key, elements_[{change.key, host}])) return true;
   const auto before = types::split_value(key, elements_[{change.key, host}].value);
   return elements_[{core::encode_key_ttl(key.base, before.generation.id), host}].head.is_expired(
              now_ms) ||

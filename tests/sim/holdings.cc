@@ -12,6 +12,7 @@
 #include "support/writes.h"
 #include "types/element.h"
 #include "types/generations.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -35,6 +36,7 @@ Holdings::Version version_of(const testing::Write& change) {
   if (core::is_element(change.key)) {
     version.generation =
         types::split_value(core::split_element(change.key), change.after.value).generation.id;
+    version.is_stub = types::is_stub(change.key, change.after);
   }
   return version;
 }
@@ -155,7 +157,13 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
     }
   }
   const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::Rescued::key);
-  if (!is_swept && !is_put_aside) {
+  // A stub whose generation runs again becomes a tombstone, so that repair fetches its value.
+  const auto is_placeholder = [&](const ports::Change& change) {
+    return change.key == key && types::is_placeholder_for(key, change.after, head);
+  };
+  const bool is_revived = node.newest.contains(key) && node.newest.at(key).is_stub &&
+                          std::ranges::any_of(changes.records.writes(), is_placeholder);
+  if (!is_swept && !is_put_aside && !is_revived) {
     const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);
     if (has_value(head, now) && !is_damaged) {
       add(always::no_live_record_dropped, id, key, rank);
@@ -217,7 +225,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
-    const auto& [rank, may_go, later, generation] = newest->second;
+    const auto& [rank, may_go, later, generation, is_stub] = newest->second;
     add("nothing older comes back", id, change.key, rank,
         " is followed by " + rank_text(version.rank),
         has_passed(node.horizon, later) ? excuse_if_unseen(node, change.key, head, rank.stamp)

@@ -37,6 +37,7 @@ class Holdings {
     std::optional<core::Hlc> may_go;
     core::RecordHead head{};
     core::Stamp generation{};  // Of the key, which an element or share names.
+    bool is_stub = false;
   };
   using Versions = std::map<core::Bytes, Version>;
   struct Image {

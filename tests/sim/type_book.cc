@@ -319,7 +319,7 @@ void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
 void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::Write& change) {
   auto& [name, key] = *keys_.find(core::key_for_users(change.key));
   key.stamps[host][change.key] = change.after.head.stamp;
-  if (note_dropped_value(host, key, change)) return;
+  if (note_dropped_value(key, change)) return;
   bool is_own = change.is_ours;
   for (auto* entry : calls_[host]) {
     if (!entry->has_run || entry->key != name) continue;
@@ -346,8 +346,8 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::W
 }
 
 // Returns true for a tombstone that has the stamp of a written element. It replaces a stub whose
-// generation runs again, or an expired element on a host that is behind.
-bool TypeBook::note_dropped_value(std::size_t host, Key& key, const testing::Write& change) {
+// generation runs again, or an expired element of an id that was removed as absent.
+bool TypeBook::note_dropped_value(Key& key, const testing::Write& change) {
   const auto& head = change.after.head;
   if (!core::is_element(change.key)) return false;
   const auto write = std::ranges::find_if(key.entries, [&](const Entry& entry) {
@@ -356,7 +356,7 @@ bool TypeBook::note_dropped_value(std::size_t host, Key& key, const testing::Wri
   if (write == key.entries.end()) return false;
   write->is_stubbed |= types::is_stub(change.key, change.after);
   if (!head.tombstone) return false;
-  if (!write->is_stubbed && !write->is_voided && !behind_[host]) {
+  if (!write->is_stubbed && !write->is_voided && !absent_.contains(head.stamp.origin)) {
     violations_.push_back({"stamps unique", text_of(*write) + " has become a tombstone"});
   }
   write->is_voided = true;

@@ -118,6 +118,8 @@ class TypeBook {
   void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);
+  // The members have removed this id as absent.
+  void on_absent(core::NodeId id) { absent_.insert(id); }
   // The host is gone for good, with its copies of other hosts' commands. Its own must survive.
   void on_discarded(std::size_t host);
   // Commands with these stamps were made outside the cluster: what they removed may be there.
@@ -226,7 +228,7 @@ class TypeBook {
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
-  bool note_dropped_value(std::size_t host, Key& key, const testing::Write& change);
+  bool note_dropped_value(Key& key, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
   void note_if_withdrawn(const ports::Kept& conflict, const ports::Batch& changes);
@@ -244,6 +246,7 @@ class TypeBook {
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
   Hosts behind_;
   Hosts lacking_value_;
+  std::set<core::NodeId> absent_;
   bool has_accidents_ = true;
   bool is_within_window_ = false;
   bool are_all_equal_ = false;

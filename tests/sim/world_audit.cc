@@ -186,6 +186,8 @@ void World::look_at_roots() {
 }
 
 void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
+  // TypeBook notices if an increment needed this TTL record.
+  if (purged.is_retired()) return;
   if (!purged.is_live(hosts_[host]->node_time().ms())) return;
   add({{"no record is purged before its end",
         std::format("but {} on host {}", stamp_text(purged.stamp), host)}});

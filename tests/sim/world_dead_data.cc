@@ -65,7 +65,9 @@ void World::note_removals(const ports::Batch& changes) {
     const auto roster = membership::Roster::decode(bytes);
     if (!roster) continue;
     for (const auto& removed : roster->membership_history().forgotten()) {
-      if (removed.reason == stability::RemovalReason::absent) holdings_.on_absent(removed.id);
+      if (removed.reason != stability::RemovalReason::absent) continue;
+      holdings_.on_absent(removed.id);
+      typed_.book().on_absent(removed.id);
     }
   }
 }
@@ -169,17 +171,32 @@ void World::await_recovery() {
 
 // Unmarked entries are harmless, because other checks notice if one of them was not deleted.
 void World::check_rescue_list_after_absence(std::size_t host) {
+  // Until it has caught up, the host may go on changing data that the members have deleted.
+  const auto is_offline = [&](const core::Stamp& made) {
+    return is_absent(made.origin) || made.origin == at(host).id();
+  };
+  // The elements of these keys are marked, too, so that the operator hears of the TTL change.
+  std::set<core::Bytes> with_offline_ttl;
+  for (const auto& [key, version] : holdings_.durable_of(book_of(host))) {
+    if (core::is_ttl_record(key) && is_offline(version.head.made()))
+      with_offline_ttl.emplace(core::key_for_users(key));
+  }
   for (const auto& listed : at(host).rescued().records) {
     if (listed.mark != ports::Mark::unsent) continue;
     ++outcome_.stats.listed_as_unsent;
     const auto& head = listed.record.head;
+    const auto& made = head.made();
     const bool is_change =
         head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
+    const bool was_seen = !is_absent(made.origin) || holdings_.has_reached_members(made);
     Excuse excuse;
-    if (is_absent(head.made().origin)) {
-      excuse = is_change ? Exemption::offline_change_listed
-                         : excuse_if(holdings_.has_reached_members(head.made()),
-                                     Exemption::interrupted_transfer);
+    if (is_change && is_offline(made)) {
+      excuse = Exemption::offline_change_listed;
+    } else if (was_seen && core::is_element(listed.key) &&
+               with_offline_ttl.contains(core::Bytes{core::key_for_users(listed.key)})) {
+      excuse = Exemption::offline_change_listed;
+    } else if (was_seen && is_absent(made.origin)) {
+      excuse = Exemption::interrupted_transfer;
     }
     add({{"no write waits on a rescue list",
           std::format("host {} lists {} of {}", host, text_of_key(listed.key),
@@ -204,6 +221,10 @@ Excuse World::excuse_after_absence(const Violation& violation) const {
     if (invariant == "no key becomes immortal" || invariant == "the later TTL holds") return true;
     if (detail.ends_with(" is lost")) return core::is_ttl_record(place);
     if (!detail.ends_with(", and counts")) return false;
+    // A set does not show which write of a member counts.
+    if (place == key && core::is_element(key) &&
+        core::split_element(key).kind == core::Kind::member)
+      return true;
     return core::is_ttl_record(place) ||
            (stamp.origin == survivor.made.origin && place.starts_with(key));
   };
