@@ -542,7 +542,7 @@ std::string advice_about_disk(const Status& status) {
   }
   return "tombstones or expired values are using the space, and can only be purged once every "
          "member is online and has space for the writes it missed: start any offline members "
-         "(starling members); if the disk stays full, delete other files, enlarge the disk, or see "
+         "(starling members); by default the cluster then frees the space by itself, see "
          "\"Not enough space to purge\" in the manual";
 }
 

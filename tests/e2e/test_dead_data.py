@@ -1,7 +1,8 @@
 """A closed shop holds back purges, and dead data fills the disk of another shop, which then misses writes of the office.
 
 Once the closed shop returns or is forgotten, the full shop must accept writes and be in sync within 30 minutes, unaided.
-All settings are the defaults. The test skips time, and needs the right to mount. Arguments select cases, as in `heads return`.
+All settings are the defaults. The test skips time, and needs the right to mount. Arguments select cases, as in `heads` or
+`values forget`. Without them, one case of each filling runs.
 """
 import contextlib
 import functools
@@ -159,5 +160,8 @@ FILLINGS = {"values": ("a shop that is full of expired values", sessions, 8),
             "heads": ("a shop that is full of tombstones, and has no space for those it missed,", tombstones, 16)}
 ENDINGS = {"return": "returns", "forget": "is forgotten"}
 
-side_by_side(checks, *(functools.partial(play, *case) for case in itertools.product(FILLINGS, ENDINGS) if set(sys.argv[1:]) <= set(case)))
+cases = [("values", "forget"), ("heads", "return")]
+if sys.argv[1:]:
+    cases = [case for case in itertools.product(FILLINGS, ENDINGS) if set(sys.argv[1:]) <= set(case)]
+side_by_side(checks, *(functools.partial(play, *case) for case in cases))
 checks.end()

@@ -13,7 +13,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
@@ -164,67 +163,54 @@ def purge_on_full_disk(cluster, disk):
     equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
 
 
-def block_purge(cluster):
-    """KI-55: expired values fill edge-b, which has no room for the writes of edge-a. Returns what both should hold."""
+def write_apart(cluster, images=50):
+    """Each node writes and deletes while the other is off. Only edge-b runs afterwards. Returns what both should hold."""
     a, b = cluster.nodes
     values = {"deleted on a": None, "deleted on b": None, "unsent": b"1"}
     a.redis("MSET", "deleted on a", 1, "deleted on b", 1)
     cluster.wait_equal()
     b.stop()
     a.redis("DEL", "deleted on a")
-    for number in range(50):
+    for number in range(images):
         values[f"image:{number}"] = os.urandom(IMAGE_BYTES)
         a.redis("SET", f"image:{number}", values[f"image:{number}"])
     a.stop()
     b.start().wait_ready()
     b.redis("DEL", "deleted on b")
     b.redis("SET", "unsent", 1)
-
-    def stays_full():
-        with contextlib.suppress(ReplyError):
-            while True:
-                b.redis("SET", os.urandom(8).hex(), os.urandom(IMAGE_BYTES), "EX", 1)
-        time.sleep(3)  # A compaction may free some space.
-        return b.metrics()["starling_disk_full"]
-    wait_until(stays_full, 120, "a disk full of expired values")
-    a.start().wait_running()
-    wait_until(lambda: "too full for its records" in b.cli("doctor").stdout, 150, "doctor names the obstacle", interval=2)
-    contains(b.cli("doctor").stdout, "enlarge the disk", "Not enough space to purge")
-    contains(Writer(b).write(), "ERR disk is ", "starling doctor")
     return values
 
 
 def check_recovery(cluster, values):
-    cluster.wait_equal()
+    cluster.wait_equal(timeout=120)
     for node in cluster.nodes:
         equal([key for key, value in values.items() if node.redis("GET", key) != value], [], f"wrong keys on {node.name}")
         equal(node.status()["rescued_records"], 0, f"rescued on {node.name}")
         wait_until(lambda: Writer(node).write() is None, 30, f"a write on {node.name}")
 
 
-def enlarge_for_purge(cluster, disk):
-    values = block_purge(cluster)
-    refused = cluster["b"].cli("cluster", "leave", "--yes", "--timeout", "5s")
-    contains(refused.stdout + refused.stderr, "this node's disk is full")
-    disk.resize(DISK_MIB + 32)
-    wait_until(lambda: cluster["b"].metrics()["starling_dead_bytes"] < 16 << 20, 240, "the purge", interval=1)
+def drop_expired_values(cluster, disk):
+    """Nothing can be purged while edge-a is off. edge-b frees the values anyway, and so has space for what it has missed."""
+    a, b = cluster.nodes
+    values = write_apart(cluster)
+
+    def write_session():
+        with contextlib.suppress(ReplyError):
+            return b.redis("SET", os.urandom(8).hex(), os.urandom(IMAGE_BYTES), "EX", 1)
+    for _ in range(IMAGES):
+        wait_until(write_session, 60, "space for another session")
+    a.start().wait_running()
     check_recovery(cluster, values)
 
 
-def empty_and_join(cluster, disk):
+def enlarge_for_live_data(cluster, disk):
+    """No purge can help here, so the test follows the advice of doctor."""
     a, b = cluster.nodes
-    values = block_purge(cluster)
-
-    def has_nothing_newer():
-        return {entry["winner"] for entry in b.diff(a.name)[1].values()} == {"b"}  # The second side is edge-a.
-    wait_until(has_nothing_newer, 120, "edge-a wins in every key that differs", interval=1)
-    b.cli("node", "freeze", check=True)
-    equal(has_nothing_newer(), True, "the same on the frozen node")
-    b.stop()
-    wait_until(lambda: a.cli("cluster", "forget", b.name, "--yes").returncode == 0, 60, "edge-b is forgotten", interval=1)
-    subprocess.run(["find", disk.folder, "-mindepth", "1", "-delete"], check=True)
-    b.start().wait_ready()
-    b.cli("join", a.invitation(), check=True)
+    values = write_apart(cluster, IMAGES)
+    a.start().wait_running()
+    wait_until(lambda: "cannot catch up" in b.cli("doctor").stdout, 150, "doctor names the cause", interval=2)
+    contains(b.cli("doctor").stdout, "too full for its records", "or enlarge it")
+    disk.resize(4 * DISK_MIB)
     check_recovery(cluster, values)
 
 
@@ -288,8 +274,8 @@ def main():
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
-        ("without enough space to purge, a larger disk helps", enlarge_for_purge, 2),
-        ("without enough space to purge, the node can join again with an empty disk", empty_and_join, 2),
+        ("a node that is full of expired values frees them, and catches up by itself", drop_expired_values, 2),
+        ("if the live data does not fit, doctor says so, and a larger disk helps", enlarge_for_live_data, 2),
     ]
     side_by_side(checks, *(functools.partial(on_small_disk, *case) for case in cases))
     checks.end()

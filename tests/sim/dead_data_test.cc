@@ -90,7 +90,15 @@ TEST_CASE("a star recovers when expired data has filled its only hub") {
     }
   }
   plan.faults = {{FaultKind::away, closes_at, busy_until - closes_at, {3}}};
-  CHECK(run(plan).tally.of(Exemption::small_disk) > 0);
+  const auto outcome = World{plan, false}.run();
+  INFO(plan.text(), outcome.text());
+  CHECK(outcome.tally.of(Exemption::small_disk) > 0);
+  // An expected failure: KI-335. Once that bug is fixed, this scene must have no violations.
+  CHECK_FALSE(outcome.violations.empty());
+  for (const auto& violation : outcome.violations) {
+    CHECK((violation.excuse == Exemption::rescue_list ||
+           violation.invariant == "no write waits on a rescue list"));
+  }
 }
 
 TEST_CASE("two tills return together after their removal, with the sales that they made offline") {

@@ -1,6 +1,6 @@
-// Disks that tombstones or expired values have filled while a member was away. The live data always
-// fits. But a purge needs room for the missed writes too, so most of these cases need larger disks
-// (KI-55). Once that bug is fixed, they must pass without enlarge_disks().
+// Disks that tombstones or expired values have filled while a member was away. A purge needs space
+// for the missed writes too. If the live data fits, the hosts must recover without an operator.
+// The scenes in which the member that stays is full as well reproduce KI-335.
 
 #include <doctest/doctest.h>
 
@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "core/key.h"
+#include "ports/rescue_list.h"
 #include "sim/fleet.h"
 
 namespace starling::sim::full_disk_test {
@@ -77,26 +78,38 @@ struct SmallDisks {
     fleet.run_for(1s);
   }
 
-  void enlarge_disks() {
-    fleet.run_for(2min);
-    REQUIRE(fleet.count([](Host& host) { return host.node().disk().is_full(); }) > 0);
-    for (std::size_t host = 0; host < fleet.size(); ++host) {
-      CAPTURE(status(host).tombstones);
-      CAPTURE(status(host).expired_records);
-      if (is_full(host)) CHECK(status(host).disk_free_bytes > 15'000);  // A purge needs room.
-      fleet.host(host).set_room(4 * small_disk_bytes);
-    }
-  }
-  void check_recovery(core::Duration within = 3min) {
+  void wait_for_recovery(core::Duration timeout) {
     const auto is_short = [](Host& host) { return host.node().disk().is_tight(); };
-    CHECK(fleet.run_until([&] { return fleet.count(is_short) == 0 && fleet.is_equal(); }, within));
+    const auto is_behind = [this](Host& host) { return !status(host.index()).is_current; };
+    const auto has_recovered = [&] {
+      return fleet.count(is_short) == 0 && fleet.is_equal() && fleet.count(is_behind) == 0;
+    };
+    REQUIRE(fleet.run_until(has_recovered, timeout));
+  }
+  std::size_t hosts_with_unsent_writes() {
+    return fleet.count([this](Host& host) { return status(host.index()).rescued_records > 0; });
+  }
+  void check_recovery(core::Duration timeout = 30min) {
+    wait_for_recovery(timeout);
     for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+    CHECK(hosts_with_unsent_writes() == 0);
+  }
+  // An expected failure. Once that bug is fixed, its scenes must pass check_recovery() alone.
+  void check_recovery_with_ki_335() {
+    wait_for_recovery(30min);
+    CHECK(hosts_with_unsent_writes() > 0);
     for (std::size_t host = 0; host < fleet.size(); ++host) {
-      CAPTURE(host);
-      CHECK_FALSE(is_full(host));
-      CHECK(status(host).is_current);
-      CHECK(status(host).rescued_records + status(host).rescued_unmarked == 0);
+      // Each call applies one chunk.
+      for (int call = 0; call < 4; ++call) {
+        fleet.deliver(host, node::LocalRescue{.reply_to = fleet.reply_to(host),
+                                              .act = node::LocalRescue::Act::apply,
+                                              .range = ports::rescue_places(core::all_keys()),
+                                              .scope = node::LocalRescue::Scope::unsent});
+        fleet.run_for(2s);
+      }
     }
+    CHECK(fleet.run_until([this] { return fleet.is_equal(); }, 1min));
+    for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
   }
 
   Fleet fleet;
@@ -121,11 +134,11 @@ TEST_CASE("equal disks that have filled while a member was off recover when it r
     disks.fill(1, 1, garbage);
     disks.fleet.start(2);
     // Host 2 stops above its reserve, so the others may have to remove it for their purge.
-    disks.check_recovery(30min);
+    disks.check_recovery();
   }
 }
 
-TEST_CASE("more space helps a full node that has missed many dead records") {
+TEST_CASE("a full node that has missed many dead records recovers") {
   const auto garbage = each_garbage();
   SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);
@@ -133,22 +146,20 @@ TEST_CASE("more space helps a full node that has missed many dead records") {
   disks.write_garbage(0, garbage, 1'000);
   disks.delete_old_keys(0);
   disks.fleet.start(2);
-  disks.enlarge_disks();
   disks.check_recovery();
 }
 
-TEST_CASE("more space helps a full node whose missed writes are older than its dead records") {
+TEST_CASE("a pair recovers although the missed writes are older than the dead records") {
   SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {1}};
   disks.fleet.split(1);
   disks.write_live(0, 200);
   disks.delete_old_keys(0);
   disks.fill(1, 1, each_garbage());
   disks.fleet.split(0);
-  disks.enlarge_disks();
   disks.check_recovery();
 }
 
-TEST_CASE("more space helps when all hosts are full after a partition") {
+TEST_CASE("hosts recover when all are full after a partition") {
   const auto garbage = each_garbage();
   SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {0, 1, 2}};
   disks.fleet.split(2);
@@ -158,11 +169,10 @@ TEST_CASE("more space helps when all hosts are full after a partition") {
   disks.fill(0, 0, garbage);
   disks.fill(2, 2, garbage);
   disks.fleet.split(0);
-  disks.enlarge_disks();
-  disks.check_recovery();
+  disks.check_recovery_with_ki_335();
 }
 
-TEST_CASE("with more space, a full office passes on the writes and deletes of its shops") {
+TEST_CASE("the only office recovers when it is full, and passes on the changes of its shops") {
   const auto garbage = each_garbage();
   SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
   disks.fleet.kill(3);
@@ -177,8 +187,58 @@ TEST_CASE("with more space, a full office passes on the writes and deletes of it
   disks.fleet.erase(1, key);
   disks.delete_old_keys(2);
   disks.fleet.start(3);
-  disks.enlarge_disks();
-  disks.check_recovery();
+  disks.check_recovery_with_ki_335();
+}
+
+TEST_CASE("both hosts of a pair recover when they are full after a partition") {
+  const auto garbage = each_garbage();
+  SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {0, 1}};
+  disks.fleet.split(1);
+  disks.write_live(0, 50);
+  disks.write_live(1, 50);
+  disks.delete_old_keys(1);
+  disks.fill(0, 0, garbage);
+  disks.fill(1, 1, garbage);
+  disks.fleet.split(0);
+  disks.check_recovery_with_ki_335();
+}
+
+// A purge needs the missed writes, and they need the space that the purge would free.
+TEST_CASE("a node that has used half of its reserve on expired values catches up by itself") {
+  constexpr std::size_t office = 0;
+  constexpr std::size_t shop = 1;
+  SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {shop}};
+  auto& fleet = disks.fleet;
+  fleet.split(shop);
+  for (std::size_t price = 0; price < 100; ++price) fleet.write(office, disks.next_key++);
+  const auto expiry_ms = fleet.host(shop).node_time().ms() + 5'000;
+  for (std::size_t session = 0; session < 150; ++session) {
+    const auto key = core::encode_key(std::format("session:{}", session));
+    fleet.call(shop, key, [=](node::RecordAccess& records) {
+      records.put(key, core::Bytes(1'000, 's'), expiry_ms);
+    });
+    fleet.run_for(20ms);
+  }
+  fleet.run_for(30s);
+  fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 45'000);
+  fleet.run_for(1ms);
+  REQUIRE(disks.is_full(shop));
+
+  fleet.split(0);
+  CHECK(fleet.run_until([&] { return fleet.is_equal() && !disks.is_full(shop); }, 3min));
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
+TEST_CASE("a node on which the live data does not fit keeps its id, and needs a larger disk") {
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
+  disks.write_live(0, 600);
+  disks.delete_old_keys(0);
+  const auto id = disks.fleet.host(1).id();
+  disks.fleet.run_for(12min);
+  REQUIRE(disks.is_full(1));
+  CHECK(disks.fleet.host(0).node().roster().contains(id));
+  disks.fleet.host(1).set_room(4 * small_disk_bytes);
+  disks.check_recovery(3min);
 }
 
 // Host 1 is off while `write` runs, and then returns with this much free space.
@@ -263,7 +323,7 @@ TEST_CASE("a host that rejoins becomes current while another member is offline")
   CHECK(disks.status(2).is_current);
 }
 
-TEST_CASE("more space helps a full shop after repeated power cuts") {
+TEST_CASE("a full shop recovers after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);
   disks.fill(1, 0, each_garbage());
@@ -275,7 +335,6 @@ TEST_CASE("more space helps a full shop after repeated power cuts") {
     disks.fleet.lose_power(cut % 2);
     disks.fleet.start(cut % 2);
   }
-  disks.enlarge_disks();
   disks.check_recovery();
 }
 

@@ -6,11 +6,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <format>
 #include <string>
 #include <variant>
 
-#include "core/key.h"
 #include "node/limits.h"
 #include "sim/fleet.h"
 
@@ -23,56 +21,6 @@ using namespace std::chrono_literals;
 void expect_bug(const std::string& symptom, bool has_appeared) {
   INFO("expected failure: ", symptom, ". If the bug is fixed, see the top of this file");
   CHECK(has_appeared);
-}
-
-// A purge needs the missed writes, and they need the space that the purge would free. Below half of
-// its reserve, a node accepts only changes that free space.
-TEST_CASE("KI-292: a disk full of expired values refuses the few writes that would allow a purge") {
-  constexpr std::size_t office = 0;
-  constexpr std::size_t shop = 1;
-  constexpr std::size_t prices = 100;    // Of 100 bytes each.
-  constexpr std::size_t sessions = 150;  // Of 1,000 bytes each.
-  constexpr std::uint64_t large_disk_bytes = 2'000'000;
-  constexpr std::uint64_t free_bytes = 45'000;  // The reserve is 100,000.
-  Fleet fleet{{.hosts = 2, .keep_deletes = 24h}};
-  fleet.found(2);
-  fleet.run_for(1min);
-  REQUIRE(fleet.is_equal());
-  const auto is_shop_full = [&] { return fleet.host(shop).node().disk().is_full(); };
-
-  // Both hosts write during a partition. The shop's sessions expire.
-  fleet.split(shop);
-  for (std::size_t price = 0; price < prices; ++price) fleet.write(office, price);
-  fleet.run_for(2s);
-  const auto expiry_ms = fleet.host(shop).node_time().ms() + 5'000;
-  for (std::size_t session = 0; session < sessions; ++session) {
-    const auto key = core::encode_key(std::format("session:{}", session));
-    fleet.call(shop, key, [=](node::RecordAccess& records) {
-      records.put(key, core::Bytes(1'000, 's'), expiry_ms);
-    });
-  }
-  fleet.run_for(30s);
-
-  // The shop runs out of space. The first call makes bytes_used() exact.
-  fleet.host(shop).set_room(large_disk_bytes);
-  const auto used_bytes = fleet.host(shop).bytes_used();
-  REQUIRE(used_bytes >= sessions * 1'000);
-  fleet.host(shop).set_room(used_bytes + free_bytes);
-  fleet.run_for(1ms);
-  REQUIRE(is_shop_full());
-
-  fleet.split(0);
-  fleet.run_for(3min);
-  REQUIRE(fleet.knows_who_is_alive());
-  const auto stored = fleet.host(shop).status()->live_records[0];  // Includes expired records.
-  expect_bug("the shop's disk stays full", is_shop_full());
-  expect_bug("the shop keeps every expired session, and misses some prices",
-             stored >= sessions && stored < sessions + prices);
-
-  // Disk space was the only obstacle.
-  fleet.host(shop).set_room(large_disk_bytes);
-  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 3min));
-  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
 }
 
 // In a large mesh, a node probes only the members to which it has a link, or has just lost one

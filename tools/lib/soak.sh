@@ -95,7 +95,8 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
     sizes)
       printf 'tools/dev test e2e %s\n' "against_redis --commands 100000 --seed $seed" "hostile --seconds 60 --seed $seed" \
-        'healthy_load --seconds 30' 'power_loss --cuts 10' 'wait --times 10' 'purge --keys 20000' | shuffled
+        'healthy_load --seconds 30' 'power_loss --cuts 10' 'wait --times 10' 'purge --keys 20000' \
+        'dead_data values return' 'dead_data heads forget' | shuffled
       ;;
     counters) echo "tools/dev test e2e counters --restarts $(times_over "$2" 100)" ;;
     streams) echo "tools/dev test e2e streams --entries 100000" ;;
