@@ -9,6 +9,7 @@
 #include "core/guards.h"
 #include "core/siblings.h"
 #include "history/limits.h"
+#include "types/element.h"
 #include "types/generations.h"
 
 namespace starling::history {
@@ -109,6 +110,17 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
   if (auto sum = gain ? types::sum_of(found.value->text, *gain) : std::nullopt)
     found.value->text = *std::move(sum);
   return found;
+}
+
+// Whether an element lost its value to a TTL that was set after the moment. It would still be live
+// without that change, so it is missing, and has not simply expired since.
+bool is_dropped_early(const Item& string, const Item& item, const Version& version,
+                      const Moment& moment, std::uint64_t now_ms) {
+  if (!version.is_stub || item.is_string() || version.head.is_expired(now_ms)) return false;
+  const auto generation =
+      types::split_value(core::split_element(item.value.key), version.value).generation;
+  return !types::is_over(
+      types::earlier_end(string.end_of(generation.id, moment), generation.deadline_ms), now_ms);
 }
 
 ItemReading read_element(const Item& string, const Item& item, const Moment& moment) {
@@ -244,8 +256,11 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
                       std::ranges::any_of(item.value.missed, made_after(last_write)) ||
                       std::ranges::any_of(item.value.versions, made_after(last_write), stamp) ||
                       std::ranges::any_of(string.value.versions, made_after(floor), stamp);
-  if (version != nullptr && version->head.stamp == last_write)
+  if (version != nullptr && version->head.stamp == last_write) {
+    if (is_dropped_early(string, item, *version, moment, node.now.ms()))
+      return {.is_unknown = true};
     check_value(*version, moment, node, found);
+  }
   // Increments or concurrent values have outlived the part that is gone.
   found.is_unknown |= found.has_expired_since && found.value &&
                       !types::is_over(found.value->expiry_ms, node.now.ms());

@@ -9,6 +9,7 @@
 #include "merkle/hash.h"
 #include "support/fake_store.h"
 #include "types/generations.h"
+#include "types/stub.h"
 
 namespace starling::history::history_test {
 namespace {
@@ -209,6 +210,25 @@ TEST_CASE("undo reports a wrongly expired counter whose earlier version is downs
   strings.set_ttl(generation, strings.now.ms() + 5);
   strings.go_to(120);
   CHECK(strings.undo_since(115).plans.at(0).outcome == Outcome::not_kept);
+}
+
+TEST_CASE("undo reports a field that has lost its value to a mistaken TTL") {
+  Strings strings;
+  const core::Stamp generation{strings.now, {}};
+  const auto key = core::encode_element(core::encode_key("k"), core::Kind::field, "f");
+  ++strings.now.value;
+  core::Record field{{.stamp = {strings.now, here}}};
+  core::append_generation(field.value, {generation});
+  field.value += core::Bytes(200, 'v');
+  field.head.value_hash = merkle::value_hash(field.value);
+  strings.write(key, field);
+  strings.go_to(2);
+  const auto end_ms = strings.now.ms() + 5;
+  strings.set_ttl(generation, end_ms);
+  strings.go_to(4000);
+  strings.store.records.at(key).value =
+      types::stub_of_element(key, field.head, field.value, end_ms, strings.now.ms()).value();
+  CHECK(strings.undo_since(1).plans.at(0).outcome == Outcome::not_kept);
 }
 
 TEST_CASE("undo does not restore a number that a later TTL has ended after it was replaced") {

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "fake_host.h"
+#include "replica/limits.h"
 
 namespace starling::node::window_test {
 namespace {
@@ -57,7 +58,7 @@ TEST_CASE_FIXTURE(Keeping, "over budget, only the oldest deletes are purged") {
   CHECK(status().tombstone_window < 10min);
 }
 
-TEST_CASE_FIXTURE(Keeping, "a value counts against the budget once it has expired") {
+TEST_CASE_FIXTURE(Keeping, "an expired value counts against the budget until it is dropped") {
   const auto key = core::encode_key("session");
   const auto end_ms = status().hlc.ms() + 200'000;
   host.call({key}, true, [&](RecordAccess& records) {
@@ -70,9 +71,10 @@ TEST_CASE_FIXTURE(Keeping, "a value counts against the budget once it has expire
   pass(2s);
   CHECK(status().keys[0] == 0);
   CHECK(status().expired_bytes > budget);
-  pass(purge_time);
-  CHECK(host.store.records.empty());
-  CHECK(status().expired_bytes == 0);
+  pass(std::chrono::milliseconds{replica::limits::stub_delay_ms} + purge_time);
+  // Its head fits the budget, so it stays for the whole window.
+  CHECK(host.store.records.size() == 1);
+  CHECK(status().expired_bytes < 100);
 }
 
 TEST_CASE_FIXTURE(Keeping, "a tight disk has no window") {
