@@ -8,18 +8,63 @@
 namespace starling::stability {
 namespace {
 
+// Whether the members removed this id as absent at a time when they recorded what they had stored.
+bool may_return(const MembershipInterval& interval) {
+  return !interval.is_member() && interval.reason == RemovalReason::absent &&
+         interval.newest != core::Hlc{};
+}
+
 // The beginning of this interval at `where`. There, records of an unknown member count only above
 // the reach.
 core::Hlc since(const MembershipInterval& interval, const Position& where) {
   const bool is_news = where.membership_history.find(interval.id) == nullptr;
   if (core::meets(core::Guard::late_interval, !is_news)) return interval.since;
+  // It covers no record anyway, and a later beginning would keep its writes from being merged.
+  if (may_return(interval) && interval.until == core::Hlc{}) return interval.since;
   return std::max(interval.since, where.reach);
+}
+
+// The entry at `to` of the latest earlier id of this store that `to` knows; null if there is none.
+const MembershipInterval* known_former(core::NodeId id, const Position& from, const Position& to) {
+  const auto* step = from.membership_history.find(id);
+  // The limit ends a forged cycle.
+  for (auto left = from.membership_history.intervals().size(); step != nullptr && left > 0;
+       --left) {
+    if (const auto* const known = to.membership_history.find(step->former)) return known;
+    step = from.membership_history.find(step->former);
+  }
+  return nullptr;
+}
+
+// Whether `node` has taken a new id, and learns from `other` that its former id was absent.
+bool is_returning(const Position& node, const Position& other) {
+  const auto* const former = known_former(node.self, node, other);
+  return former != nullptr && may_return(*former) &&
+         node.membership_history.removal_reason(former->id) != RemovalReason::absent;
+}
+
+// Whether this member of the returning node's roster joined there, unknown to the other members.
+bool joined_during_absence(const MembershipInterval& interval, const Position& returning,
+                           const Position& member) {
+  if (!interval.is_member() || member.membership_history.find(interval.id) != nullptr) return false;
+  // A host that the members know under an earlier id is returning itself.
+  if (known_former(interval.id, returning, member) != nullptr) return false;
+  return interval.since < member.reach;
 }
 
 void add_all(MembershipHistory& membership_history, const Position& from, const Position& to) {
   const auto theirs = from.membership_history.intervals();
   std::vector<MembershipInterval> intervals{theirs.begin(), theirs.end()};
-  for (auto& interval : intervals) interval.since = since(interval, to);
+  // A member that lists the node has already heard of the hosts that joined it.
+  const bool returns = to.membership_history.find(from.self) == nullptr && is_returning(from, to);
+  for (auto& interval : intervals) {
+    if (returns && joined_during_absence(interval, from, to)) {
+      interval.until = {};
+      interval.reason = RemovalReason::absent;
+      interval.newest = {1};  // The members have stored none of its writes.
+    }
+    interval.since = since(interval, to);
+  }
   membership_history.add(intervals);
 }
 
@@ -32,6 +77,8 @@ MergedHistory as_kin(const Position& ours, const Position& theirs) {
 
 // Whether the union would put a current node behind a horizon that has moved without it.
 bool is_passed(const Position& node, const Position& other, const MembershipHistory& united) {
+  // It may have become current through another absent host, but the members are authoritative.
+  if (is_returning(node, other)) return false;
   const auto* const own = node.membership_history.find(node.self);
   return node.is_current && own != nullptr && united.find(node.self)->since > own->since &&
          other.horizon > own->since && core::holds(core::Guard::current_refuses);

@@ -48,6 +48,7 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
         cluster.wait_equal()
         old = close(office, b, c)
         contains(office.cli("doctor").stdout, "edge-b was removed as absent", "edge-c was removed as absent")
+        contains(office.cli("status").stdout, "removed while offline")
         office.redis("DEL", "offer")
         cluster.partition("a", "bc")
         for till in (b, c):
@@ -87,5 +88,34 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
         c.start()
         wait_until(lambda: "this node was forgotten" in c.log()[start:], 60, c.log_tail)
         equal(office.status()["roster_members"], 2)
+
+with Cluster(count=2, settings={"peers.forget_after": "5s", "keep_deletes": "0s"}) as cluster:
+    checks.nodes = office, shop = cluster.nodes
+
+    with checks.case("a till that joined a removed shop follows it into the cluster, with its writes"):
+        close(office, shop)
+        till = cluster.add()
+        cluster.partition("a", "bc")
+        till.write_config()
+        for node in (shop, till):
+            node.start().wait_ready()
+        till.join(shop)
+        old = {node: node.status()["id"] for node in (shop, till)}
+        till.redis("SET", "shared", 1)
+        wait_until(lambda: shop.redis("GET", "shared"), 30, "the till's write in the shop")
+        till.stop()
+        shop.stop()
+        till.start().wait_ready().redis("SET", "unshared", 1)
+        till.stop()
+        office.redis("SET", "offer", 1)
+        office.redis("DEL", "offer")
+        wait_until(lambda: office.status()["counters"]["purged"] > 0, 180, "a horizon beyond the till's writes", 0.5)
+        cluster.heal()
+        for node in (shop, till):
+            wait_for_return(node.start(), old[node])
+        for status in cluster.wait_equal():
+            equal((status["roster_members"], status["forgotten_ids"], status["rescued_records"]), (3, 2, 0))
+        equal(sorted(office.redis("KEYS", "*")), [b"shared", b"unshared"])
+        assert "was removed automatically" not in shop.log()
 
 checks.end()

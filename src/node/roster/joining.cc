@@ -36,6 +36,16 @@ bool replaces_key_of(const membership::Contact& member, const membership::Roster
   return merged.key != member.key;
 }
 
+// If a host has joined an absent one, merge_histories() has removed it as absent, too. `one` is the
+// roster that lists it, and `other` has never heard of it.
+void add_return_keys(membership::Roster& merged, const membership::Roster& one,
+                     const membership::Roster& other) {
+  for (const auto& [id, member] : one.contacts()) {
+    if (other.membership_history().find(id) == nullptr && !merged.contains(id))
+      merged.add_return_key(member);
+  }
+}
+
 }
 
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
@@ -416,6 +426,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   if (met.relation == Relation::one && has_news) {
     next = rosters_.newest();
     if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
+    add_return_keys(*next, rosters_.newest(), roster);
+    add_return_keys(*next, roster, rosters_.newest());
     // A key admits one id, even if the peer's roster conceals which id it had before.
     if (!rosters_.newest().contains(peer)) next->revoke_return_key(links_.inviter_of(peer));
   }
@@ -606,6 +618,8 @@ void Joining::take_members(membership::Roster next) {
 // a purge. A node that is behind has given none, and may be the returning host itself.
 void Joining::publish_on_removal(membership::Roster& next) const {
   if (!storage_.stability.is_current()) return;
+  const auto& before = rosters_.newest().membership_history();
+  if (stability::starts_from_nothing(options_.id, before, next.membership_history())) return;
   std::vector<stability::MembershipInterval> removed;
   for (const auto& interval : next.membership_history().intervals()) {
     if (interval.newest != core::Hlc{} && rosters_.newest().contains(interval.id))

@@ -48,6 +48,58 @@ TEST_CASE("only a current node refuses a horizon that has moved without it") {
   CHECK(merge_histories(shop, old_disk).relation == expected);
 }
 
+// Ann has removed bob as absent. Bob's host returns as cat, and has admitted dan in the meantime.
+struct Return {
+  Position office = standing(ann, {ann, bob}, {50}, {60});
+  Position shop{cat, office.membership_history, {}, {1}};
+
+  Return() {
+    office.membership_history.add({.id = bob, .until = {10}, .newest = {15}});
+    shop.membership_history.add({.id = cat, .since = {1}, .former = bob});
+    shop.membership_history.add({.id = dan, .since = {10}});
+  }
+
+  MergedHistory merge() const {
+    auto met = merge_histories(office, shop);
+    REQUIRE(met.relation == Relation::one);
+    CHECK(merge_histories(shop, office).membership_history == met.membership_history);
+    CHECK(met.membership_history.contains(cat));
+    return met;
+  }
+};
+
+TEST_CASE_FIXTURE(Return, "a host that joined an absent one is absent too, with unseen writes") {
+  const auto met = merge();
+  CHECK(met.membership_history.removal_reason(dan) == RemovalReason::absent);
+  CHECK(met.membership_history.is_unseen({{11}, dan}));
+  CHECK_FALSE(met.membership_history.is_unseen({{10}, dan}));
+
+  // Neither a repeated introduction nor a member that hears of it later changes that.
+  const Position informed{ann, met.membership_history, met.horizon, {60}, true};
+  for (const auto& late : {shop, office})
+    CHECK(merge_histories(informed, late).membership_history == met.membership_history);
+  auto till = standing(dan, {ann, bob}, {}, {10});
+  till.membership_history.add({.id = dan, .since = {10}});
+  CHECK(merge_histories(till, informed).relation == Relation::we_renew);
+}
+
+TEST_CASE_FIXTURE(Return, "other hosts in the roster of a returning one become members") {
+  SUBCASE("no horizon can have passed it") {
+    shop.membership_history.add({.id = dan, .since = {60}});
+  }
+  SUBCASE("it is returning itself") { shop.membership_history.add({.id = dan, .former = bob}); }
+  SUBCASE("the members know it") { office.membership_history.add({.id = dan}); }
+  SUBCASE("an operator has forgotten the former id") {
+    office.membership_history.forget(bob, {10}, RemovalReason::forgotten);
+  }
+  CHECK(merge().membership_history.contains(dan));
+}
+
+TEST_CASE_FIXTURE(Return, "a returning host falls behind, even if it has become current") {
+  shop.is_current = true;
+  CHECK(merge().membership_history.find(cat)->since == Hlc{60});
+}
+
 TEST_CASE("in one history, a member unknown to the other side counts from that side's reach on") {
   auto left = standing(ann, {ann, bob}, {50});
   auto right = standing(bob, {ann, bob}, {80});
