@@ -157,6 +157,12 @@ bool is_long_silent(const MemberStatus& member, const Status& status) {
   return silent >= long_gone;
 }
 
+// Until a member has admitted its new id, a node cannot know whether the members have removed the
+// old one. If they have, forgetting that id would put its unsent writes on the rescue list.
+bool is_own_former_id(const MemberStatus& member, const Status& status) {
+  return status.is_joiner && member.id == status.former_origin;
+}
+
 std::string advice_about_absent(const MemberStatus& member, const Status& status) {
   const std::string name = called(member, status);
   if (is_long_gone(member, status))
@@ -211,7 +217,8 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
   std::string names;
   std::size_t count = 0;
   for (const auto& member : status.members) {
-    if (member.is_self || !std::invoke(is_meant, member) || ++count > named_max) continue;
+    if (member.is_self || is_own_former_id(member, status)) continue;
+    if (!std::invoke(is_meant, member) || ++count > named_max) continue;
     names += (names.empty() ? "" : ", ") + called(member, status);
   }
   if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
@@ -225,7 +232,8 @@ void members(const Status& status, Findings& findings) {
   const auto first = findings.size();
   std::size_t shown = 0;
   for (const auto& member : status.members) {
-    if (member.is_self || member.state == MemberState::alive || member.state == MemberState::left ||
+    if (member.is_self || is_own_former_id(member, status)) continue;
+    if (member.state == MemberState::alive || member.state == MemberState::left ||
         ++shown > rows_max) {
       continue;
     }
@@ -762,6 +770,11 @@ HealthFinding identity(const Measurements& from) {
   }
   if (status.former_origin) {
     const auto former = core::to_text(status.former_origin);
+    if (status.is_joiner) {
+      return {"identity", Level::warning,
+              "this node is waiting to rejoin under a new id; it previously had the id " + former,
+              "reconnect it to any member; it will rejoin automatically"};
+    }
     return {"identity", Level::warning,
             "this store previously had the id " + former + ", which is still a member",
             "if no other host is using that id: starling cluster forget " + former};

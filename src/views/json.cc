@@ -192,6 +192,8 @@ std::string status_json(const Measurements& from) {
   put_stability(json, status);
   if (status.stall) json["stalled"] = status.stall_text();
   if (status.is_removed()) json["removed"] = true;
+  for (const auto& host : status.returnable)
+    json["absent"].push_back({{"id", core::to_text(host.id)}, {"name", host.name}});
   if (from.daemon.is_restored) json["restored"] = {{"advice", restored_advice}};
   json["refused_peers"] = refused_peers_json(status);
   json.update(gauges(from));

@@ -169,7 +169,10 @@ void RollCalls::log_removals() {
     const auto& history = watched_.membership_history();
     if (history.removal_reason(id) != stability::RemovalReason::absent) continue;
     if (history.find(id)->returns_after != core::Hlc{}) continue;
+    if (id == history.find(self_)->former) continue;
     const auto absence = absence_of(id);
+    // No rule removes a member this early, so this node has not witnessed its absence.
+    if (absence.node_time < std::chrono::hours{1}) continue;
     const auto reason = membership::why_overdue(known, absence);
     if (reason == membership::OverdueReason::forget_after) continue;
     shared_.out.notice(core::Severity::warning, "roster", absence_text(member, absence, reason));

@@ -417,6 +417,20 @@ TEST_CASE("findings say why this node cannot catch up, and whose writes wait on 
   CHECK(text.contains("edge-c reported a problem: unsent writes on its rescue list"));
 }
 
+TEST_CASE("a node that waits to rejoin is not advised to forget its former id") {
+  auto from = healthy();
+  from.node.former_origin = {2};
+  from.node.members[1].name = from.node.name;
+  from.node.members[1].state = MemberState::dead;
+  from.node.members[1].is_linked = false;
+  CHECK(worst_of(from, "identity").fix.contains("cluster forget"));
+  from.node.is_joiner = true;
+  CHECK(worst_of(from, "identity").text.contains("waiting to rejoin"));
+  CHECK(worst_of(from, "member").level == Level::ok);
+  for (const auto& finding : findings_of(from, {}, now))
+    CHECK_FALSE(finding.fix.contains("cluster forget"));
+}
+
 TEST_CASE("findings name the worst disk condition, the data directory and this node's freeze") {
   namespace condition = membership::condition;
   auto from = healthy();

@@ -106,6 +106,16 @@ std::string history_reach_text(const Json& status) {
   return shown + "; " + size_text(number_field(status, "history_bytes"));
 }
 
+// "shop-1, shop-2, shop-3 and 4 more: removed while offline, and will rejoin automatically"
+std::string absent_text(const Json& hosts) {
+  constexpr std::size_t named_max = 3;
+  std::string names;
+  for (std::size_t i = 0; i < std::min(hosts.size(), named_max); ++i)
+    names += (i == 0 ? "" : ", ") + text(hosts[i], "name");
+  if (hosts.size() > named_max) names += " and " + grouped(hosts.size() - named_max) + " more";
+  return names + ": removed while offline, and will rejoin automatically";
+}
+
 // Rows for conditions that need attention; none if there are none.
 void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& status,
                     const Output& output) {
@@ -124,11 +134,15 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
                         " set aside until you decide   fix: starling conflicts rescue list"});
   }
   if (const auto former = text(status, "former_id"); !former.empty()) {
-    rows.push_back({"former", "this store previously had the id " + former +
-                                  ", which is still a member   fix, if no other host runs under "
-                                  "that id: starling cluster forget " +
-                                  former});
+    const auto outlook = is_true(status, "rejoining")
+                             ? ", and is waiting to rejoin under its new one"
+                             : ", which is still a member   fix, if no other host runs under that "
+                               "id: starling cluster forget " +
+                                   former;
+    rows.push_back({"former", "this store previously had the id " + former + outlook});
   }
+  if (const auto& absent = part(status, "absent"); !absent.empty())
+    rows.push_back({"absent", absent_text(absent)});
   if (const auto lost = number_field(part(status, "counters"), "lost_below_horizon"); lost > 0) {
     rows.push_back(
         {"lost",
@@ -225,9 +239,10 @@ Outcome<Exit> run(const Status& command, Context context) {
   if (command.is_verbose) add_internals(rows, status, output);
   for (const auto& row : rows)
     output.line(row[0] + std::string(10 - row[0].size(), ' ') + targeted(row[1]));
+  const bool is_alone = other_members(status) == 0 && part(status, "absent").empty();
   output.next(is_true(status, "frozen")     ? "starling node thaw"
               : verdict.paint == Paint::bad ? "starling doctor"
-              : other_members(status) == 0  ? "starling invite"
+              : is_alone                    ? "starling invite"
                                             : "starling members");
   return Exit::yes;
 }
