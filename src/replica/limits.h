@@ -60,6 +60,18 @@ inline constexpr std::size_t sweeps_max = 8 * 1024;
 // that takes longer than this, a node sends no roots meanwhile: a repair would list all these
 // elements.
 inline constexpr auto sweep_timeout = 500ms;
+// Expired keys that have waited this long for their sweep are a backlog (write/sweeper.h). Writers
+// need not slow down for a burst of expiries.
+inline constexpr std::uint64_t sweep_backlog_age_ms = 60'000;
+// The debt for each new TTL during a backlog. A small key takes about half as many steps until it
+// consists of stubs, so the backlog shrinks.
+inline constexpr std::size_t sweep_steps_per_ttl = 8;
+// Writers wait while the debt is above this: one turn of sweeps.
+inline constexpr std::size_t sweep_debt_steps_free = 128;
+// Enough for the keys that one turn can create. Paying it takes some hundred milliseconds.
+inline constexpr std::size_t sweep_debt_steps_max = 16 * 1024;
+// Writers stop waiting if no sweep has made a step for this long.
+inline constexpr auto sweep_stall_timeout = 500ms;
 
 // ---- streams ----------------------------------------------------------------------------------
 // An entry stops waiting for its predecessor if no record of its writer has come for this long.

@@ -112,6 +112,7 @@ Requests Replica::end_turn() {
   expiry_counter_.end_turn();
   purger_.end_turn();
   stub_job_.end_turn();
+  sweeper.set_has_backlog(expiry_counter_.has_backlog() || stub_job_.has_backlog());
   max_ttl_job_.end_turn();
   storage.update_loaded();
   loader_.end_turn();
@@ -148,6 +149,7 @@ void Replica::settle_written() {
     }
     if (!change.is_write() || change.is_stubbing) continue;
     storage.stability.on_stored(change.after.made());
+    if (!change.before && core::is_ttl_record(change.key)) sweeper.on_ttl_added();
     if (core::space_of(change.key) == core::documents) {
       storage.max_ttl.on_document(change.key, change.after);
     }
@@ -204,7 +206,7 @@ bool Replica::is_overloaded() const {
       storage.outbox.is_writing() ? limits::next_batch_bytes_max : limits::turn_bytes_max;
   return storage.index.is_tight() || storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
-         storage.records.batch_bytes() >= bytes_max || sweeper.is_busy() ||
+         storage.records.batch_bytes() >= bytes_max || sweeper.is_busy() || sweeper.is_in_debt() ||
          storage.max_ttl.lacks_history() ||
          storage.records.changed_elements() >= core::limits::call_records_max / 8;
 }

@@ -1,9 +1,22 @@
 #include "replica/jobs/expiry_counter.h"
 
+#include <algorithm>
+
 #include "replica/limits.h"
 #include "types/generations.h"
 
 namespace starling::replica {
+namespace {
+
+// Records that expired by this time should have been swept. A disk that is low on space cannot
+// wait.
+core::Hlc backlog_bound(const Storage& storage, const Clock& clock) {
+  const auto now_ms = clock.hlc().ms();
+  const auto age_ms = storage.disk.is_tight() ? 0 : limits::sweep_backlog_age_ms;
+  return core::Hlc::from_ms(now_ms - std::min(now_ms, age_ms));
+}
+
+}
 
 bool ExpiryCounter::is_recounting() const {
   constexpr std::chrono::seconds timeout{10};
@@ -15,6 +28,8 @@ void ExpiryCounter::end_turn() {
   const auto up_to = core::end_of({clock_.hlc().ms() / 1000});
   sweep_from_ms_ = types::earlier_end(sweep_from_ms_, up_to.ms());
   auto& dead = storage_.records.dead();
+  // Other sweeps may keep the next listing waiting.
+  has_backlog_ |= dead.needs_listing(backlog_bound(storage_, clock_));
   if (!dead.needs_listing(up_to) || sweeper_.pending() >= limits::expiry_part_entries) return;
   dead.begin_listing(up_to, storage_.records.open_changes());
   storage_.outbox.before_batch(
@@ -25,6 +40,7 @@ void ExpiryCounter::end_turn() {
 void ExpiryCounter::on_listed(const ports::PurgeListing& listing) {
   storage_.records.dead().end_listing(listing);
   if (listing.is_complete) is_recounting_ = false;
+  has_backlog_ = !listing.is_complete && listing.covered.hlc <= backlog_bound(storage_, clock_);
   for (const auto& [key, head, value_bytes] : listing.records) {
     if (head.is_dead_when_made() || head.expiry_ms < sweep_from_ms_) continue;
     const auto base = core::key_for_users(key);

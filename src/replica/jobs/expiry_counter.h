@@ -24,6 +24,8 @@ class ExpiryCounter {
   // True while expired records are being recounted after startup. This is capped at 10 s, because
   // sweeps can delay the recount.
   bool is_recounting() const;
+  // It has yet to reach records that expired long ago.
+  bool has_backlog() const { return has_backlog_; }
 
  private:
   void on_listed(const ports::PurgeListing& listing);
@@ -34,6 +36,7 @@ class ExpiryCounter {
   std::uint64_t sweep_from_ms_;  // Earlier processes have swept the keys that ended before.
   bool is_recounting_ = storage_.records.dead().needs_listing({});
   std::optional<core::Instant> started_at_;
+  bool has_backlog_ = false;
 };
 
 }

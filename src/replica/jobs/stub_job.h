@@ -31,6 +31,8 @@ class StubJob {
 
   // Starts a listing: see Storage::list.
   void end_turn();
+  // More elements are due to become stubs than one part could handle.
+  bool has_backlog() const { return !elements_.has_caught_up && is_needed(); }
 
  private:
   struct Cursor {

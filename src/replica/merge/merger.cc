@@ -251,7 +251,7 @@ void Merger::merge(std::vector<ports::KeyedRecord> records,
     std::ranges::stable_partition(records, is_ordinary);
   }
   work.later = std::move(records);
-  const bool must_wait = terms && awaits_measurement(storage_);
+  const bool must_wait = sweeper_.is_in_debt() || (terms && awaits_measurement(storage_));
   if (!must_wait && work.later.size() <= limits::merge_slice_records)
     return merge_slice(std::move(work));
   sliced_.push_back(std::move(work));
@@ -858,6 +858,7 @@ void Merger::on_time() {
 
 std::optional<core::Instant> Merger::next_deadline() const {
   if (sliced_.empty() || awaits_measurement(storage_)) return std::nullopt;
+  if (sweeper_.is_in_debt()) return std::nullopt;
   return clock_.next_turn();
 }
 

@@ -129,7 +129,7 @@ class Merger {
   LocalWriter& writer_;
   Transaction& transaction_;
   Sweeper& sweeper_;
-  std::deque<Work> sliced_;  // Batches that wait for a turn of the loop, or for the disk.
+  std::deque<Work> sliced_;  // Batches that wait for a turn of the loop, the disk or sweeps.
   std::uint64_t siblings_made_ = 0;
 };
 

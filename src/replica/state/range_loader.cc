@@ -11,8 +11,9 @@ namespace starling::replica {
 namespace {
 
 constexpr std::size_t loads_at_once_max = 4;
-constexpr std::size_t ranges_at_once_max = 32;  // Of one load.
-constexpr std::size_t doublings_max = 5;        // Of a listing: 4,096 records, 2 MiB.
+constexpr std::size_t ranges_at_once_max = 32;         // Of one load.
+constexpr std::size_t doublings_max = 5;               // Of a listing: 4,096 records, 2 MiB.
+constexpr std::size_t short_listing_bytes = 8 * 1024;  // Most keys are smaller.
 
 void hold_run(HeldRuns& held, std::shared_ptr<RangeCache::Run> run, bool needs_rows) {
   if (needs_rows) {
@@ -30,7 +31,9 @@ void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns
   if (held->bytes > limits::held_rows_bytes_free && !take_room(held)) {
     return wait_for_room(std::move(held), std::move(done));
   }
-  waiting_.push_back({std::move(ranges), std::move(held), std::move(done)});
+  const bool is_short = std::exchange(held->wants_short_listing, false) && ranges.size() == 1;
+  Load load{std::move(ranges), std::move(held), std::move(done)};
+  is_short ? short_.push_back(std::move(load)) : waiting_.push_back(std::move(load));
 }
 
 void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
@@ -87,6 +90,7 @@ void RangeLoader::end_turn() {
   for (; !waiting_.empty() && running_ < loads_at_once_max; waiting_.pop_front()) {
     start(std::move(waiting_.front()));
   }
+  for (auto& load : std::exchange(short_, {})) start_short(std::move(load));
 }
 
 RangeCache::Run* RangeLoader::first_run_of(const RangeWanted& wanted) {
@@ -127,6 +131,20 @@ void RangeLoader::start(Load started) {
       on_group_listed(std::move(*load));
     });
   }
+}
+
+void RangeLoader::start_short(Load load) {
+  const auto wanted = std::move(load.ranges.front());
+  const ports::ListOptions options{ports::Want::values, core::limits::run_rows, short_listing_bytes,
+                                   wanted.direction, true};
+  auto on_listed =
+      [this, load = std::move(load), needs_rows = wanted.needs_rows,
+       watch = storage_.records.watch_range(wanted.range)](const ports::Listing& listing) mutable {
+        for (auto& run : storage_.records.fill_range(watch, listing))
+          hold_run(*load.held, std::move(run), needs_rows);
+        load.done();
+      };
+  storage_.list(wanted.range, options, std::move(on_listed));
 }
 
 void RangeLoader::on_group_listed(Load load) {

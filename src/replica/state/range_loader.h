@@ -8,6 +8,8 @@
 //
 // An operation whose range was listed for another one while it waited uses that result. Otherwise
 // all workers of a queue would scan the tombstones of the jobs that have been popped.
+//
+// Only a few loads run concurrently, because each may need much memory. Short listings are exempt.
 
 #include <cstddef>
 #include <deque>
@@ -36,6 +38,8 @@ struct HeldRuns {
   std::vector<std::shared_ptr<const void>> parts;
   std::size_t bytes = 0;
   std::size_t listings = 0;
+  // The next listing is short, and waits for no other. The operation's owner limits their number.
+  bool wants_short_listing = false;
 };
 
 class RangeLoader {
@@ -75,11 +79,13 @@ class RangeLoader {
   // The cached run at which the listing would begin, or null.
   RangeCache::Run* first_run_of(const RangeWanted& wanted);
   void start(Load load);
+  void start_short(Load load);
   void on_group_listed(Load load);
 
   Storage& storage_;
   Clock& clock_;
   std::deque<Load> waiting_;
+  std::vector<Load> short_;
   std::deque<Load> already_listed_;  // These count as running until the next turn.
   std::deque<Load> waiting_for_room_;
   std::weak_ptr<HeldRuns> large_;  // The runs of the large operation.

@@ -73,6 +73,22 @@ bool Sweeper::is_behind_with(core::BytesView base) const {
 
 bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
 
+void Sweeper::set_has_backlog(bool has_backlog) {
+  has_backlog_ = has_backlog;
+  if (!has_backlog) debt_steps_ = 0;
+}
+
+void Sweeper::on_ttl_added() {
+  if (!has_backlog_) return;
+  debt_steps_ = std::min(debt_steps_ + limits::sweep_steps_per_ttl, limits::sweep_debt_steps_max);
+}
+
+bool Sweeper::is_in_debt() const {
+  if (debt_steps_ <= limits::sweep_debt_steps_free || jobs_.empty()) return false;
+  // Sweeps that are stuck, for instance on a full disk, may need those writes.
+  return clock_.instant() < stepped_at_ + limits::sweep_stall_timeout;
+}
+
 // Removals take space on the disk, as those of the purger do.
 bool Sweeper::must_wait() const {
   return clock_.instant() < paused_until_ || storage_.outbox.is_congested(clock_.instant()) ||
@@ -150,7 +166,12 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     transaction.drop(&lacks);
     // Records from the future cannot be replaced. The next sweep of the key tries again.
     job.progress.has_withdrawn |= lacks.refusal.has_value();
-    when_available(job.working_set.extend(std::move(lacks)), [this, at] { step(at); });
+    auto needs = job.working_set.extend(std::move(lacks));
+    // Ordinary listings run a few at a time, which leaves most of the CPU to clients. To catch up,
+    // many small keys must be listed in each round trip to the workers.
+    if (!needs.ranges.empty() && (has_backlog_ || is_busy()))
+      needs.held->wants_short_listing = !std::exchange(job.has_listed, true);
+    when_available(std::move(needs), [this, at] { step(at); });
     return rows;
   }
   const auto& entry = collection.entry();
@@ -165,17 +186,30 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (!entry.sweep.is_removing()) job.since = clock_.instant();
   auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();
+  stepped_at_ = clock_.instant();
+  if (debt_steps_ > 0) --debt_steps_;
   if (!waiting.empty()) --awaited_;
   if (is_done) {
     jobs_.erase(at);
   } else {
     job.progress = std::move(progress);
     job.working_set = {};
-    job.is_queued = true;
-    job.waiting.empty() || is_refused ? queue_.push_back(at) : queue_.push_front(at);
+    requeue(at, rows, is_refused);
   }
   for (auto& done : waiting) done();
   return rows;
+}
+
+void Sweeper::requeue(Jobs::iterator at, std::uint64_t rows, bool is_refused) {
+  auto& job = at->second;
+  job.is_queued = true;
+  job.slice_rows += std::max(rows, rows_per_step_least);
+  // A small key takes its steps in a row: its records are still cached, and the store writes its
+  // metadata only once per batch.
+  const bool has_slice_left = job.slice_rows < core::limits::run_rows;
+  if (!is_refused && (has_slice_left || !job.waiting.empty())) return queue_.push_front(at);
+  job.slice_rows = 0;
+  queue_.push_back(at);
 }
 
 // The sweep has ended. If the key still has two types, this decides when to visit it again.

@@ -1,6 +1,10 @@
 #pragma once
 // Schedules background work (KeySweep) on keys with elements, round-robin and a bounded amount per
 // turn. The key metadata records what each key needs, so the work resumes after a crash.
+//
+// A sweep may wait for the disk several times, so writers could create keys faster than the expired
+// ones are swept. While there is a backlog, each new TTL therefore adds to a debt of steps, and
+// writes of clients and peers wait until it is paid.
 
 #include <cstdint>
 #include <deque>
@@ -67,6 +71,13 @@ class Sweeper {
   bool is_busy() const;
   std::size_t pending() const { return jobs_.size(); }
 
+  // Whether more expired keys are overdue for a sweep than have been visited.
+  void set_has_backlog(bool has_backlog);
+  // A new TTL record has been stored, whose key will need a sweep.
+  void on_ttl_added();
+  // Backpressure: writes and merges should wait until the sweeps have kept pace with them.
+  bool is_in_debt() const;
+
   WriterWaits& writer_waits() { return writer_waits_; }
   // The streams in which sweeps have shown entries since the last call. Call it in each turn.
   std::set<core::Bytes> take_released() { return std::exchange(released_, {}); }
@@ -77,6 +88,8 @@ class Sweeper {
     SweepProgress progress{};
     WorkingSet working_set{};  // For the present step.
     std::vector<Continuation> waiting{};
+    std::uint64_t slice_rows = 0;  // Used since it last went to the back of the queue.
+    bool has_listed = false;
     bool is_overdue = false;
     bool is_queued = true;  // Else it waits for the disk.
   };
@@ -90,6 +103,7 @@ class Sweeper {
   bool may_search() const;
   // Returns the number of rows that it has used.
   std::uint64_t step(Jobs::iterator at);
+  void requeue(Jobs::iterator at, std::uint64_t rows, bool is_refused);
   void plan_withdrawal(const core::Bytes& base, const std::optional<core::Stamp>& conflict,
                        const SweepProgress& progress);
   void search();
@@ -114,6 +128,9 @@ class Sweeper {
   std::optional<core::Range> search_;  // The range that is still to be searched.
   bool is_listing_ = false;
   std::uint64_t stub_bound_ms_ = 0;
+  bool has_backlog_ = false;
+  std::size_t debt_steps_ = 0;
+  core::Instant stepped_at_{};
 };
 
 }
