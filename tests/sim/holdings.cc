@@ -226,10 +226,16 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {
     const auto& [rank, may_go, later, generation, is_stub] = newest->second;
+    Excuse excuse;
+    if (has_passed(node.horizon, later)) {
+      excuse = excuse_if_unseen(node, change.key, head, rank.stamp);
+      // A returning host brings every running TTL that its unseen writes may need. One that the
+      // members had seen is no survivor, so it excuses no other violation.
+      if (core::is_ttl_record(change.key) && !head.tombstone && !absent_.empty())
+        excuse = Exemption::outlives_purged_delete;
+    }
     add("nothing older comes back", id, change.key, rank,
-        " is followed by " + rank_text(version.rank),
-        has_passed(node.horizon, later) ? excuse_if_unseen(node, change.key, head, rank.stamp)
-                                        : Excuse{});
+        " is followed by " + rank_text(version.rank), excuse);
   }
   if (const auto former = node.given_up.extract(change.key)) {
     const auto& [rank, why] = former.mapped();

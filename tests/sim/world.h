@@ -186,7 +186,8 @@ class World final : private Receiver, private Surroundings {
   bool does_live_data_fit();
   void await_recovery();
   void check_rescue_list_after_absence(std::size_t host);
-  Excuse excuse_after_absence(const Violation& violation) const;
+  bool is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write);
+  Excuse excuse_after_absence(const Violation& violation);
   // world_excuses.cc
   bool allows(Exemption exemption) const;
   bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;

@@ -205,12 +205,28 @@ void World::check_rescue_list_after_absence(std::size_t host) {
   }
 }
 
+// The write, or a later one of its key, is marked as unsent, and a member had stored a later write
+// of its host.
+bool World::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write) {
+  if (!is_absent(write.origin)) return false;
+  const auto stands_for_it = [&](const ports::Kept& listed) {
+    const auto& made = listed.record.head.made();
+    if (listed.mark != ports::Mark::unsent || !listed.key.starts_with(key)) return false;
+    return made >= write && holdings_.has_reached_members(made);
+  };
+  return std::ranges::any_of(returned_, [&](std::size_t host) {
+    return std::ranges::any_of(at(host).rescued().records, stands_for_it);
+  });
+}
+
 // Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
-Excuse World::excuse_after_absence(const Violation& violation) const {
+Excuse World::excuse_after_absence(const Violation& violation) {
   const auto& [invariant, detail, excuse, key, stamp, other] = violation;
   if (key.empty() || holdings_.absent().empty()) return {};
   if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
     return Exemption::offline_change_listed;
+  if (excuse == Exemption::rescue_list && is_listed_after_transfer(key, stamp))
+    return Exemption::interrupted_transfer;
   const auto explains = [&](const auto& entry) {
     const auto& [place, survivor] = entry;
     if (core::key_for_users(place) != core::key_for_users(key)) return false;
