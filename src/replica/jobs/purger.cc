@@ -112,12 +112,10 @@ void Purger::renew_quota() {
 }
 
 void Purger::ask_for_purge() {
-  auto entries = std::min<std::uint64_t>(quota_, limits::purge_batch_records_max);
   // Each removal writes its key. A batch that does not fit would block the store for ever.
-  if (storage_.disk.is_full()) {
-    const auto fitting = storage_.disk.allowance() / core::limits::key_bytes_max;
-    entries = std::clamp<std::uint64_t>(fitting, 1, entries);
-  }
+  const auto fitting = std::clamp<std::uint64_t>(
+      storage_.disk.allowance() / core::limits::key_bytes_max, 1, limits::purge_batch_records_max);
+  const auto entries = std::min<std::uint64_t>(quota_, fitting);
   storage_.list_purgeable(
       purge_after_, purge_bound_, entries,
       [this, after = purge_after_, up_to = purge_bound_](ports::PurgeListing listing) {
