@@ -289,6 +289,24 @@ TEST_CASE("seeds that once failed pass") {
   replay(86400025, 14, ordinary, none, plain);       // An expired, hidden field affected a TTL.
 }
 
+TEST_CASE("runs with dead data that once failed keep all promises") {
+  const auto replay = [](std::uint64_t seed, std::size_t hosts, bool is_metered_star) {
+    const auto plan = make_plan({.seed = seed,
+                                 .hosts = hosts,
+                                 .is_star = is_metered_star,
+                                 .has_history = true,
+                                 .is_metered = is_metered_star,
+                                 .has_dead_data = true,
+                                 .profile = Profile::ordinary,
+                                 .window = std::nullopt});
+    for (const auto& violation : World{plan, false}.run().violations)
+      FAIL_CHECK(plan.command(), ": ", violation.detail);
+  };
+  replay(104040, 2, false);  // A sweep makes a tombstone during a purge.
+  replay(109006, 3, true);   // A large value gets a new TTL.
+  replay(109192, 3, true);   // One batch of a purge is larger than the free space.
+}
+
 TEST_CASE("an overlapping run fails if an outsider gets in") {
   const auto outcome = run(Profile::overlapping, {{FaultKind::stranger, 6s, 3s, {0}}},
                            core::Guard::other_key_refused);

@@ -24,7 +24,8 @@ std::uint64_t margin_left(const DiskUsage& disk) {
 Admission admit_by_size(const DiskUsage& disk, const PeerChange& change) {
   const auto& measured = disk.measured;
   // A value that loses immediately can leave two rows of history, unless the disk is low on space.
-  const std::uint64_t copies = disk.keeps_history && !measured.is_tight() ? 3 : 1;
+  // One that takes the place of the stored value has not lost.
+  const std::uint64_t copies = disk.keeps_history && !measured.is_tight() && change.grows ? 3 : 1;
   if (copies * change.bytes > free_above(disk, measured.reserve_bytes() / 2))
     return Admission::refuse;
   if (!change.is_repair || measured.is_full()) return Admission::accept;

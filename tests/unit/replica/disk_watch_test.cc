@@ -108,6 +108,14 @@ TEST_CASE("a disk that has refused changes is full, whatever was measured") {
   CHECK(watch.state() == State::roomy);
 }
 
+TEST_CASE("a new TTL for a large value needs no space for history") {
+  DiskWatch watch;
+  watch.on_measured({20 * mebibyte, 100 * mebibyte, false});
+  const DiskUsage disk{.measured = watch, .keeps_history = true};
+  CHECK(admit(disk, {.bytes = 6 * mebibyte}) == Admission::refuse);
+  CHECK(admit(disk, {.bytes = 6 * mebibyte, .grows = false}) == Admission::accept);
+}
+
 TEST_CASE("a peer's change is admitted by its kind and the free space") {
   using enum Admission;
   struct Row {
