@@ -130,6 +130,10 @@ class ItemPlanner {
 
   Outcome compare(const std::optional<Value>& wanted) const {
     if (string_.is_damaged || item_.is_damaged) return Outcome::not_kept;
+    // A stub reads as absent both then and now, which must not pass for "unchanged".
+    if (write_ != nullptr && write_->is_stub && !item_.is_string() &&
+        read_item(string_, item_, {terms_.since(), now_.time_ms}, node_).is_unknown)
+      return Outcome::not_kept;
     if (!is_replaced_ && !has_wrong_increments_ && !has_wrong_ttl_) {
       const auto then = read_item(string_, item_, {terms_.since(), now_.time_ms}, node_);
       return then.value == present_.value ? Outcome::unchanged : Outcome::changed_since;
