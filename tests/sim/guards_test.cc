@@ -71,7 +71,8 @@ std::string found_without(core::Guard guard, Plan (*plan)(std::uint64_t), std::u
     core::left_out = core::Guard::none;
     if (found.empty()) continue;
     CAPTURE(seed);
-    CHECK(first_violation(plan(seed)) == "");
+    const auto guarded = World{plan(seed), false}.run();
+    CHECK_MESSAGE(guarded.violations.empty(), guarded.text());
     MESSAGE("seed ", seed, ": ", found);
     return found;
   }
@@ -233,7 +234,7 @@ TEST_CASE("if a node with a new id does not keep its roster, a promise is broken
 
 // An expelled host takes a new id at a member that has not heard of the expulsion. It is kept apart
 // from its copy, so it can read only the writes of members.
-// In many seeds the operator repeats the expulsion there, and lets the new id stay: see README.md.
+// In many seeds the operator repeats the expulsion there, which spares the new id in any case.
 Plan with_unheard_expulsion(std::uint64_t seed) {
   auto plan = quiet_but(seed, {{FaultKind::isolation, 6s, 16s, {0}},
                                {FaultKind::expel, 8s, 21s, {2}},
@@ -242,7 +243,7 @@ Plan with_unheard_expulsion(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::unvouched_members, with_unheard_expulsion, 10) != "");
+  CHECK(found_without(core::Guard::unvouched_members, with_unheard_expulsion, 8) != "");
 }
 
 // The two copies never meet, so only other members can notice them. Without the guard, one of them

@@ -42,6 +42,7 @@ struct End {
 // The batches of the history shift the timing of a run. So the writes come at fixed times, and
 // far enough apart that only the partition decides what their hosts have seen. A version that
 // its own side has replaced is journaled only if its rumour beats the repair, so it is left out.
+// So is a delete, which loses to such a version but does not conflict with a later delete.
 End play(std::uint64_t seed, bool has_history) {
   Fleet fleet{{.hosts = 4, .seed = seed, .has_history = has_history}};
   core::Prng prng{seed};
@@ -71,7 +72,7 @@ End play(std::uint64_t seed, bool has_history) {
     const auto status = fleet.host(host).status().value();
     end.roots_and_horizons.emplace_back(status.root.value(), status.horizon);
     for (const auto& lost : fleet.host(host).journal().records) {
-      if (last_versions.contains(lost.record.head.stamp))
+      if (last_versions.contains(lost.record.head.stamp) && !lost.record.head.tombstone)
         end.journal.emplace(lost.key, lost.record.head.stamp);
     }
     end.history_bytes += fleet.host(host).history_usage().bytes;
