@@ -201,12 +201,13 @@ TEST_CASE("a value comes back if only removed hosts have stored it, and its succ
   CHECK(holds_in_the_end({4, 4}, way, 0));
 }
 
-// The first meeting only gives host 2 its new id.
+// Host 2 hears of its removal and takes a new id, but the link fails before a member learns of it.
 TEST_CASE("what a returning host writes before it is admitted is merged below the horizon") {
   using enum Action::Kind;
-  const std::vector<Action> way{{tick_all},   {talk},     {talk},     {remove, 0, 3}, {meet, 0, 1},
-                                {meet, 0, 2}, {write, 2}, {tick_all}, {talk},         {talk},
-                                {tick_all},   {talk},     {talk}};
+  const std::vector<Action> way{
+      {tick_all},      {talk},     {talk},     {remove, 0, 3}, {meet, 0, 1}, {keep_standing, 0},
+      {deliver, 0, 2}, {write, 2}, {tick_all}, {talk},         {talk},       {tick_all},
+      {talk},          {talk}};
   CHECK(holds_in_the_end({4, 3}, way, 0));
   core::left_out = core::Guard::unseen_merges;
   CHECK_FALSE(holds_in_the_end({4, 3}, way, 0));
