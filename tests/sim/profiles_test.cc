@@ -302,9 +302,10 @@ TEST_CASE("runs with dead data that once failed keep all promises") {
     for (const auto& violation : World{plan, false}.run().violations)
       FAIL_CHECK(plan.command(), ": ", violation.detail);
   };
-  replay(104040, 2, false);  // A sweep makes a tombstone during a purge.
-  replay(109006, 3, true);   // A large value gets a new TTL.
-  replay(109192, 3, true);   // One batch of a purge is larger than the free space.
+  replay(104040, 2, false);   // A sweep makes a tombstone during a purge.
+  replay(109006, 3, true);    // A large value gets a new TTL.
+  replay(109192, 3, true);    // One batch of a purge is larger than the free space.
+  replay(10420097, 3, true);  // A returning host introduces itself while it saves the new roster.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {

@@ -286,6 +286,10 @@ Introduction Joining::introduction_for(core::NodeId peer, membership::PartSet pa
                     .seen = storage_.origins.newest(peer),
                     .wants_answer = wants_answer};
   ours.is_current = storage_.stability.is_current();
+  // A returning node learns the horizon together with the members that joined meanwhile. Beside its
+  // old roster, that horizon would seem to have moved without them, and would cut them off.
+  if (!ours.is_current && rosters_.newest().hash() != rosters_.committed().hash())
+    ours.horizon = ours.reach = {};
   if (is_large()) {
     ours.parts = rosters_.parts();
     ours.parts_sent = parts;
