@@ -437,7 +437,7 @@ void Rescue::watch_disk(bool lacks_space) {
     evict_at_ = now + limits::rescue_eviction_delay;
   }
   const bool is_due = evict_at_ && now >= *evict_at_;
-  if (is_due && !eviction_ && storage_.records.rescued().unmarked > 0) eviction_.emplace();
+  if (is_due && !eviction_ && storage_.records.rescued().unmarked > 0) eviction_ = Eviction{};
   if (eviction_ && !eviction_->is_listing) continue_eviction();
 }
 
