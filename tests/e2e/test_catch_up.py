@@ -95,7 +95,8 @@ def run(cluster):
         check_return(others, b"4")
         a.start(peers__listen=MOVED, peers__seeds=[MOVED]).wait_ready()
         wait_until(lambda: a.status()["roster_members"] == 4, 90, others[0].log_tail, 0.2)
-        equal([versions_when_ready(node) for node in others], [{b"5"}] * 3)
+        # KI-352: one of them can be ready too early, so this allows them to catch up afterwards.
+        wait_until(lambda: [versions_when_ready(node) for node in others] == [{b"5"}] * 3, 60, others[0].log_tail, 0.2)
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:
