@@ -697,14 +697,11 @@ void Joining::note_loss() {
 
 stability::MembershipInterval Joining::with_stored_writes(
     stability::MembershipInterval removed) const {
-  const auto bound = replica_.writer.heard().bound_for_peers(removed.id);
   const auto stored = storage_.records.stored_writes().newest(removed.id);
-  // After a removal for lack of space, the members are out of sync, and this node may be removed
-  // next. Records that it has not passed on must not look deleted then.
-  const bool is_out_of_sync = removed.returns_after != core::Hlc{};
-  const auto spread = core::end_of(storage_.stability.acknowledgement());
-  if (storage_.stability.is_current())
-    removed.received = std::max(removed.received, is_out_of_sync ? std::min(bound, spread) : bound);
+  // This node may be removed next. Records that it has not passed on must not look deleted then.
+  const auto passed_on = std::min(replica_.writer.heard().bound_for_peers(removed.id),
+                                  core::end_of(storage_.stability.acknowledgement()));
+  if (storage_.stability.is_current()) removed.received = std::max(removed.received, passed_on);
   // Never zero, which would mean that nothing is known.
   removed.newest =
       std::max({removed.newest, removed.received, removed.until, stored, core::Hlc{1}});
