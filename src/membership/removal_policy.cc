@@ -88,7 +88,7 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
   // Nobody can remove the only hub. It removes the others instead, if that frees its own disk.
   if (pair.can_caller_dial_anyone) return false;
   return is_caller_stuck && has_flags(pair.caller, condition::needs_purge) &&
-         pair.is_member_too_far_ahead;
+         pair.would_purge_free_caller && pair.is_member_too_far_ahead;
 }
 
 bool accepts_removal(Condition caller, Condition member) {

@@ -68,6 +68,7 @@ struct CallerAndMember {
   bool can_caller_dial_member = false;
   bool can_caller_dial_anyone = false;
   bool is_member_too_far_ahead = false;  // The caller has no space for what the member has.
+  bool would_purge_free_caller = false;  // Without its heads, the caller would have space again.
 };
 
 // Whether the caller should remove the member until the others have purged.

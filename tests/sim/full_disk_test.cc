@@ -190,6 +190,50 @@ TEST_CASE("the only office recovers when it is full, and passes on the changes o
   disks.check_recovery_with_ki_335();
 }
 
+TEST_CASE("the only office keeps its shops if another program has filled its disk") {
+  SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
+  auto& fleet = disks.fleet;
+  fleet.kill(3);
+  disks.write_garbage(1, Garbage::tombstones, 150);
+  fleet.run_for(10s);
+  fleet.host(0).set_room(fleet.host(0).bytes_used() + 10'000);
+  disks.write_live(1, 100);
+  fleet.start(3);
+  fleet.run_for(30min);
+  REQUIRE(disks.is_full(0));
+  CHECK(fleet.host(0).node().roster().forgotten_count() == 0);
+  fleet.host(0).set_room({});
+  disks.check_recovery(3min);
+}
+
+// The removed hosts must not take these writes for deleted ones, which they may discard.
+TEST_CASE("writes that reached only one member stay marked if that member is removed next") {
+  constexpr std::size_t writer = 4;
+  constexpr std::size_t receiver = 3;
+  SmallDisks disks{{.hosts = 5, .forget_after = 1min}, {}};
+  auto& fleet = disks.fleet;
+  for (std::size_t host = 0; host < receiver; ++host)
+    fleet.host(host).set_room(fleet.host(host).bytes_used() + 10'000);
+  fleet.run_for(10s);
+  disks.write_live(writer, 5);
+  fleet.run_for(5s);
+  const auto remove = [&](std::size_t host) {
+    const auto id = fleet.host(host).id();
+    fleet.kill(host);
+    REQUIRE(fleet.run_until([&] { return !fleet.host(0).node().roster().contains(id); }, 5min));
+    fleet.run_for(10s);
+  };
+  remove(writer);
+  remove(receiver);
+  for (std::size_t host = 0; host < receiver; ++host) fleet.host(host).set_room({});
+  fleet.run_for(10s);
+  disks.delete_old_keys(0);
+  REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
+  fleet.start(writer);
+  disks.wait_for_recovery(5min);
+  CHECK(disks.status(writer).rescued_records == 5);
+}
+
 TEST_CASE("both hosts of a pair recover when they are full after a partition") {
   const auto garbage = each_garbage();
   SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {0, 1}};

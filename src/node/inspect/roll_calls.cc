@@ -193,7 +193,8 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
                                      .can_member_dial_caller = could_dial_us(id),
                                      .can_caller_dial_member = could_be_dialled(id),
                                      .can_caller_dial_anyone = can_dial_anyone,
-                                     .is_member_too_far_ahead = stuck_.has_no_space_for(id)});
+                                     .is_member_too_far_ahead = stuck_.has_no_space_for(id),
+                                     .would_purge_free_caller = stuck_.would_purge_make_space()});
   };
   std::vector<membership::RollEntry> roll;
   roll.reserve(contacts.size());

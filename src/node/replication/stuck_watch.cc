@@ -31,6 +31,12 @@ bool StuckWatch::has_no_space_for(core::NodeId peer) const {
   return heard != nullptr && heard->differs;
 }
 
+bool StuckWatch::would_purge_make_space() const {
+  const auto& storage = shared_.replica.storage;
+  const auto heads = storage.records.dead().heads().total();
+  return storage.disk.free_bytes() + heads > storage.disk.margin_end_bytes();
+}
+
 membership::Condition StuckWatch::condition() const {
   membership::Condition flags = 0;
   if (!shared_.replica.storage.are_all_upgraded) return flags;

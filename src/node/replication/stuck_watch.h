@@ -23,6 +23,9 @@ class StuckWatch {
 
   // Whether this node is missing records of this linked peer that it cannot store.
   bool has_no_space_for(core::NodeId peer) const;
+  // Whether its disk would no longer be full without the heads of dead records. If not, live data
+  // or another program has filled it.
+  bool would_purge_make_space() const;
   // The flags `needs_purge` and `cannot_catch_up`.
   membership::Condition condition() const;
 

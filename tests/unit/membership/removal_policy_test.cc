@@ -120,11 +120,13 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
   }
   SUBCASE("a stuck hub that nobody can remove removes a spoke, if its own disk would gain") {
     pair = {.caller = stuck, .can_member_dial_caller = true, .is_member_too_far_ahead = true};
+    pair.would_purge_free_caller = true;
     CHECK_FALSE(blocks_purge(facts, pair));
     pair.caller |= needs_purge;
     CHECK(blocks_purge(facts, pair));
     CHECK(accepts_removal(pair.caller, pair.member));
     SUBCASE("unless there is a second hub") { pair.can_caller_dial_anyone = true; }
+    SUBCASE("or it would stay full") { pair.would_purge_free_caller = false; }
     SUBCASE("or the spoke is in sync") { pair.is_member_too_far_ahead = false; }
     CHECK_FALSE(blocks_purge(facts, pair));
   }
