@@ -41,6 +41,24 @@ Holdings::Version version_of(const testing::Write& change) {
   return version;
 }
 
+// A stub whose generation runs again becomes a tombstone, so that repair fetches its value. The
+// stub may have been made or received within the same batch, and may be of a newer write.
+bool has_revived_stub(const ports::Removal& removal, const ports::Batch& changes,
+                      const auto& stored) {
+  const auto& key = removal.key;
+  std::optional<core::RecordHead> stub;
+  if (stored.contains(key) && stored.at(key).is_stub) stub = removal.before;
+  for (const auto& change : changes.records.all()) {
+    if (change.key != key) continue;
+    if (change.kind == ports::Change::Kind::withdrawn &&
+        types::is_element_stub(change.after, change.value))
+      stub = change.after;
+    if (change.is_write() && stub && types::is_placeholder_for(key, change.after, *stub))
+      return true;
+  }
+  return false;
+}
+
 }
 
 void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes,
@@ -157,12 +175,7 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
     }
   }
   const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::Rescued::key);
-  // A stub whose generation runs again becomes a tombstone, so that repair fetches its value.
-  const auto is_placeholder = [&](const ports::Change& change) {
-    return change.key == key && types::is_placeholder_for(key, change.after, head);
-  };
-  const bool is_revived = node.newest.contains(key) && node.newest.at(key).is_stub &&
-                          std::ranges::any_of(changes.records.writes(), is_placeholder);
+  const bool is_revived = has_revived_stub(removal, changes, node.newest);
   if (!is_swept && !is_put_aside && !is_revived) {
     const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);
     if (has_value(head, now) && !is_damaged) {
@@ -224,7 +237,12 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       core::is_share(change.key) ? head.is_reset() : core::is_ttl_record(change.key);
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
-  if (!is_new && version.rank < newest->second.rank && !follows_purged) {
+  // A host that is behind brings a TTL record that the members have retired and purged, because its
+  // increments may need it. That has the same effect as reinstating the record.
+  const auto& known = newest->second.head;
+  const bool is_reinstated = known.is_retired() && has_passed(node.horizon, known) &&
+                             head.stamp == known.stamp && head.expiry_ms == known.expiry_ms;
+  if (!is_new && version.rank < newest->second.rank && !follows_purged && !is_reinstated) {
     const auto& [rank, may_go, later, generation, is_stub] = newest->second;
     Excuse excuse;
     if (has_passed(node.horizon, later)) {

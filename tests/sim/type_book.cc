@@ -271,6 +271,16 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     }
     for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
   }
+  // A stub may have become a tombstone before it reached the store.
+  for (const auto& change : changes.records.all()) {
+    if (change.kind != ports::Change::Kind::withdrawn) continue;
+    const auto found = keys_.find(core::key_for_users(change.key));
+    if (found != keys_.end() && types::is_element_stub(change.after, change.value)) {
+      note_dropped_value(
+          found->second,
+          {core::Bytes{change.key}, change.before, {change.after, core::Bytes{change.value}}});
+    }
+  }
   for (const auto& change : testing::writes_of(changes)) {
     if (!keys_.contains(core::key_for_users(change.key))) continue;
     changed.emplace(core::key_for_users(change.key));
