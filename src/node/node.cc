@@ -122,6 +122,7 @@ Effects Node::end_turn(core::Now now) {
   tracker_.end_turn();
   exchange_.send_horizon();
   joining_.end_turn();
+  if (preferred_hosts_.follow_roster()) on_rules_changed();
   if (const auto source = readiness_.end_turn({sessions_.open() > 0, sessions_.backlog_moved_at()}))
     sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
@@ -428,13 +429,14 @@ void Node::on(Listen&& event) {
 }
 
 void Node::on(Combine&& event) {
-  // Only keys that hold several writes read differently, but nobody knows which.
-  if (event.rules->by_prefix != storage_.conflict_rules().by_prefix) {
-    shared_.key_changes.on_rules_changed();
-    local_calls_.on_rules_changed();
-  }
-  storage_.set_conflict_rules(std::move(event.rules));
+  if (preferred_hosts_.set_rules(std::move(event.rules))) on_rules_changed();
   readiness_.on_rules(event.document_changes);
+}
+
+// Only keys that hold several writes read differently, but nobody knows which.
+void Node::on_rules_changed() {
+  shared_.key_changes.on_rules_changed();
+  local_calls_.on_rules_changed();
 }
 
 void Node::on(Restrict&& event) {

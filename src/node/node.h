@@ -23,6 +23,7 @@
 #include "node/api/status.h"
 #include "node/calls/local_calls.h"
 #include "node/clock/clock_guard.h"
+#include "node/context/preferred_hosts.h"
 #include "node/context/shared.h"
 #include "node/horizon/horizon_tracker.h"
 #include "node/horizon/horizon_watch.h"
@@ -266,6 +267,7 @@ class Node {
   void mark_quiet_members();
   void log_missing_links();
   void on_new_cut();
+  void on_rules_changed();
   void survey_unproven();
   void send_condition();
   membership::Condition condition() const;
@@ -331,6 +333,7 @@ class Node {
   ClockGuard clock_guard_;
   HorizonWatch horizon_watch_;
   ConflictWatch conflict_watch_;
+  PreferredHosts preferred_hosts_{storage_};
   RefusedPeers refused_peers_;
   core::Instant watched_at_;
   core::Cut cut_;  // The newest one, and when it was reached: a clock may stand still.

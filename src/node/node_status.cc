@@ -129,6 +129,7 @@ Status Node::status(core::Now now, Members members) {
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
   status.is_joiner = joining_.is_joiner();
   status.refused_peers = refused_peers_.list(clock_.instant());
+  status.conflict_rules = storage_.shared_conflict_rules();
   status.former_origin = joining_.former_origin();
   if (status.former_origin) {
     // A store restored from another member's backup had the id of that member, which may be

@@ -8,6 +8,7 @@
 #include <ranges>
 
 #include "core/hybrid_clock.h"
+#include "core/key.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "views/pairs.h"
@@ -791,13 +792,24 @@ HealthFinding identity(const Measurements& from) {
   return {"identity", Level::ok, "node id " + core::to_text(status.id) + " is unique"};
 }
 
+// The first choice of a `prefer` rule: the id that it names, or the one that has succeeded it.
+core::NodeId first_choice_of(const policy::Precedent& precedent, const Status& status) {
+  const auto prefix = core::begin_of_user_keys(precedent.prefix, precedent.database);
+  const auto named = precedent.rule.preferred.front();
+  if (!status.conflict_rules) return named;
+  const auto& rules = status.conflict_rules->by_prefix;
+  const auto found = rules.find(prefix);
+  if (found == rules.end() || found->second.preferred.empty()) return named;
+  return found->second.preferred.front();
+}
+
 // A `prefer` rule names node ids, so it does not follow a host that is replaced or restored.
 void stale_preferences(const policy::Precedents& precedents, const Status& status,
                        std::uint64_t now_ms, Findings& findings) {
   for (const auto& entry : precedents) {
     const auto& [id, precedent] = entry;
     if (precedent.rule.preferred.empty() || !precedent.is_in_force(now_ms)) continue;
-    const auto node = precedent.rule.preferred.front();
+    const auto node = first_choice_of(precedent, status);
     const auto member = std::ranges::find(status.members, node, &MemberStatus::id);
     if (member != status.members.end() && member->is_in_roster) continue;
     if (policy::effective_for(precedents, precedent, now_ms) != &entry) continue;

@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "core/by_space.h"
+#include "core/conflict_rules.h"
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
@@ -299,6 +301,8 @@ struct Status {
   bool is_joiner = false;              // It has a new id, which no peer is known to list yet.
   std::uint64_t rescued_records = 0;   // Entries of the rescue list that are marked as unsent.
   std::uint64_t rescued_unmarked = 0;  // Its other entries.
+  // Those in force, with the ids under which preferred hosts have returned. May be null.
+  std::shared_ptr<const core::ConflictRules> conflict_rules{};
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
   HistoryStatus history{};
   PairStatus pairs{};

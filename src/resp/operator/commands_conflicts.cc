@@ -145,6 +145,11 @@ core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost,
   return {};
 }
 
+core::ConflictRules rules_in(const node::Status& status) {
+  if (!status.conflict_rules) return {{}, views::combine};
+  return {status.conflict_rules->by_prefix, views::combine};
+}
+
 class ConflictsOperation final : public AskingOperation {
  public:
   ConflictsOperation(Caller caller, ConflictOptions options)
@@ -153,7 +158,7 @@ class ConflictsOperation final : public AskingOperation {
         ack_{caller.session.ack},
         options_{std::move(options)},
         names_{views::names_of(service_.world.status())},
-        rules_{policy::rules_of(service_.world.documents().precedents, views::combine, now().ms())},
+        rules_{rules_in(service_.world.status())},
         from_{options_.after} {
     const auto kept_ms = std::chrono::milliseconds{limits::conflicts_kept_for}.count();
     const auto oldest_ms = now().ms() - std::min(now().ms(), static_cast<std::uint64_t>(kept_ms));

@@ -6,10 +6,12 @@
 #include <bit>
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <nlohmann/json.hpp>
 
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
+#include "policy/precedent.h"
 #include "views/pairs.h"
 
 namespace starling::views::findings_test {
@@ -429,6 +431,19 @@ TEST_CASE("a node that waits to rejoin is not advised to forget its former id") 
   CHECK(worst_of(from, "member").level == Level::ok);
   for (const auto& finding : findings_of(from, {}, now))
     CHECK_FALSE(finding.fix.contains("cluster forget"));
+}
+
+TEST_CASE("a prefer rule is stale unless its host has returned under a new id") {
+  const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {{9}}};
+  const policy::Precedents precedents{{"id", {.prefix = "cfg:", .rule = rule}}};
+  auto rules = std::make_shared<core::ConflictRules>(policy::rules_of(precedents, {}, 0));
+  const auto with_rule = [&](Measurements& from) {
+    from.daemon.precedents = &precedents;
+    from.node.conflict_rules = rules;
+  };
+  CHECK(changed_by(with_rule) == "rules");
+  rules->by_prefix.begin()->second.preferred = {{2}, {9}};
+  CHECK(changed_by(with_rule).empty());
 }
 
 TEST_CASE("findings name the worst disk condition, the data directory and this node's freeze") {
