@@ -395,6 +395,7 @@ class UndoRun {
                    " may be more complete; run the same command there");
     if (!totals_.not_kept.empty() && !command_.is_partial)
       output_.note(
+          "a value that has expired and been dropped or purged cannot be restored. For other keys, "
           "set --since to just before the mistake; starling history list KEY shows when that was. "
           "Under load, frequently written keys are kept only at whole minutes or hours, so try "
           "those for --since and --until");
