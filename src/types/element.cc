@@ -151,6 +151,7 @@ bool is_possible_at(core::BytesView key, const core::RecordHead& head) {
   if (element.is_share) return kind == increment || kind == reset;
   if (element.is_ttl)
     return kind == write || kind == ttl_copy || kind == ttl_limit || kind == creation;
+  if (kind == creation) return head.tombstone;  // A placeholder: see stub.h.
   return kind == write || (kind == ttl_change && element.kind != Kind::entry);
 }
 

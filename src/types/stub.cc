@@ -39,6 +39,12 @@ bool is_stub(core::BytesView key, const core::Record& record) {
   return is_element_stub(record.head, record.value) && can_have_payload(core::split_element(key));
 }
 
+bool is_placeholder(core::BytesView key, const core::RecordHead& head) {
+  if (head != placeholder_for(head)) return false;
+  return core::is_element(key) && core::split_element(key).suffix.empty() &&
+         !core::is_ttl_record(key);
+}
+
 bool is_placeholder_for(core::BytesView key, const core::RecordHead& tombstone,
                         const core::RecordHead& element) {
   if (!tombstone.tombstone || element.tombstone || tombstone.stamp != element.stamp) return false;

@@ -47,6 +47,12 @@ constexpr bool is_string_stub(const core::RecordHead& head, std::size_t value_by
 bool is_element_stub(const core::RecordHead& head, core::BytesView value);
 // Requires that the value of an element was not left out.
 bool is_stub(core::BytesView key, const core::Record& record);
+// The tombstone that stands in for an element whose value is gone. Its kind, which otherwise only
+// TTL records have, tells it from a delete.
+constexpr core::RecordHead placeholder_for(const core::RecordHead& element) {
+  return {.stamp = element.stamp, .tombstone = true, .kind = core::ChangeKind::creation};
+}
+bool is_placeholder(core::BytesView key, const core::RecordHead& head);
 // Whether `tombstone` stands in for a version of this element whose value is gone.
 bool is_placeholder_for(core::BytesView key, const core::RecordHead& tombstone,
                         const core::RecordHead& element);

@@ -109,6 +109,7 @@ struct Host : Store {
   enum State : std::uint8_t { current, removed, behind } state = current;
   core::NodeId id;
   bool is_joining = false;                // It has entered, and has not caught up since.
+  bool must_fetch_first = false;          // It has yet to get the members' TTL records.
   std::map<core::NodeId, Time> newest;    // For each writer, the newest change ever stored here.
   std::map<core::NodeId, Time> received;  // All changes of that writer up to here have arrived.
 };
@@ -161,7 +162,8 @@ bool has_error(const Effects& effects) {
 class Shops {
  public:
   // Release 0.4 publishes nothing about removed hosts, and has no early purge.
-  explicit Shops(bool is_upgraded) : is_upgraded_{is_upgraded} {
+  explicit Shops(bool is_upgraded, bool fetches_first = true)
+      : is_upgraded_{is_upgraded}, fetches_first_{is_upgraded && fetches_first} {
     for (auto& host : hosts_) take_new_id(host);
   }
 
@@ -388,9 +390,23 @@ class Shops {
     }
   }
 
+  // The first repair of a returning host sends nothing. Only its effect on TTLs matters here.
+  void fetch_ttls(Host& host, const Host& member) {
+    for (const auto& [key, record] : member.records) {
+      if (key.kind == Key::ttl && member.in_tree(key) != nullptr) merge(host, key, record);
+    }
+    for (const auto& [key, record] : Store{host}.records) {
+      const bool has_ended = key.kind == Key::ttl && host.has_passed(key, record);
+      if (has_ended && !record.is_tombstone && !may_return(host, member, key)) set_aside(host, key);
+    }
+    host.must_fetch_first = false;
+    sweep(host);
+  }
+
   void repair(Host& a, Host& b, std::size_t count = never) {
     if (!can_talk(a, b)) return;
     if (b.state == Host::behind) return repair(b, a, count);
+    if (a.must_fetch_first) fetch_ttls(a, b);
     exchange(a, b, count, false);
     if (count != never) return;
     if (a.state == Host::behind) {
@@ -444,6 +460,7 @@ class Shops {
 
   // Removes the elements of generations that the horizon has passed.
   void sweep(Host& host) {
+    if (host.must_fetch_first) return;
     std::vector<Key> ended;
     for (const auto& [key, record] : host.records) {
       if (key.kind == Key::field && !record.is_tombstone && host.has_passed(key, record))
@@ -491,6 +508,7 @@ class Shops {
     first_return_ = std::min(first_return_, time_);
     host.state = Host::behind;
     host.is_joining = true;
+    host.must_fetch_first = fetches_first_;
     host.horizon = hosts_[0].horizon;
     take_new_id(host);
     sweep(host);
@@ -498,6 +516,9 @@ class Shops {
 
   void purge_early(Host& host, Host& member) {
     if (!is_upgraded_ || host.state != Host::behind || member.state != Host::current) return;
+    // KI-326: a full host cannot wait for the members' TTL records.
+    has_swept_when_full_ |= std::exchange(host.must_fetch_first, false);
+    sweep(host);
     const auto before = member.records;
     exchange(host, member, never, true);
     if (member.records == before) drop_passed(host);
@@ -531,7 +552,14 @@ class Shops {
   bool may_stay_expired(const Record& field) const {
     const auto* const ttl = ideal_.find({Key::ttl, field.generation});
     if (ttl == nullptr || !expired_.contains(field.written())) return false;
-    return is_offline(*ttl) || !known_to_ttl_.contains({ttl->written(), field.written()});
+    if (is_offline(*ttl)) return true;
+    if (known_to_ttl_.contains({ttl->written(), field.written()})) return false;
+    // A returning host hears of the members' TTL, unless they have purged it.
+    return has_swept_when_full_ || !is_offline(field) || !was_running_at_return(*ttl);
+  }
+
+  bool was_running_at_return(const Record& ttl) const {
+    return !ttl.is_tombstone && ttl.written() < first_return_;
   }
 
   Effect difference(Key key, const Record* shown, const Record* wanted) const {
@@ -545,6 +573,7 @@ class Shops {
   }
 
   bool is_upgraded_;
+  bool fetches_first_;  // A returning host gets the members' TTL records before it sweeps.
   Time time_ = 10;
   std::array<Host, 3> hosts_;
   stability::MembershipHistory roster_;
@@ -552,6 +581,7 @@ class Shops {
   // Only the checks read these. The sets hold the times of writes.
   Store ideal_;
   Time first_return_ = never;
+  bool has_swept_when_full_ = false;
   std::set<Time> replaced_;
   std::set<Time> handed_over_;
   std::set<Time> written_with_ttl_;
@@ -683,6 +713,14 @@ TEST_CASE("an unsent field keeps a TTL that the members have purged") {
                    {expire, 0, 3},
                    {wait},
                    {purge}});
+}
+
+TEST_CASE("a field that has expired offline survives if the members have extended its TTL") {
+  using enum Step::Kind;
+  const Steps steps{{hset, 0}, {expire, 0, 10}, {repair, 2}, {remove, 2},
+                    {hset, 2}, {expire, 0, 60}, {wait},      {purge}};
+  CHECK(Shops{true}.run(steps).empty());
+  CHECK(Shops{true, false}.run(steps).contains(write_lost));
 }
 
 // STARLING_MODEL_WALKS=60000 gives the figures in README.md.

@@ -296,6 +296,24 @@ TEST_CASE_FIXTURE(Hosts, "a field whose own TTL is over is revived only with its
   CHECK(all_read({{"a", 'v'}, {"b", 'w'}}));
 }
 
+TEST_CASE_FIXTURE(Hosts, "a placeholder that loses to a concurrent write is no lost delete") {
+  exceed_budget(0);
+  hset(0, "b", 'b');
+  expire(0, 1s);
+  repair(0, 1);
+  hset(0, "a", 'v');
+  const auto persist = expire(1, 0s);
+  pass_all(2h);
+  REQUIRE(has_stub(0));
+  all[0].take(persist, true);
+  pass_all(2s);
+  REQUIRE_FALSE(has_stub(0));
+  hset(1, "a", 'w');
+  repair_all();
+  CHECK(all_read({{"a", 'w'}, {"b", 'b'}}));
+  for (const auto& host : all) CHECK(host.store.conflicts.empty());
+}
+
 TEST_CASE_FIXTURE(Hosts, "fetching a revived element from below the horizon raises no alarm") {
   exceed_budget(0);
   hset(0, "a", 'v');

@@ -140,7 +140,7 @@ bool ConflictBook::is_no_loss(std::size_t host, const testing::Write& change,
   if (!core::is_element(change.key) || !change.before) return false;
   const auto key = core::split_element(change.key);
   if (change.before->stamp <= floors_[{core::Bytes{key.base}, host}]) return true;
-  if (change.before->tombstone) return false;
+  if (change.before->tombstone) return types::is_placeholder(change.key, *change.before);
   // The host saw it expire, and has no value to journal.
   if (types::is_stub(change.key, elements_[{change.key, host}])) return true;
   const auto before = types::split_value(key, elements_[{change.key, host}].value);

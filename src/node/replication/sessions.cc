@@ -122,6 +122,7 @@ void Sessions::update_local_state(bool is_ready) {
       .space_for_backlog = reconcile_.local_state().space_for_backlog,
       .late_purges = tracker_.late_purges(),
       .must_compare_all = early_purge_.is_comparing(),
+      .must_fetch_first = replica_.sweeper.awaits_ttls(),
       .history = &stability.membership_history(),
       .are_all_upgraded = storage_.are_all_upgraded};
   const auto& before = reconcile_.local_state();
@@ -219,6 +220,12 @@ void Sessions::mark_caught_up_from_peer(const reconcile::Ended& ended) {
 
 bool Sessions::is_returning() const {
   return storage_.are_all_upgraded && !storage_.stability.is_current();
+}
+
+void Sessions::on_fetched_all(core::NodeId peer) {
+  const auto& terms = reconcile_.local_state();
+  replica_.sweeper.on_ttls_fetched(terms.horizon);
+  if (terms.must_fetch_first) reset_backoff(peer);  // The next repair sends what this one has kept.
 }
 
 void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
@@ -550,6 +557,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_done && stats.records_received > 0) storage_.on_backlog_stored();
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
+  if (ended.has_fetched_all) on_fetched_all(ended.peer);
   if (ended.lacks_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
     seek_current_peer();

@@ -118,6 +118,7 @@ class Sessions {
   // This node is behind, and may hold passed records that no member has seen.
   bool is_returning() const;
   void watch_early_purge(const membership::Membership& members);
+  void on_fetched_all(core::NodeId peer);
   void on_compared_for_purge(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);

@@ -25,6 +25,9 @@ struct LocalState {
   // This node is behind, and needs a purge to make space. Its repairs therefore fetch even what it
   // cannot store, to find every record that one of its tombstones ends.
   bool must_compare_all = false;
+  // This node holds expired elements whose TTL the members may have changed. Until it knows, it
+  // sends a current peer nothing: see "Hosts that return" in stability/README.md.
+  bool must_fetch_first = false;
   const stability::MembershipHistory* history = nullptr;  // See RepairTerms.
   bool are_all_upgraded = false;
 

@@ -244,7 +244,8 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
     descent_.restrict_to(replacements_.ranges_to_check());
   }
   terms_ = context_.local_state.terms_with(reply.is_current);
-  fetches_only_ = reply.gives_only;
+  fetches_first_ = context_.local_state.must_fetch_first && reply.is_current;
+  fetches_only_ = reply.gives_only || fetches_first_;
   gives_deletes_only_ = reply.takes_deletes_only;
   if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
   leaves_.set_terms(terms_);
@@ -255,7 +256,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   lacking_ = reply.count - std::min(ours, reply.count);
   download_bytes_max_ = stats_.exchange_received + context_.local_state.space_for_backlog;
   estimated_ = records_to_get(ours, reply.count, reply.differences);
-  gives_bulk_ = context_.local_state.is_large && !reply.gives_only &&
+  gives_bulk_ = context_.local_state.is_large && !fetches_only_ &&
                 records_to_get(reply.count, ours, reply.differences) > bulk_records;
   return {};
 }
@@ -385,6 +386,7 @@ void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, co
                           .session = options_.id,
                           .has_moved_all = is_complete(outcome),
                           .has_compared_all = has_compared_all(outcome),
+                          .has_fetched_all = has_fetched_all(outcome),
                           .lacks_current_member = kept_back_ > 0 && method_ != Method::none &&
                                                   !terms_.are_we_current && !terms_.is_peer_current,
                           .is_peer_current = terms_.is_peer_current});
@@ -398,12 +400,17 @@ bool Session::is_complete(Outcome outcome) const {
          !replacements_.has_left_any() && stats_.records_left == 0;
 }
 
-bool Session::has_compared_all(Outcome outcome) const {
+bool Session::has_fetched_all(Outcome outcome) const {
   if (!terms_.is_peer_current) return false;
   if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
-  if (!has_walked_all_ || !has_ended_walk_ || fetches_only_) return false;
+  return has_walked_all_ && has_ended_walk_ && !has_skipped_values_;
+}
+
+bool Session::has_compared_all(Outcome outcome) const {
+  if (!has_fetched_all(outcome)) return false;
+  if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
   // The peer may have refused what we pushed. The next repair shows whether it has.
-  return !has_moved_old_ && !has_skipped_values_;
+  return !fetches_only_ && !has_moved_old_;
 }
 
 void Session::check_invariants() const {

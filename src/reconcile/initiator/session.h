@@ -188,6 +188,7 @@ class Session {
   std::size_t credit() const;
   bool has_all_moved() const;
   bool is_complete(Outcome outcome) const;
+  bool has_fetched_all(Outcome outcome) const;
   bool has_compared_all(Outcome outcome) const;
   void want_last(core::Bytes key);
   void want_what_is_left();
@@ -219,8 +220,9 @@ class Session {
   bool has_moved_old_ = false;       // We offered or pushed what a purge would have lost.
   bool has_skipped_values_ = false;  // We asked only for deletes, for lack of space.
   bool has_ended_walk_ = false;      // The last probe was answered.
-  stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
-  bool fetches_only_ = false;        // The peer asked for no records.
+  stability::RepairTerms terms_;     // This and the next three: set by the first answer "differ".
+  bool fetches_first_ = false;       // See LocalState::must_fetch_first.
+  bool fetches_only_ = false;        // For that reason, or because the peer asked for no records.
   bool gives_deletes_only_ = false;
   std::uint64_t lacking_ = 0;             // The peer has this many more records than this node.
   std::uint64_t estimated_ = 0;           // Records that will come, according to the tallies.

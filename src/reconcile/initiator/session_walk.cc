@@ -104,7 +104,12 @@ void Session::take(Differing differing, std::uint64_t round) {
   if (ahead == Ahead::theirs || ahead == Ahead::both ||
       (ahead == Ahead::only_ours && core::is_element(ours.key)))
     outdated_bytes_ += core::footprint(ours.key, ours.value_bytes);
-  if (ahead == Ahead::theirs || fetches_only_) return;
+  if (ahead == Ahead::theirs) return;
+  // If the members have purged a PERSIST, only their elements show that the TTL is gone.
+  const bool has_older = ahead != Ahead::only_ours && core::is_element(ours.key);
+  if (fetches_first_ && has_older && !ours.is_left_out && !terms_.may_give(ours.head))
+    return want_last(std::move(ours.key));
+  if (fetches_only_) return;
   const bool amends_theirs = ahead == Ahead::both && ours.head.is_amended() && !ours.is_left_out;
   if (terms_.may_give(ours.head) || amends_theirs) {
     if (gives_deletes_only_ && !ours.head.tombstone) {
@@ -136,7 +141,7 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   // this node still lacks many, and held replacements would have to be fetched again.
   const bool can_resume =
       lacking_ > stats_.records_received + bulk_records && replacements_.is_empty();
-  if (fetches_only_ && can_resume && now >= started_at_ + limits::session_turn)
+  if (fetches_only_ && !fetches_first_ && can_resume && now >= started_at_ + limits::session_turn)
     leave_to_others(now, effects);
   pump(now, effects);
   return {};

@@ -441,9 +441,10 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const bool looks_lost = wins && was_lost(work, record.head, *stored);
   const bool is_refetched = looks_lost && (types::is_placeholder_for(key, ours.head, record.head) ||
                                            collection.may_be_revived(split, record));
+  const auto& loser = wins ? ours : record;
   const bool is_no_conflict =
       split.is_ttl || (is_same_write && ours.head.tombstone != record.head.tombstone) ||
-      types::is_stub(key, wins ? ours : record) ||
+      types::is_stub(key, loser) || types::is_placeholder(key, loser.head) ||
       (is_found && !split.is_share &&
        (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
   if (wins && split.suffix.empty() && types::is_withdrawal(record.head) &&

@@ -168,6 +168,9 @@ class Collection {
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
   // seen it, or if it was written after that TTL was over.
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
+  // Whether the record at this place, which ended_by() finds dead, was written during an absence,
+  // and has expired by a TTL that the members may have changed since.
+  bool may_have_longer_ttl(core::BytesView dead);
   // A peer has withdrawn this element or share after a type conflict. The winner may have ended
   // here, or never have arrived, so clients may still read it. Call this before stage().
   void journal_withdrawn(core::BytesView key, core::Record lost,

@@ -20,6 +20,28 @@ using core::Kind;
 using types::Reading;
 using types::Row;
 
+namespace {
+
+// For a share, that is its last increment.
+core::Stamp last_write_of(const core::ElementKey& key, const core::Record& record) {
+  const auto& stamp = record.head.stamp;
+  const auto share = key.is_share ? types::share_in(key, record) : std::nullopt;
+  return {share ? share->added.last() : stamp.hlc, stamp.origin};
+}
+
+// The members may have prolonged a TTL that has ended on a node which was away, unless its
+// generation began there. That matters only for a write that they have not received.
+bool is_ttl_in_doubt(const stability::Stability& stability, const core::ElementKey& key,
+                     const core::Record& expired) {
+  if (stability.is_current()) return false;
+  const auto& history = stability.membership_history();
+  const auto write = last_write_of(key, expired);
+  const auto began = types::split_value(key, expired.value).generation.id.hlc;
+  return !history.was_received(write) && !history.began_during_absence(began, write.origin);
+}
+
+}
+
 std::optional<core::Bytes> Collection::ended_by(core::BytesView key, const core::Record& record) {
   if (record.head.tombstone) return std::nullopt;
   return ended_by(Row::of(key, record.value, record.head));
@@ -94,18 +116,14 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   const auto& stamp = dead.head.stamp;
   const auto split = core::split_element(key);
   if (split.is_share || ender != key_) {
-    const auto share = split.is_share ? types::share_in(split, dead) : std::nullopt;
-    const auto written = share ? share->added.last() : stamp.hlc;
+    const auto write = last_write_of(split, dead);
     auto ttl = record_at(ender);
-    // The members may have prolonged a TTL that has ended on a node which was away, unless its
-    // generation began there.
-    const auto& history = stability.membership_history();
-    const auto began = types::split_value(split, dead.value).generation.id.hlc;
-    const bool is_unheard = !stability.is_current() &&
-                            !history.was_received({written, stamp.origin}) &&
-                            !history.began_during_absence(began, stamp.origin);
-    const bool is_late = written >= types::End::of(ttl.head).final_at;
-    const auto value = share ? split.first_generation() : core::Stamp{};
+    // A host that returns from an absence would have kept the write, had the members a longer TTL.
+    const bool knows_ttl =
+        stability.is_of_absent(write) && transaction_.sweeper_.has_fetched_ttls();
+    const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
+    const bool is_late = write.hlc >= types::End::of(ttl.head).final_at;
+    const auto value = split.is_share ? split.first_generation() : core::Stamp{};
     const bool is_withdrawn = value.origin && ttl.head.expiry_ms == types::end_if_withdrawn(value);
     if ((is_late || is_unheard || is_withdrawn) &&
         core::holds(core::Guard::late_writes_journaled)) {
@@ -120,6 +138,16 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
   auto base = record_at(key_);
   if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
+}
+
+bool Collection::may_have_longer_ttl(core::BytesView dead) {
+  const auto* const stored = transaction_.hold(dead, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return false;
+  const auto key = core::split_element(dead);
+  const auto& record = stored->record;
+  if (!key.is_share && record.head.stamp <= entry_.floor) return false;
+  return storage_.stability.is_of_absent(last_write_of(key, record)) &&
+         is_ttl_in_doubt(storage_.stability, key, record);
 }
 
 void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }

@@ -82,6 +82,7 @@ bool KeySweep::step() {
     entry_.begin_count();
   } else if (entry_.sweep.is_removing()) {
     remove_some();
+    return progress_.awaits_ttl;
   } else if (entry_.indexes.has_obsolete) {
     remove_old_indexes();
   } else if (entry_.sweep.may_release || (entry_.stream.waiting > 0 && !progress_.has_released)) {
@@ -276,6 +277,11 @@ void KeySweep::remove_some() {
       progress_.dead_weight_left += look_at_kept(row);
     }
   });
+  const auto may_run_again = [this](const auto& one) {
+    return collection_.may_have_longer_ttl(one.first);
+  };
+  progress_.awaits_ttl = progress_.may_await_ttl && std::ranges::any_of(dead, may_run_again);
+  if (progress_.awaits_ttl) return;
   for (const auto& [key, stamp] : dead) remove_dead(key, stamp);
   if (!from.empty()) return;
   entry_.sweep.finish_removal();

@@ -17,6 +17,8 @@ struct SweepProgress {
   core::Bytes removed_to{};
   std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
   std::uint64_t dead_weight_left = 0;
+  bool may_await_ttl = false;       // See Sweeper::awaits_ttls.
+  bool awaits_ttl = false;          // The sweep has ended before its removal, and must be repeated.
   std::uint64_t stub_bound_ms = 0;  // See Sweeper::stub_bound_ms.
   core::Bytes stubbed_to{};
   std::uint64_t head_bytes = 0;     // Of the ended records before `stubbed_to`, as stubs.
@@ -39,7 +41,7 @@ class KeySweep {
   // Both arguments must outlive this object. Discard `progress` if the transaction does not commit.
   KeySweep(Collection& collection, SweepProgress& progress);
 
-  // Handles at most core::limits::run_rows elements. Returns true when the sweep is complete.
+  // Handles at most core::limits::run_rows elements. Returns true when the sweep has ended.
   bool step();
   // A call that waits for the sweep could not run yet.
   bool keeps_calls_waiting();

@@ -68,7 +68,8 @@ void Sweeper::set_overdue(Job& job, bool is_overdue) {
 
 bool Sweeper::is_behind_with(core::BytesView base) const {
   const auto at = jobs_.find(base);
-  return must_search_ || search_ || (at != jobs_.end() && at->second.is_overdue);
+  if (at != jobs_.end() && at->second.is_overdue) return true;
+  return must_search_ || search_ || awaits_ttls_;
 }
 
 bool Sweeper::is_busy() const { return jobs_.size() >= limits::sweeps_max / 2; }
@@ -109,9 +110,14 @@ bool Sweeper::may_search() const {
   return (must_search_ || search_) && !is_listing_ && jobs_.size() < searched_entries_max;
 }
 
+// A host that is low on space may be unable to fetch anything before it has swept.
+bool Sweeper::may_await_ttls() const {
+  return !storage_.stability.is_current() && !has_fetched_ttls() && !storage_.disk.is_tight();
+}
+
 std::optional<core::Instant> Sweeper::next_deadline() const {
   if (storage_.is_renewing()) return std::nullopt;
-  if (may_search() || has_new_roster()) return clock_.next_turn();
+  if (may_search() || has_new_roster() || is_wait_for_ttls_over()) return clock_.next_turn();
   if (queue_.empty()) {
     auto next = writer_waits_.next_deadline();
     core::take_earlier(next, withdrawal_waits_.next_deadline());
@@ -132,6 +138,10 @@ void Sweeper::on_time() {
     roster_relied_on_.reset();
     must_search_ = true;
   }
+  if (is_wait_for_ttls_over()) {
+    awaits_ttls_ = false;
+    must_search_ = true;
+  }
   if (may_search()) search();
   for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
@@ -149,6 +159,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto progress = job.progress;
   progress.is_awaited = !job.waiting.empty();
   progress.stub_bound_ms = stub_bound_ms_;
+  progress.may_await_ttl = may_await_ttls();
   auto& collection = transaction.collection(base);
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
@@ -190,6 +201,8 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (debt_steps_ > 0) --debt_steps_;
   if (!waiting.empty()) --awaited_;
   if (is_done) {
+    awaits_ttls_ |= progress.awaits_ttl;
+    set_overdue(job, false);
     jobs_.erase(at);
   } else {
     job.progress = std::move(progress);

@@ -71,6 +71,13 @@ class Sweeper {
   bool is_busy() const;
   std::size_t pending() const { return jobs_.size(); }
 
+  // A host that returns from an absence keeps its unsent expired elements until it has fetched the
+  // members' TTLs, which may be longer. They are in its tree meanwhile, and must not be sent.
+  bool awaits_ttls() const { return awaits_ttls_; }
+  // A repair under this horizon has fetched all records of a current member.
+  void on_ttls_fetched(core::Hlc horizon) { ttls_fetched_at_ = horizon; }
+  bool has_fetched_ttls() const { return ttls_fetched_at_ == storage_.stability.horizon(); }
+
   // Whether more expired keys are overdue for a sweep than have been visited.
   void set_has_backlog(bool has_backlog);
   // A new TTL record has been stored, whose key will need a sweep.
@@ -101,6 +108,8 @@ class Sweeper {
   bool may_write() const;
   bool has_new_roster() const;
   bool may_search() const;
+  bool may_await_ttls() const;
+  bool is_wait_for_ttls_over() const { return awaits_ttls_ && !may_await_ttls(); }
   // Returns the number of rows that it has used.
   std::uint64_t step(Jobs::iterator at);
   void requeue(Jobs::iterator at, std::uint64_t rows, bool is_refused);
@@ -127,6 +136,8 @@ class Sweeper {
   bool must_search_;
   std::optional<core::Range> search_;  // The range that is still to be searched.
   bool is_listing_ = false;
+  bool awaits_ttls_ = false;  // The keys that wait are not in `jobs_` either.
+  std::optional<core::Hlc> ttls_fetched_at_;
   std::uint64_t stub_bound_ms_ = 0;
   bool has_backlog_ = false;
   std::size_t debt_steps_ = 0;

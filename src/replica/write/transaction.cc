@@ -11,6 +11,7 @@
 #include "core/limits.h"
 #include "replica/limits.h"
 #include "replica/write/sweeper.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -585,7 +586,7 @@ void Transaction::replace_by_tombstone(core::BytesView key) {
   if (slot == nullptr || !is_there(slot->present())) return;
   const auto& element = slot->present().record;
   change(*slot, How::tombstoned,
-         {.head = {.stamp = element.head.stamp, .tombstone = true}, .context = element.context});
+         {.head = types::placeholder_for(element.head), .context = element.context});
 }
 
 void Transaction::replace_by_stub(core::BytesView key, core::Bytes stub) {

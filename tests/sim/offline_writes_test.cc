@@ -1,0 +1,162 @@
+// What becomes of the hashes and ruled keys that a shop writes while it is removed as absent.
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "core/conflict_rules.h"
+#include "core/key.h"
+#include "replica/write/collection.h"
+#include "sim/fleet.h"
+#include "views/combine.h"
+
+namespace starling::sim::offline_writes_test {
+namespace {
+
+using namespace std::chrono_literals;
+using types::Type;
+using Fields = std::map<core::Bytes, core::Bytes>;
+
+constexpr std::size_t office = 0;
+constexpr std::size_t shop = 2;
+
+struct Shop {
+  Shop() {
+    fleet.found(3);
+    fleet.run_for(20s);
+  }
+
+  void call(std::size_t host, std::function<void(node::RecordAccess&)> body) {
+    bool has_run = false;
+    fleet.call(host, key, [&](node::RecordAccess& records) {
+      body(records);
+      has_run = !records.lacks_records();
+    });
+    REQUIRE(fleet.run_until([&] { return has_run; }, 5s));
+  }
+  void hset(std::size_t host, core::BytesView field, core::BytesView value) {
+    call(host, [&](auto& records) {
+      records.collection(key).put(Type::hash, {.name = field, .value = value});
+    });
+  }
+  // Zero removes the TTL.
+  void expire(std::size_t host, std::chrono::milliseconds ttl) {
+    const auto end_ms = fleet.host(host).node_time().ms() + static_cast<std::uint64_t>(ttl.count());
+    call(host, [&](auto& records) { records.amend(key, ttl == 0s ? 0 : end_ms); });
+  }
+  Fields hgetall(std::size_t host) {
+    Fields fields;
+    call(host, [&](auto& records) {
+      fields.clear();
+      records.collection(key).each(Type::hash, {}, 0, [&](const replica::Element& one) {
+        fields.emplace(one.name, one.value);
+        return true;
+      });
+    });
+    return fields;
+  }
+  void set(std::size_t host, const core::Bytes& value) {
+    call(host, [&](auto& records) { records.put(key, value, 0); });
+  }
+  core::Bytes get(std::size_t host) {
+    core::Bytes value;
+    call(host, [&](auto& records) {
+      const auto* const record = records.get(key);
+      value = record == nullptr ? "" : record->value;
+    });
+    return value;
+  }
+
+  void wait_until_in_sync() {
+    const auto is_current = [](Host& host) { return host.status()->is_current; };
+    REQUIRE(
+        fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == 3; }, 3min));
+  }
+  void disconnect() {
+    wait_until_in_sync();
+    fleet.split(shop);
+    fleet.run_for(5s);
+  }
+  // The members remove the shop, and purge all that ends within two minutes.
+  void stay_away() {
+    const auto until_ms = fleet.host(office).node_time().ms() + 120'000;
+    fleet.write(office, 0);
+    fleet.run_for(125s);
+    fleet.erase(office, 0);
+    const auto has_purged = [&] { return fleet.host(office).status()->horizon.ms() > until_ms; };
+    REQUIRE(fleet.run_until(has_purged, 5min));
+  }
+  void reconnect() {
+    const auto former = fleet.host(shop).id();
+    fleet.split(0);
+    REQUIRE(fleet.run_until([&] { return fleet.host(shop).id() != former; }, 2min));
+    wait_until_in_sync();
+  }
+  void check_all_read(const Fields& fields) {
+    for (std::size_t host = 0; host < fleet.size(); ++host) {
+      CAPTURE(host);
+      CHECK((hgetall(host) == fields));
+      CHECK(fleet.host(host).journal().records.empty());
+      CHECK(fleet.host(host).status()->rescued_records == 0);
+      CHECK(fleet.host(host).status()->counters.lost_below_horizon == 0);
+    }
+  }
+
+  Fleet fleet{{.hosts = 3, .forget_after = 60s}};
+  const core::Bytes key = core::encode_key("cart");
+};
+
+TEST_CASE_FIXTURE(Shop, "fields that expired offline return if the members have changed the TTL") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  hset(shop, "a", "new");
+  hset(shop, "b", "added");
+  SUBCASE("by EXPIRE") { expire(office, 1h); }
+  SUBCASE("by a PERSIST that they have purged") { expire(office, 0s); }
+  stay_away();
+  REQUIRE(hgetall(shop).empty());
+  reconnect();
+  check_all_read({{"a", "new"}, {"b", "added"}});
+}
+
+TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no lost writes") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  hset(shop, "a", "new");
+  hset(shop, "b", "added");
+  stay_away();
+  reconnect();
+  check_all_read({});
+}
+
+TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
+  const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {fleet.host(shop).id()}};
+  const auto rules = std::make_shared<const core::ConflictRules>(
+      core::ConflictRules{{{core::begin_of_user_keys("cart"), rule}}, views::combine});
+  // As the daemon does at each start.
+  const auto declare_rules = [&](std::size_t host) {
+    fleet.deliver(host, node::Combine{rules, ~std::uint64_t{0}});
+  };
+  for (std::size_t host = 0; host < fleet.size(); ++host) declare_rules(host);
+  for (const core::Bytes round : {"first", "second"}) {
+    disconnect();
+    stay_away();
+    reconnect();
+    declare_rules(shop);
+
+    disconnect();
+    set(shop, round);
+    set(office, "later");
+    fleet.split(0);
+    wait_until_in_sync();
+    for (std::size_t host = 0; host < fleet.size(); ++host) CHECK(get(host) == round);
+  }
+}
+
+}
+}
