@@ -186,10 +186,11 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     }
     const auto& head = records[i]->head;
     if (offers[i].theirs >= head) continue;
-    const bool is_offline_delete =
-        terms_.is_of_absent(head.made()) && context_.index.has_passed(offers[i].key, head);
-    const bool is_exempt = head.is_amended() || offers[i].is_requested || is_offline_delete;
-    if (!terms_.may_give(head) && !is_exempt) {
+    // The peer accepts any amendment of its version, such as the reset of a counter. But an old
+    // delete of a host that an operator has removed belongs on the rescue list.
+    const bool has_passed = context_.index.has_passed(offers[i].key, head);
+    const bool is_exempt = has_passed ? terms_.is_of_absent(head.made()) : head.is_amended();
+    if (!terms_.may_give(head) && !is_exempt && !offers[i].is_requested) {
       is_withheld_ = true;
       continue;
     }

@@ -112,6 +112,40 @@ TEST_CASE("a node that is behind pushes an old record only if the peer cannot re
   CHECK(sent<Push>(one.effects).at(0).records.at(0).key == numbered_key(0));
 }
 
+TEST_CASE("an old reset of a counter is pushed unasked only if its host was removed as absent") {
+  using enum stability::RemovalReason;
+  for (const auto reason : {absent, forgotten}) {
+    const core::NodeId former{7};
+    stability::MembershipHistory history;
+    history.add({.id = former, .until = {1}, .reason = reason, .newest = {1}});
+    auto reset = testing::value_record(1, 1, "share");
+    reset.head.amended = {{2}, former};
+    reset.head.expiry_ms = 1;
+
+    Played one;
+    REQUIRE(one.ours.side.index.prepare_passing(horizon));
+    one.ours.side.index.pass(core::PurgePoint::end_of(horizon), {});
+    one.local_state = {.is_ready = true, .horizon = horizon, .history = &history};
+    one.start();
+    REQUIRE(one.hear(differ(true)));
+    const auto key = numbered_key(3);
+    one.answer_list({one.ours.item(numbered_key(0)),
+                     one.ours.item(numbered_key(1)),
+                     one.ours.item(numbered_key(2)),
+                     {one.ours.hash(key), {1}, 0}});
+    const auto pull = sent<Pull>(one.effects).at(0);
+    const auto theirs = testing::value_record(1, 1, "share");
+    REQUIRE(one.hear(PullReply{.request = pull.request, .records = {{key, theirs}}}));
+    one.session.push_passed_winners({key});
+    const auto merge = only<Merge>(one.effects).at(0);
+    merge.done(noon, one.effects, 0);
+    const auto fetch = only<Fetch>(one.effects).at(0);
+    Fetch::Records records{reset};
+    fetch.done(noon, one.effects, records);
+    CHECK(sent<Push>(one.effects).size() == (reason == absent ? 1U : 0U));
+  }
+}
+
 TEST_CASE("two nodes that are behind neither offer nor take records below the horizon") {
   Played one;
   one.local_state = {.is_ready = true, .horizon = horizon};
