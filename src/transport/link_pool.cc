@@ -358,7 +358,8 @@ struct LinkPool::Impl final : LinkOwner {
       // Skip addresses that lead to `link` or to another linked peer.
       if (entry.link != nullptr && entry.link->state() == PeerLink::State::up) continue;
       if (address == link.peer().address) entry.peer = peer;
-      if (!misses_peer(entry)) stop_trying(entry);
+      // Another linked peer may be waiting for a dial test.
+      if (leads_to(entry, peer) && !misses_peer(entry)) stop_trying(entry);
     }
     sink(node::LinkUp{peer,
                       link.peer().address,

@@ -600,6 +600,21 @@ TEST_CASE("a failed dial test ends, although its address is kept for a linked pe
   CHECK(a.pool.counters().dials_failed == failed);
 }
 
+TEST_CASE("a dial test goes on when the link to another peer comes up") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  Node b{loop, 2};
+  Node c{loop, 3};
+  b.pool.dial(a.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
+  b.pool.stop_listening();
+  a.pool.test(b.text());
+  c.pool.dial(a.text());
+  REQUIRE(run_until(loop, [&] { return a.story.contains("up 3"); }));
+  const auto failed = a.pool.counters().dials_failed;
+  CHECK(run_until(loop, [&] { return a.pool.counters().dials_failed > failed; }));
+}
+
 TEST_CASE("a metered link sends no keepalive, and allows a longer silence") {
   net::EventLoop loop;
   auto options = options_for(1);
