@@ -115,6 +115,7 @@ void Handover::begin(HandoverPurpose purpose, core::Instant ends_at) {
 
 void Handover::ask() {
   const auto now = clock_.instant();
+  if (!attempt_->first_asked_at) attempt_->first_asked_at = now;
   attempt_->ask_at =
       now + std::clamp<core::Duration>((now - attempt_->began_at) / 8, limits::handover_pause_min,
                                        limits::handover_pause_max);
@@ -322,7 +323,10 @@ void Handover::on_shutdown(OnHandedOver done) {
 bool Handover::is_shutdown_worth_delaying() const {
   if (shared_.is_frozen() || storage_.is_renewing() || parts_.readiness.is_loading()) return false;
   const bool has_unsent = has_unsent_writes() || has_unsent_inheritance();
-  const bool is_early = clock_.instant() < attempt_->began_at + limits::handover_reply_timeout;
+  // The wait for this node's own disk is no sign that a peer is gone.
+  const auto now = clock_.instant();
+  const bool is_early =
+      now < attempt_->first_asked_at.value_or(now) + limits::handover_reply_timeout;
   return std::ranges::any_of(candidates(), [&](core::NodeId peer) {
     const auto reply = asked_of(peer).reply;
     if (!reply) return is_early || has_unsent;
@@ -440,7 +444,12 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
   };
   if (result == HandoverResult::lacks_records) return send();
   // One at a time, so that a slow disk cannot make them pile up.
-  if (!syncing_for_.insert(peer).second && result != HandoverResult::removed) return;
+  if (!syncing_for_.insert(peer).second && result != HandoverResult::removed) {
+    // A peer that is shutting down does not wait long for a silent member.
+    if (availability(true) != Availability::ready) return;
+    const HandoverReply not_yet{number, Availability::ready, HandoverResult::lacks_records};
+    return out_.at_once(SendFrame{peer, {clock_.hlc(), not_yet}});
+  }
   out_.after_synced([this, peer, send] {
     syncing_for_.erase(peer);
     send();

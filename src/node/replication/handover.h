@@ -78,6 +78,7 @@ class Handover {
     core::Instant began_at;
     core::Instant ends_at;
     std::optional<core::Instant> ask_at;  // None: the next requests wait for the disk.
+    std::optional<core::Instant> first_asked_at{};
     core::Cut roots_sent_at{};
     std::map<core::NodeId, Asked> asked{};
   };

@@ -212,6 +212,22 @@ TEST_CASE_FIXTURE(Members, "shutdown: silent members delay it longer if writes a
   CHECK_FALSE(a.node.handed_over_to());
 }
 
+TEST_CASE_FIXTURE(Members, "shutdown: a slow disk is not mistaken for a silent member") {
+  send_away(c);
+  auto* slow = &a;
+  SUBCASE("its own") {}
+  SUBCASE("the member's") { slow = &b; }
+  slow->answers_syncs = false;
+  b.set("unsynced", "v");
+  pass(100ms, 20ms);
+  shut_down(a);
+  pass(2 * limits::handover_reply_timeout, 20ms);
+  CHECK_FALSE(may_stop(a));
+  sync(*slow);
+  pass(2s, 20ms);
+  CHECK(a.node.handed_over_to() == core::NodeId{2});
+}
+
 TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts no new writes") {
   shut_down(a);
   carry();
