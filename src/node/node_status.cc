@@ -127,7 +127,7 @@ Status Node::status(core::Now now, Members members) {
   status.roster_hash = storage_.stability.roster_hash();
   status.forgotten_ids = joining_.roster().forgotten_count();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
-  status.is_joiner = joining_.is_joiner();
+  status.is_joiner = joining_.is_joiner() || readiness_.is_returning();
   status.refused_peers = refused_peers_.list(clock_.instant());
   status.conflict_rules = storage_.shared_conflict_rules();
   status.former_origin = joining_.former_origin();
@@ -332,6 +332,8 @@ void Node::add_members(Status& status) {
          .inviter = contact.inviter,
          .key = contact.key});
   }
+  if (readiness_.is_returning())
+    std::erase_if(status.members, [&](const auto& row) { return row.id == status.former_origin; });
   for (auto& row : status.members)
     row.counts_for_majority = row.is_in_roster && roster.find(row.id)->standing.is_voter();
   std::ranges::sort(status.members.begin() + 1, status.members.end(), {}, &MemberStatus::name);

@@ -8,16 +8,22 @@
 namespace starling::node {
 
 MetaFact StoredIdentity::fact() const {
-  return {ports::Meta::identity,
-          encode_meta_list({core::little_endian(std::to_underlying(phase)),
-                            core::little_endian(id.value), core::little_endian(former_id.value),
-                            key, voucher, invitation})};
+  std::vector fields{core::little_endian(std::to_underlying(phase)),
+                     core::little_endian(id.value),
+                     core::little_endian(former_id.value),
+                     key,
+                     voucher,
+                     invitation};
+  // Release 0.4 cannot read this field, but only an upgraded cluster sets it.
+  if (removed_id) fields.push_back(core::little_endian(removed_id.value));
+  return {ports::Meta::identity, encode_meta_list(fields)};
 }
 
 core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
   if (bytes.empty()) return StoredIdentity{};
-  const auto fields = decode_meta_list(bytes);
-  if (fields.size() != 6 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
+  auto fields = decode_meta_list(bytes);
+  if (fields.size() == 6) fields.push_back(core::little_endian(0));
+  if (fields.size() != 7 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
     return core::fail(core::Errc::malformed, "the identity in the store is unreadable");
   }
   return StoredIdentity{.phase = static_cast<Phase>(decode_meta_number(fields[0])),
@@ -25,7 +31,8 @@ core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
                         .former_id = {decode_meta_number(fields[2])},
                         .key = fields[3],
                         .voucher = fields[4],
-                        .invitation = fields[5]};
+                        .invitation = fields[5],
+                        .removed_id = {decode_meta_number(fields[6])}};
 }
 
 // The reasons for each fact: "One way in" in stability/README.md.

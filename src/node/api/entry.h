@@ -35,6 +35,8 @@ struct StoredIdentity {
   core::Bytes key{};         // The hash of its key. Empty: no key may vouch for the next id.
   core::Bytes voucher{};     // Members' signatures under that key: identity/invitation.h.
   core::Bytes invitation{};  // The hash of the setting `peers.join` that was used.
+  // The last id of this store that a member has reported as removed while absent; zero: none.
+  core::NodeId removed_id{};
 
   MetaFact fact() const;
   // Empty bytes are those of a fresh store.

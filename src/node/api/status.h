@@ -298,7 +298,7 @@ struct Status {
   core::Duration keep_deletes{};
   // No younger delete has been purged. At most `keep_deletes`.
   core::Duration tombstone_window{};
-  bool is_joiner = false;              // It has a new id, which no peer is known to list yet.
+  bool is_joiner = false;              // It has a new id, which no member is known to list yet.
   std::uint64_t rescued_records = 0;   // Entries of the rescue list that are marked as unsent.
   std::uint64_t rescued_unmarked = 0;  // Its other entries.
   // Those in force, with the ids under which preferred hosts have returned. May be null.

@@ -65,6 +65,8 @@ bool Joining::retire_id() {
 
 void Joining::renew_after_removal() {
   if (!retire_id()) return;
+  identity_.removed_id = options_.id;
+  save_identity();
   out_.after_synced(RestartProcess{
       options_.name + " was removed as absent, and is rejoining under a new id; it keeps its data",
       core::Severity::info});

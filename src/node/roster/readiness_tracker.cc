@@ -33,7 +33,8 @@ ReadinessTracker::ReadinessTracker(Shared& shared, const membership::Membership&
       members_{members},
       first_sync_{persisted.first_sync},
       forgotten_by_{persisted.forgotten_by},
-      forgotten_in_{persisted.forgotten_in} {
+      forgotten_in_{persisted.forgotten_in},
+      removed_id_{persisted.identity.removed_id} {
   if (persisted.roster && !lacks_keys() && !shared.options.serves_while_loading)
     catch_up_ = CatchUp{};
 }
@@ -47,7 +48,8 @@ Readiness ReadinessTracker::readiness() const {
   if (refusal == Refusal::leaving) return Readiness::leaving;
   if (is_forgotten()) return Readiness::forgotten;
   if (!catch_up_) return Readiness::ready;
-  return linked_ready_members().empty() ? Readiness::searching : Readiness::catching_up;
+  if (is_returning() || linked_ready_members().empty()) return Readiness::searching;
+  return Readiness::catching_up;
 }
 
 void ReadinessTracker::on_join() {
@@ -121,11 +123,12 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   if (!shared_.replica.has_begun() || storage_.is_renewing()) return;
   const auto others = storage_.stability.member_count() - 1;
   if (others == 0) return catch_up_.reset();
-  if (const auto member = covered_ready_member(); member && !is_in_first_sync())
+  const bool has_valid_sources = !is_in_first_sync() && !is_returning();
+  if (const auto member = covered_ready_member(); member && has_valid_sources)
     return end_catch_up(info, "this node has caught up with " + core::to_text(member));
   const auto covered = std::ranges::count_if(std::views::keys(sources_),
                                              [this](core::NodeId id) { return has_covered(id); });
-  if (std::cmp_equal(covered, others) && !is_in_first_sync())
+  if (std::cmp_equal(covered, others) && has_valid_sources)
     return end_catch_up(info, "this node has caught up with all members");
 
   const auto now = shared_.clock.uptime();
@@ -148,7 +151,7 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
 
 bool ReadinessTracker::expects_records() const {
   // Removed nodes that return together can be a majority of their old roster. They should rejoin.
-  if (forgotten_by()) return true;
+  if (forgotten_by() || is_returning()) return true;
   if (shared_.is_frozen() || storage_.disk.is_tight()) return false;
   return std::ranges::any_of(shared_.links.up(), [this](core::NodeId peer) {
     const auto source = sources_.find(peer);

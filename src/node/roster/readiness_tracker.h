@@ -67,6 +67,11 @@ class ReadinessTracker {
   bool is_source() const { return first_sync_ == FirstSync::done && !is_forgotten(); }
   bool is_in_first_sync() const { return first_sync_ != FirstSync::done; }
   bool is_catching_up() const { return catch_up_.has_value(); }
+  // This node has taken a new id after its removal as absent, and its roster still predates that
+  // removal. So any peers that it has are out of date, too.
+  bool is_returning() const {
+    return storage_.stability.membership_history().contains(removed_id_);
+  }
   // The first sync waits for the bounds of one of these linked members, if there are any.
   std::vector<core::NodeId> sources_of_bounds() const;
   // None if no first sync is running.
@@ -130,6 +135,7 @@ class ReadinessTracker {
   // See ports::Meta.
   core::NodeId forgotten_by_;
   std::uint64_t forgotten_in_;
+  const core::NodeId removed_id_;  // See StoredIdentity.
 };
 
 }

@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "fake_trio.h"
@@ -158,6 +159,32 @@ TEST_CASE_FIXTURE(NewHost, "catch-up: each wait is bounded, and clients are serv
   }
   CHECK(readiness_of(host) == Readiness::searching);
   host.pass(2s);
+  CHECK(readiness_of(host) == Readiness::ready);
+}
+
+TEST_CASE_FIXTURE(NewHost, "catch-up: a returning host does not rely on another removed host") {
+  send_away(a);
+  send_away(c);
+  c.deliver(PeerRefused{"host-1:1", {1}, LinkRefusal::absent, true});
+  auto persisted = FakeHost::entered(4, {1, 2, 3});
+  persisted.identity.former_id = {3};
+  persisted.identity.removed_id = c.identity().removed_id;
+  FakeHost host{FakeHost::options_of(4), persisted};
+  add(host);
+  pass(30s);
+  const auto status = host.node.status(host.now);
+  CHECK(status.readiness == Readiness::searching);
+  // Otherwise `doctor` would advise to forget the former id.
+  CHECK(status.is_joiner);
+  CHECK_FALSE(std::ranges::contains(status.members, core::NodeId{3}, &MemberStatus::id));
+
+  SUBCASE("it reaches a member") {
+    a.deliver(LocalForget{a.make_reply_to(++a.tickets), "n3", false});
+    bring_back(a);
+    pass(10s);
+    CHECK_FALSE(host.node.status(host.now).is_joiner);
+  }
+  SUBCASE("it gives up") { pass(40s); }
   CHECK(readiness_of(host) == Readiness::ready);
 }
 
