@@ -13,6 +13,7 @@ import threading
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from removals import stop_until_removed  # noqa: E402
 
 KEYS = 100 * int(sys.argv[1] if sys.argv[1:] else 2)
 MOVED = "127.0.0.120:7381"
@@ -27,9 +28,12 @@ def replace_data(node, version):
 
 def versions_when_ready(node):
     """What an application reads if the readiness probe starts it."""
-    wait_until(node.is_ready, 120, node.log_tail)
-    with node.connect() as client:
-        return set(client.pipeline([("GETRANGE", f"item:{number}", 0, 0) for number in range(KEYS)]))
+    def versions():
+        # A node closes its connections when it learns of its removal.
+        with contextlib.suppress(OSError), node.connect() as client:
+            return node.is_ready() and set(client.pipeline([("GETRANGE", f"item:{number}", 0, 0) for number in range(KEYS)]))
+
+    return wait_until(versions, 120, node.log_tail)
 
 
 def check_return(nodes, version):
@@ -65,9 +69,8 @@ def run(cluster):
         replace_data(a, version)
 
     def remove_others(version):
-        cluster.wait_linked()
-        scale_down(version)
-        wait_until(lambda: a.status()["roster_members"] == 1, 90, a.log_tail, 0.2)
+        stop_until_removed(a, *others)
+        replace_data(a, version)
 
     with checks.case("members that return together are ready only with the new data"), writes_on(a):
         scale_down(b"2")
@@ -95,8 +98,7 @@ def run(cluster):
         check_return(others, b"4")
         a.start(peers__listen=MOVED, peers__seeds=[MOVED]).wait_ready()
         wait_until(lambda: a.status()["roster_members"] == 4, 90, others[0].log_tail, 0.2)
-        # KI-352: one of them can be ready too early, so this allows them to catch up afterwards.
-        wait_until(lambda: [versions_when_ready(node) for node in others] == [{b"5"}] * 3, 60, others[0].log_tail, 0.2)
+        equal([versions_when_ready(node) for node in others], [{b"5"}] * 3)
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

@@ -14,25 +14,10 @@ from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from firewall import CHAIN, drop, iptables, make_chain  # noqa: E402
 from node import PEER_PORT  # noqa: E402
+from removals import stop_until_removed, wait_for_members, wait_for_return, wait_for_status, wait_for_voters  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
 
 checks = Checks()
-
-
-def wait_for_status(node, holds, what):
-    def is_so():
-        with contextlib.suppress(OSError):
-            return holds(node.status())
-
-    wait_until(is_so, 60, lambda: f"{what} on {node.name}:\n{node.log_tail()}", interval=0.1)
-
-
-def wait_for_members(node, count):
-    wait_for_status(node, lambda status: status["roster_members"] == count, f"{count} members")
-
-
-def wait_for_return(node, old_id):
-    wait_for_status(node, lambda status: status["id"] != old_id and status["ready"] and not status["rejoining"], "a new id")
 
 
 def start_refused(node, reason, **settings):
@@ -53,7 +38,7 @@ def partition(cluster):
     with checks.case("the majority forgets a host behind a partition; the minority forgets nobody, and doctor says why"):
         a.redis("MSET", "deleted by a", 1, "deleted by c", 1)
         cluster.wait_equal("abc")
-        wait_until(lambda: all(member["counts_for_majority"] for member in a.members().values()), 30, "three voters")
+        wait_for_voters(a, b, c)
         cluster.partition("ab", "cd")
         for node in (a, b):
             drop("127.0.0.1", node.address)  # Unlike links, requests to seeds start at this address.
@@ -86,9 +71,7 @@ def scale_down(cluster):
     a, b, c, d = cluster.nodes
     old = {node: node.status()["id"] for node in cluster.nodes}
     with checks.case("one member forgets three that have handed over at shutdown"):
-        for node in (d, c, b):
-            node.stop()
-        wait_for_members(a, 1)
+        stop_until_removed(a, d, c, b)
 
     with checks.case("a removed host refuses another cluster with the same token, and then returns to its own"):
         wipe(d)
@@ -155,7 +138,7 @@ def behind_nat(cluster):
         iptables("-A", CHAIN, "-d", shop.address, "-p", "tcp", "--dport", str(PEER_PORT), "--syn", "-j", "DROP")
         for node in (office, shop):
             node.start().wait_ready()
-        wait_until(lambda: all(member["counts_for_majority"] for member in office.members().values()), 30, "two voters")
+        wait_for_voters(office, shop)
         office.stop()
         shop.redis("SET", "sale", 1)
         wait_until(lambda: "no member that they could connect to" in shop.cli("doctor").stdout, 30, shop.log_tail, 0.5)

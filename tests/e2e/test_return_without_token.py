@@ -1,5 +1,4 @@
 """Hosts that were removed as absent return on their old keys, without a token or an operator."""
-import contextlib
 import pathlib
 import shutil
 import sys
@@ -9,36 +8,9 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from removals import stop_until_removed, wait_for_return, wait_for_roster, wait_for_status  # noqa: E402
 
 checks = Checks()
-
-
-def wait_for_status(node, holds, what):
-    def is_so():
-        with contextlib.suppress(OSError):
-            return holds(node.status())
-
-    wait_until(is_so, 60, lambda: f"{what} on {node.name}:\n{node.log_tail()}", interval=0.1)
-
-
-def wait_for_members(node, count):
-    wait_for_status(node, lambda status: status["roster_members"] == count, f"{count} members")
-
-
-def wait_for_return(node, old_id):
-    wait_for_status(node, lambda status: status["id"] != old_id and status["ready"] and not status["rejoining"], "a new id")
-
-
-def close(office, *tills):
-    """Stops the tills, waits for their removal, and returns their ids."""
-    wait_until(lambda: all(member["counts_for_majority"] for member in office.members().values()), 30, "voters")
-    ids = [till.status()["id"] for till in tills]
-    members = office.status()["roster_members"]
-    for till in tills:
-        till.stop()
-    wait_for_members(office, members - len(tills))
-    return ids
-
 
 with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
     checks.nodes = office, b, c = cluster.nodes
@@ -46,7 +18,7 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
     with checks.case("two removed tills that have talked to each other return with their writes and deletes"):
         office.redis("MSET", "order", 1, "offer", 1)
         cluster.wait_equal()
-        old = close(office, b, c)
+        old = stop_until_removed(office, b, c)
         contains(office.cli("doctor").stdout, "edge-b was removed as absent", "edge-c was removed as absent")
         contains(office.cli("status").stdout, "removed while offline")
         office.redis("DEL", "offer")
@@ -60,24 +32,28 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
         cluster.heal()
         for till, old_id in zip((b, c), old):
             wait_for_return(till, old_id)
+        wait_for_roster(cluster.nodes, members=3, forgotten=2)
         for status in cluster.wait_equal():
-            equal((status["roster_members"], status["forgotten_ids"], status["rescued_records"]), (3, 2, 0))
+            equal(status["rescued_records"], 0)
         equal((office.redis("KEYS", "*"), office.redis("GET", "sales")), ([b"sales"], b"2"))
 
     with checks.case("a host returns a second time, after a key rotation"):
         b.cli("node", "rotate-key", check=True)
         cluster.wait_equal()
-        [old_id] = close(office, b)
+        [old_id] = stop_until_removed(office, b)
         stolen = shutil.copytree(b.folder / "data", cluster.folder / "stolen")
         wait_for_return(b.start(), old_id)
-        for status in cluster.wait_equal():
-            equal((status["roster_members"], status["forgotten_ids"]), (3, 3))
+        wait_for_roster(cluster.nodes, members=3, forgotten=3)
+        cluster.wait_equal()
 
     with checks.case("a host that an operator forgets after its removal stays out"):
-        [old_id] = close(office, c)
+        [old_id] = stop_until_removed(office, c)
         contains(office.cli("cluster", "forget", c.name, "--yes", check=True).stdout, "is now forgotten")
+        # A member that has not heard of this would still admit the host.
+        wait_for_status(b, lambda status: status["roster_members"] == 2 and "absent" not in status, "the operator's decision")
+        start = len(c.log())
         c.start()
-        wait_until(lambda: "this node was forgotten" in c.log_tail(), 60, c.log_tail)
+        wait_until(lambda: "this node was forgotten" in c.log()[start:], 60, c.log_tail)
         equal((c.status()["id"], office.status()["roster_members"]), (old_id, 2))
 
     with checks.case("a copy of a disk cannot return on a key that has been used"):
@@ -93,7 +69,7 @@ with Cluster(count=2, settings={"peers.forget_after": "5s", "keep_deletes": "0s"
     checks.nodes = office, shop = cluster.nodes
 
     with checks.case("a till that joined a removed shop follows it into the cluster, with its writes"):
-        close(office, shop)
+        stop_until_removed(office, shop)
         till = cluster.add()
         cluster.partition("a", "bc")
         till.write_config()
@@ -113,8 +89,9 @@ with Cluster(count=2, settings={"peers.forget_after": "5s", "keep_deletes": "0s"
         cluster.heal()
         for node in (shop, till):
             wait_for_return(node.start(), old[node])
+        wait_for_roster(cluster.nodes, members=3, forgotten=2)
         for status in cluster.wait_equal():
-            equal((status["roster_members"], status["forgotten_ids"], status["rescued_records"]), (3, 2, 0))
+            equal(status["rescued_records"], 0)
         equal(sorted(office.redis("KEYS", "*")), [b"shared", b"unshared"])
         assert "was removed automatically" not in shop.log()
 
