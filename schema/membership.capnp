@@ -194,6 +194,9 @@ struct ReturnKey {
   # SHA-256 of the public key, 32 bytes. Empty: revoked, which wins in a merge.
   name @2 :Text;
   # The display name that the member had. Not hashed, and empty if the key is revoked.
+  replaced @3 :List(UInt64);
+  # The first 8 bytes of the keys that the member had before, oldest first. Only the last 4 keys.
+  # A roster that still lists one of them does not revoke `key`. Not hashed.
 }
 
 struct Introduction {

@@ -1,10 +1,15 @@
 #include "membership/key_line.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "membership/limits.h"
 
 namespace starling::membership {
 namespace {
@@ -21,6 +26,19 @@ auto rank(const KeyChange& change) { return std::tuple{change.seen, change.key};
 bool has_had_key(const Contact& member, core::BytesView key) {
   return beginning_of(key) == member.id.value ||
          std::ranges::contains(member.key_changes, beginning_of(key), &KeyChange::key);
+}
+
+ReturnKey return_key_of(const Contact& member) {
+  std::vector<std::uint64_t> keys{member.id.value};
+  for (const auto& change : member.key_changes) keys.push_back(change.key);
+  keys.pop_back();
+  if (keys.size() > limits::replaced_keys_max)
+    keys.erase(keys.begin(), keys.end() - std::ptrdiff_t{limits::replaced_keys_max});
+  return {member.id, member.key, member.name, std::move(keys)};
+}
+
+bool has_replaced(const ReturnKey& entry, core::BytesView key) {
+  return std::ranges::contains(entry.replaced, beginning_of(key));
 }
 
 bool covers_keys(const Contact& ours, const Contact& theirs) {

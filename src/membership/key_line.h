@@ -20,6 +20,11 @@ namespace starling::membership {
 // Whether `key` is the first key of the member, or one of its changes.
 bool has_had_key(const Contact& member, core::BytesView key);
 
+// The key on which this member may return after a removal as absent.
+ReturnKey return_key_of(const Contact& member);
+// Whether `key` is known to be older than the return key.
+bool has_replaced(const ReturnKey& entry, core::BytesView key);
+
 // Whether `theirs` has the same history as `ours`, or an earlier state of it. Both are contacts of
 // the same member.
 bool covers_keys(const Contact& ours, const Contact& theirs);

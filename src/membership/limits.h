@@ -12,6 +12,9 @@ namespace starling::membership::limits {
 inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
 // For this many recently forgotten nodes, the roster also records which member removed them.
 inline constexpr std::size_t roster_removals_max = 256;
+// The earlier keys that are kept with a return key. With monthly rotations, a roster may be four
+// months out of date without revoking it. More would not fit into the largest roster.
+inline constexpr std::size_t replaced_keys_max = 4;
 
 // Join tokens, including revoked ones, which must stay known. Enough for a daily rotation over
 // eleven years; 74 bytes each.

@@ -164,8 +164,9 @@ struct Expulsion {
 // The last key of a member that was removed as absent. Its host uses it to vouch for its next id.
 struct ReturnKey {
   core::NodeId id;
-  core::Bytes key{};   // SHA-256 of the public key. Empty: revoked.
-  std::string name{};  // For display. Empty if the key is revoked.
+  core::Bytes key{};                      // SHA-256 of the public key. Empty: revoked.
+  std::string name{};                     // For display. Empty if the key is revoked.
+  std::vector<std::uint64_t> replaced{};  // Its last keys before that one, as in KeyChange::key.
 
   void revoke() { *this = {id}; }
   friend bool operator==(const ReturnKey&, const ReturnKey&) = default;

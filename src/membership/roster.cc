@@ -31,8 +31,9 @@ constexpr std::size_t entry_bytes_max =
     6 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
-                  forgotten_held_max * (9 * number_bytes + 3 + core::limits::key_hash_bytes +
-                                        core::limits::node_name_bytes_max) +
+                  forgotten_held_max *
+                      ((9 + limits::replaced_keys_max) * number_bytes + 4 +
+                       core::limits::key_hash_bytes + core::limits::node_name_bytes_max) +
                   limits::roster_removals_max * 2 * number_bytes +
                   limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 2) +
                   limits::expulsions_max * 3 * number_bytes + core::limits::hello_bytes_max <
@@ -164,12 +165,14 @@ void append_returns(core::Bytes& bytes, const RosterContents& contents) {
   for (const auto& one : contents.forgotten)
     append(bytes, {one.received.value, one.newest.value, one.returns_after.value});
   core::append_little_endian(bytes, contents.return_keys.size(), 2);
-  for (const auto& [id, key, name] : contents.return_keys) {
+  for (const auto& [id, key, name, replaced] : contents.return_keys) {
     append(bytes, {id.value});
     core::append_little_endian(bytes, key.size(), 1);
     bytes += key;
     core::append_little_endian(bytes, name.size(), 1);
     bytes += name;
+    core::append_little_endian(bytes, replaced.size(), 1);
+    for (const auto earlier : replaced) append(bytes, {earlier});
   }
 }
 
@@ -184,6 +187,8 @@ void read_returns(Reader& reader, RosterContents& contents) {
     entry.id = {reader.number(number_bytes)};
     entry.key = reader.text(reader.number(1));
     entry.name = reader.text(reader.number(1));
+    entry.replaced.resize(reader.number(1));
+    for (auto& earlier : entry.replaced) earlier = reader.number(number_bytes);
   }
 }
 
@@ -298,9 +303,11 @@ void Roster::pass_return_keys(const Roster& other, Shared& merged) const {
       has_missed_expulsion(*this, other) || has_missed_revocation(tokens(), other.tokens());
   for (const auto& [id, entry] : shared_->return_keys) {
     merged.merge_return_key(is_stale ? ReturnKey{id} : entry);
-    // The other roster may know of a rotation that the removing members have missed.
     const auto* const member = other.find(id);
-    if (member != nullptr && !member->key.empty()) merged.merge_return_key({id, member->key});
+    if (member == nullptr || member->key.empty()) continue;
+    // The other roster may know of a rotation that the removing members have missed. If it has
+    // missed one itself, that says nothing against the key.
+    if (!has_replaced(entry, member->key)) merged.merge_return_key({id, member->key});
   }
 }
 
@@ -320,7 +327,7 @@ std::vector<ReturnKey> Roster::valid_return_keys() const {
 
 void Roster::add_return_key(const Contact& removed) {
   if (!is_upgraded() || removed.key.empty()) return;
-  to_change().merge_return_key({removed.id, removed.key, removed.name});
+  to_change().merge_return_key(return_key_of(removed));
   shared_->revoke_keys_with_successors();
 }
 
@@ -384,6 +391,8 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   for (const auto& entry : contents.return_keys) {
     if (auto fine = check_entry({.interval = {}, .name = entry.name, .key = entry.key}); !fine)
       return std::unexpected{fine.error()};
+    if (entry.replaced.size() > limits::replaced_keys_max)
+      return core::fail(core::Errc::over_limit, "too many replaced keys");
     roster.shared_->merge_return_key(entry);
   }
   roster.shared_->is_upgraded = contents.is_upgraded;

@@ -109,6 +109,8 @@ void fields(auto& pass, Is<membership::ReturnKey> auto& entry) {
   pass(FIELD(Id), entry.id);
   pass.optional(FIELD(Key), entry.key, Blob{core::limits::key_hash_bytes, "key"});
   pass.optional(FIELD(Name), entry.name, node_name);
+  pass.optional(FIELD(Replaced), entry.replaced,
+                AtMost{membership::limits::replaced_keys_max, "replaced keys"});
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {

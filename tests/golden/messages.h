@@ -198,7 +198,7 @@ inline std::vector<NamedFrame> frames() {
                                                          .received = {119},
                                                          .newest = {120},
                                                          .returns_after = {121}}},
-                                          .return_keys = {{{2}, "key", "edge-b"}}}});
+                                          .return_keys = {{{2}, "key", "edge-b", {122}}}}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},

@@ -2,6 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include <string_view>
+#include <vector>
+
+#include "membership/key_line.h"
 #include "membership/roster.h"
 #include "support/rosters.h"
 
@@ -67,6 +71,29 @@ TEST_CASE_FIXTURE(Rosters, "a return key is revoked if another member knows a di
   before.set_keys(rotated);
   CHECK_FALSE(may_return_after_merge(before));
   CHECK_FALSE(may_return_after_merge(removing(before, rotated, RemovalReason::absent)));
+}
+
+TEST_CASE_FIXTURE(Rosters, "a roster that has only missed a rotation does not revoke the key") {
+  const auto rotate = [](Contact member, std::string_view letters) {
+    for (const auto letter : letters)
+      follow_keys(member, std::vector{member.key, core::Bytes(32, letter)}, {7});
+    return member;
+  };
+  const auto first = rotate(shop, "a");
+  before.set_keys(first);
+  after = removing(before, rotate(first, "bc"), RemovalReason::absent);
+  CHECK(Roster::decode(after.encode()).value() == after);
+  CHECK(may_return_after_merge(before));
+
+  // A thief cannot hide a fork by rotating more often.
+  before.set_keys(rotate(first, "x"));
+  CHECK_FALSE(may_return_after_merge(before));
+
+  before.set_keys(first);
+  after = removing(before, rotate(first, "bcdef"), RemovalReason::absent);
+  CHECK_FALSE(may_return_after_merge(before));
+  before.set_keys(rotate(first, "b"));
+  CHECK(may_return_after_merge(before));
 }
 
 TEST_CASE_FIXTURE(Rosters, "a return key admits only one successor") {
