@@ -24,17 +24,21 @@ constexpr std::size_t keys_waiting_max = 16 * 1024;
 // Long keys reach this limit first. Some queue has a full batch then, so the session goes on.
 constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
 
-// The keys of the records that can beat or end those that we send from below the horizon while we
-// are behind.
+// The keys of the records that can beat or end those that we send while we are behind, although the
+// horizon has passed them.
 std::set<core::Bytes> rivals_of_old(const std::vector<ports::KeyedRecord>& records,
                                     const stability::RepairTerms& terms) {
   std::set<core::Bytes> rivals;
+  if (terms.are_we_current) return rivals;
   for (const auto& [key, record] : records) {
-    if (terms.may_give(record.head) || !terms.is_of_absent(record.head.made())) continue;
-    const auto base = core::key_for_users(key);
-    rivals.insert(key);
-    rivals.emplace(base);
     const auto generation = generation_of(key, record);
+    const bool is_old = !terms.may_give(record.head) && terms.is_of_absent(record.head.made());
+    // A recent write ends, too, if its generation has expired long ago.
+    const bool is_in_old = terms.may_drop() && generation && generation->hlc <= terms.horizon;
+    if (!is_old && !is_in_old) continue;
+    const auto base = core::key_for_users(key);
+    if (is_old) rivals.insert(key);
+    rivals.emplace(base);
     if (!generation) continue;
     rivals.insert(core::encode_key_ttl(base, *generation));
     const auto element = core::split_element(key);

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "core/generation.h"
+#include "core/key.h"
 #include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "unit/reconcile/played.h"
@@ -180,6 +182,28 @@ TEST_CASE("records below the horizon from a peer that is behind are ignored") {
       PullReply{.request = pull.request,
                 .records = {{numbered_key(1), testing::value_record(horizon.value, 1, "v")}}}));
   CHECK(only<Merge>(one.effects).empty());
+}
+
+TEST_CASE("a node that is behind asks for the TTL record if the peer refuses a recent element") {
+  const auto base = numbered_key(0);
+  const core::Stamp generation{core::Hlc::from_ms(1), {}};
+  const auto key = core::encode_element(base, core::Kind::field, "recent");
+  core::Record field{{.stamp = {core::Hlc::from_ms(2), {1}}}};
+  core::append_generation(field.value, {generation});
+  Played one{{{key, field}}};
+  one.local_state = {.is_ready = true, .horizon = horizon};
+  one.start();
+  REQUIRE(one.hear(differ(true)));
+  one.answer_list({});
+  auto records = one.ours.side.fetch({key});
+  const auto fetch = only<Fetch>(one.effects).at(0);
+  fetch.done(noon, one.effects, records);
+
+  // The horizon has passed the TTL record that ends the field, so it is not in the peer's tree.
+  REQUIRE(one.hear(PushReply{.request = sent<Push>(one.effects).at(0).request, .taken = 0}));
+  const auto pull = sent<Pull>(one.effects).at(0);
+  CHECK(pull.wanted.back().keys ==
+        std::vector{one.ours.hash(core::encode_key_ttl(base, generation))});
 }
 
 TEST_CASE(
