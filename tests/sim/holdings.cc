@@ -121,8 +121,15 @@ void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
   const core::Bytes base{core::key_for_users(change.key)};
   if (!is_deleted ||
       (node.newest.contains(base) && has_passed(node.horizon, node.newest.at(base).head))) {
-    if (const auto unseen = excuse_if_unseen(node, change.key, version.head, {})) excuse = unseen;
+    if (const auto unseen = excuse_if_unseen(node, change.key, version.head, {})) {
+      excuse = unseen;
+      if (!is_deleted) revived_.try_emplace({base, version.generation}, node.horizon);
+    }
   }
+  // Such a survivor has lost its TTL, so clients go on writing to its generation.
+  const auto revived = revived_.find({base, version.generation});
+  if (!is_deleted && revived != revived_.end() && version.head.stamp.hlc > revived->second)
+    excuse = Exemption::outlives_purged_delete;
   add(is_deleted ? "nothing dead comes back" : "nothing expired comes back", id, change.key,
       version.rank, {}, excuse);
 }
@@ -163,8 +170,9 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   const bool is_swept =
       core::is_element(key) && (is_dead(node.newest, node.horizon, key, element) ||
                                 std::ranges::any_of(changes.records.writes(), ends_it));
+  const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::Rescued::key);
   if (has_passed(node.horizon, head)) {
-    if (has_passed(node.completeness, head) || node.may_purge_early) {
+    if (has_passed(node.completeness, head) || (node.may_purge_early && !is_put_aside)) {
       node.purged.insert(key);
       if (node.newest.contains(key))
         node.unsynced.push_back({batch, key, node.newest.at(key), true});
@@ -174,7 +182,6 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
       return add("no purge above completeness", id, key, rank);
     }
   }
-  const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::Rescued::key);
   const bool is_revived = has_revived_stub(removal, changes, node.newest);
   if (!is_swept && !is_put_aside && !is_revived) {
     const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);

@@ -171,6 +171,8 @@ class Holdings {
   std::set<core::NodeId> accomplices_;
   std::set<core::NodeId> absent_;
   std::multimap<core::Bytes, Survivor> survivors_;
+  // The expired generations that a survivor has brought back, with the horizon at that time.
+  std::map<std::pair<core::Bytes, core::Stamp>, core::Hlc> revived_;
   std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.
   std::multimap<core::Bytes, std::pair<Rank, Exemption>> forgotten_;
   core::Hlc newest_stamp_;  // Of all records so far.

@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include "core/generation.h"
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "node/api/options.h"
@@ -333,6 +334,49 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
     pair.hold(node_a, value_at(at(1)));
     CHECK(pair.broken() == "nothing older comes back");
   }
+}
+
+TEST_CASE_FIXTURE(Pair, "a delete that a full node has set aside does not count as purged") {
+  for (const auto node : {node_a, node_b}) hold(node, value_at(at(1)));
+  set(node_b, Meta::completeness, 5);
+  set(node_b, Meta::horizon, 5);
+  holdings.on_low_disk(node_a);
+  hold(node_a, tombstone_at(at(2)));
+  set(node_a, Meta::horizon, 5);
+  std::string expected;
+  SUBCASE("set aside") { remove(node_a, tombstone_at(at(2)), true); }
+  SUBCASE("purged") {
+    remove(node_a, tombstone_at(at(2)));
+    expected = "nothing older comes back";
+  }
+  hold(node_a, value_at(at(1)));
+  CHECK(broken() == expected);
+}
+
+TEST_CASE_FIXTURE(Pair,
+                  "only an unseen write reopens an expired generation, and only for new ones") {
+  const core::NodeId absent{12};
+  const auto generation = at(1, {});
+  const auto store = [&](core::NodeId node, const core::Bytes& place, core::Record record) {
+    ports::Batch batch;
+    batch.records.add_write(place, std::nullopt, std::move(record));
+    write(node, batch);
+  };
+  const auto store_field = [&](const char* name, const core::Stamp& stamp) {
+    core::Record field{{.stamp = stamp}};
+    core::append_generation(field.value, {generation});
+    store(node_a, core::encode_element(key, core::Kind::field, name), field);
+    return holdings.violations().back().name();
+  };
+  for (const auto node : {node_a, node_b})
+    store(node, core::encode_key_ttl(key, generation), {{.stamp = at(2), .expiry_ms = 3}});
+  set(node_a, Meta::completeness, 5);
+  set(node_a, Meta::horizon, 5);
+  holdings.on_absent(absent);
+  CHECK(store_field("a", at(6)) == "nothing expired comes back");
+  CHECK(store_field("b", at(4, absent)) == "outlives_purged_delete");
+  CHECK(store_field("c", at(7)) == "outlives_purged_delete");
+  CHECK(store_field("d", at(2)) == "nothing expired comes back");
 }
 
 TEST_CASE("an older share may follow a purged one only if its whole sum is taken") {
