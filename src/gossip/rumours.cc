@@ -195,6 +195,8 @@ bool RumourLog::replace_withheld(ports::KeyedRecord& record, core::Hlc withheld)
 void RumourLog::join_chunks_from(std::deque<Chunk>::iterator first) {
   if (std::next(first) == chunks_.end()) return;
   auto& joined = *first;
+  // Its earlier sequences are those of freed records, which peers may have been sent.
+  const auto unsent = joined.first + joined.removed;
   for (auto later = std::next(first); later != chunks_.end(); ++later) {
     for (auto& record : std::move(later->records).take()) joined.records.append(std::move(record));
     joined.newest = later->newest;
@@ -203,10 +205,10 @@ void RumourLog::join_chunks_from(std::deque<Chunk>::iterator first) {
     joined.bytes += later->bytes;
   }
   for (auto& [id, peer] : peers_) {
-    STARLING_ASSERT(peer.told <= joined.first);
+    STARLING_ASSERT(peer.told <= unsent);
     // skip_small_remainder() may have left the earlier part to repair.
-    peer.next = std::min(peer.next, joined.first);
-    peer.answered = std::min(peer.answered, joined.first);
+    peer.next = std::min(peer.next, unsent);
+    peer.answered = std::min(peer.answered, unsent);
   }
   chunks_.erase(std::next(first), chunks_.end());
 }

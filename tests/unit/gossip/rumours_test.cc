@@ -184,6 +184,28 @@ TEST_CASE("a newer version replaces the one that waits, and its acknowledgement 
   CHECK(story.log.held_by(at(3)) == 1);
 }
 
+TEST_CASE("a withheld version is replaced even if its message has absorbed one that was sent") {
+  Story story;
+  story.write(limits::rumour_log_bytes_max - 10'000, "hot");
+  story.take_and_answer();  // It stays in the log for the other peer.
+  story.write(1, "hot");
+  story.write(1, "number");
+  const auto withheld = at(story.written);
+  story.write(20'000);  // The log is full, and frees the first version of the hot key.
+  core::Record amended{{.stamp = {withheld, {1}}, .expiry_ms = 60'000}, "v"};
+  amended.head.amend(core::ChangeKind::ttl_change, {at(++story.written), {1}});
+  story.log.add({"number", amended}, 0, withheld);
+  story.log.check_invariants();
+
+  const auto rumours = story.take();
+  REQUIRE(rumours);
+  CHECK(rumours->first_sequence == 2);
+  REQUIRE(rumours->records->size() == 3);
+  CHECK((*rumours->records)[1].record.head == amended.head);
+  CHECK(story.log.on_ack(near, {rumours->through(), 0}));
+  CHECK(story.log.held_by(at(story.written)) == 1);
+}
+
 TEST_CASE("a version that was sent is not replaced, and is sent again after a reconnect") {
   Story story;
   story.write(1, "hot");
