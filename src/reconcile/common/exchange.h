@@ -18,8 +18,8 @@ namespace starling::reconcile {
 
 // Whether a node removes such a record without a tombstone, when it gets a later write of the key.
 bool is_removable(core::BytesView key);
-// The generation of the key to which an element or share belongs. None for any other record, and
-// if the value was left out.
+// The generation of the key to which an element or share belongs. None for any other record, for a
+// stub, and if the value was left out.
 std::optional<core::Stamp> generation_of(core::BytesView key, const core::Record& record);
 
 class Pulls {

@@ -153,6 +153,7 @@ class Session {
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);
   void merge(std::vector<ports::KeyedRecord> records, core::Instant now, Effects& effects);
+  bool may_push(const Pushes::Offer& offer, const core::RecordHead& head) const;
   void push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
             Effects& effects);
   void store(std::vector<ports::KeyedRecord> records, Effects& effects);
@@ -252,7 +253,8 @@ class Session {
   std::size_t fetching_ = 0;
   std::size_t merging_ = 0;
   std::size_t leaving_ = 0;
-  std::set<core::Bytes> want_last_;  // Keys at which our record has left the tree, or has lost.
+  std::set<core::Bytes> want_last_;   // Keys at which our record has left the tree, or has lost.
+  std::size_t want_last_rounds_ = 0;  // How often such keys have been fetched.
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;

@@ -23,6 +23,9 @@ constexpr std::size_t leaves_waiting_max = 256;
 constexpr std::size_t keys_waiting_max = 16 * 1024;
 // Long keys reach this limit first. Some queue has a full batch then, so the session goes on.
 constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
+// A fetched rival may lose to one of our passed records, whose push has rivals again. If the peer
+// takes none of them, that would go on for ever.
+constexpr std::size_t rival_rounds_max = 3;
 
 // The keys of the records that can beat or end those that we send while we are behind, although the
 // horizon has passed them.
@@ -178,6 +181,17 @@ void Session::store(std::vector<ports::KeyedRecord> records, Effects& effects) {
       Merge{options_.peer, options_.id, std::move(records), terms_, lifetime_.guard(done)});
 }
 
+// A node that is behind may not give records from below the horizon, with three exceptions.
+bool Session::may_push(const Pushes::Offer& offer, const core::RecordHead& head) const {
+  if (terms_.may_give(head)) return true;
+  if (offer.is_requested) return true;
+  // A delete of an absent host counts however old it is. That of a host which an operator has
+  // removed belongs on the rescue list, even if it is an amendment, such as the reset of a counter.
+  if (context_.index.has_passed(offer.key, head)) return terms_.is_of_absent(head.made());
+  // The peer accepts any amendment of the version that it holds.
+  return head.is_amended();
+}
+
 void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, core::Instant now,
                    Effects& effects) {
   std::vector<ports::KeyedRecord> batch;
@@ -190,11 +204,7 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     }
     const auto& head = records[i]->head;
     if (offers[i].theirs >= head) continue;
-    // The peer accepts any amendment of its version, such as the reset of a counter. But an old
-    // delete of a host that an operator has removed belongs on the rescue list.
-    const bool has_passed = context_.index.has_passed(offers[i].key, head);
-    const bool is_exempt = has_passed ? terms_.is_of_absent(head.made()) : head.is_amended();
-    if (!terms_.may_give(head) && !is_exempt && !offers[i].is_requested) {
+    if (!may_push(offers[i], head)) {
       is_withheld_ = true;
       continue;
     }
@@ -238,7 +248,7 @@ core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effe
   push_size_.on_done(pushed.mapped().bytes, options_.round_trip, now);
   pushes_.set_batch_bytes(push_size_.bytes());
   // The winner may be in no tree, if another returning host has brought it from below the horizon.
-  if (reply.taken < pushed.mapped().records) {
+  if (reply.taken < pushed.mapped().records && want_last_rounds_ < rival_rounds_max) {
     for (const auto& key : pushed.mapped().rivals) want_last(key);
   }
   pump(now, effects);
@@ -423,6 +433,7 @@ void Session::want_what_is_left() {
     pulls_.want({.wanted = {{key, key + '\0'}, {hash}}, .round = offers_.rounds()});
   }
   want_last_.clear();
+  ++want_last_rounds_;
 }
 
 bool Session::has_all_moved() const {

@@ -24,8 +24,8 @@ inline Records numbered_records(std::uint64_t count) {
 
 // A store and its index at a cut above every stamp.
 struct Filled {
-  explicit Filled(const Records& records, std::size_t sketch_cells = 0)
-      : side{{1}, records, 1, 0, {}, sketch_cells} {
+  explicit Filled(const Records& records, std::size_t sketch_cells = 0, core::Hlc passed = {})
+      : side{{1}, records, 1, 0, passed, sketch_cells} {
     side.index.advance(core::Hlc::from_ms(loaded_until_ms));
   }
   explicit Filled(std::uint64_t count) : Filled{numbered_records(count)} {}

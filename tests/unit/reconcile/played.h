@@ -15,8 +15,9 @@ inline constexpr core::NodeId peer{9};
 
 struct Played {
   explicit Played(std::uint64_t records = 3) : Played{numbered_records(records)} {}
-  explicit Played(const Records& records)
-      : ours{records},
+  // The index leaves out the dead records up to `passed`.
+  explicit Played(const Records& records, core::Hlc passed = {})
+      : ours{records, 0, passed},
         session{{.id = {5}, .peer = peer, .cut = ours.basis().cut},
                 {ours.index(), local_state, present_cut, nullptr},
                 core::Prng{3}} {}

@@ -148,6 +148,36 @@ TEST_CASE("an old reset of a counter is pushed unasked only if its host was remo
   }
 }
 
+TEST_CASE("a returning host ends its repair although the peer does not take an offline delete") {
+  const auto key = numbered_key(0);
+  Played one{{{key, {{.stamp = {core::Hlc::from_ms(1), {1}}, .tombstone = true}}}}, horizon};
+  stability::MembershipHistory history;
+  history.add({.id = {1}, .until = {1}, .newest = {1}});
+  one.local_state = {.is_ready = true, .horizon = horizon, .history = &history};
+  one.start();
+  REQUIRE(one.hear(differ(true)));
+  one.answer_list({{one.ours.hash(key), {1}, 0}});
+
+  REQUIRE(
+      one.hear(OfferReply{.request = sent<Offer>(one.effects).at(0).request, .requested = {0}}));
+
+  for (int pushes = 1;; ++pushes) {
+    REQUIRE(pushes < 10);
+    const auto fetch = only<Fetch>(one.effects).at(0);
+    auto records = one.ours.side.fetch(fetch.keys);
+    fetch.done(noon, one.effects, records);
+    REQUIRE(one.hear(PushReply{.request = sent<Push>(one.effects).at(0).request, .taken = 0}));
+    if (one.session.state() == Session::State::verifying) break;
+
+    // The peer's value loses to the tombstone, so the node has that pushed again.
+    REQUIRE(one.hear(PullReply{.request = sent<Pull>(one.effects).at(0).request,
+                               .records = {{key, testing::value_record(1, 1, "deleted")}}}));
+    const auto merge = only<Merge>(one.effects).at(0);
+    one.session.push_passed_winners({key});
+    merge.done(noon, one.effects, 0);
+  }
+}
+
 TEST_CASE("two nodes that are behind neither offer nor take records below the horizon") {
   Played one;
   one.local_state = {.is_ready = true, .horizon = horizon};
