@@ -70,9 +70,11 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
 ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value) {
   ports::ReadResult result{ports::Presence::corrupt, stored.without_value()};
   const auto& head = stored.header.head;
-  const bool is_stub =
-      types::is_string_stub(head, stored.value_bytes) || types::is_element_stub(head, value);
-  if (!is_stub && !is_sound(stored.header, value)) return result;
+  // Stubs come last: most text passes for a marked element, and would be hashed twice.
+  const bool is_intact = is_sound(stored.header, value) ||
+                         types::is_string_stub(head, stored.value_bytes) ||
+                         types::is_element_stub(head, value);
+  if (!is_intact) return result;
   result.presence = ports::Presence::found;
   result.record.value = value;
   return result;
