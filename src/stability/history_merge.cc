@@ -8,19 +8,13 @@
 namespace starling::stability {
 namespace {
 
-// Whether the members removed this id as absent at a time when they recorded what they had stored.
-bool may_return(const MembershipInterval& interval) {
-  return !interval.is_member() && interval.reason == RemovalReason::absent &&
-         interval.newest != core::Hlc{};
-}
-
 // The beginning of this interval at `where`. There, records of an unknown member count only above
 // the reach.
 core::Hlc since(const MembershipInterval& interval, const Position& where) {
   const bool is_news = where.membership_history.find(interval.id) == nullptr;
   if (core::meets(core::Guard::late_interval, !is_news)) return interval.since;
   // It covers no record anyway, and a later beginning would keep its writes from being merged.
-  if (may_return(interval) && interval.until == core::Hlc{}) return interval.since;
+  if (interval.may_return() && interval.until == core::Hlc{}) return interval.since;
   return std::max(interval.since, where.reach);
 }
 
@@ -39,7 +33,7 @@ const MembershipInterval* known_former(core::NodeId id, const Position& from, co
 // Whether `node` has taken a new id, and learns from `other` that its former id was absent.
 bool is_returning(const Position& node, const Position& other) {
   const auto* const former = known_former(node.self, node, other);
-  return former != nullptr && may_return(*former) &&
+  return former != nullptr && former->may_return() &&
          node.membership_history.removal_reason(former->id) != RemovalReason::absent;
 }
 

@@ -55,12 +55,10 @@ bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
 }
 
 bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
-  if (removal_reason(write.origin) != RemovalReason::absent) return false;
-  const auto& interval = *find(write.origin);
-  // Release 0.4 removed members without recording what it had seen of them.
-  if (interval.newest == core::Hlc{}) return false;
+  const auto* const interval = find(write.origin);
+  if (interval == nullptr || !interval->may_return()) return false;
   // Before it joined, the writer was in another cluster, or its records have been judged already.
-  return write.hlc > interval.since && core::holds(core::Guard::unseen_merges);
+  return write.hlc > interval->since && core::holds(core::Guard::unseen_merges);
 }
 
 bool MembershipHistory::is_unseen(const core::Stamp& write) const {
@@ -70,9 +68,8 @@ bool MembershipHistory::is_unseen(const core::Stamp& write) const {
 bool MembershipHistory::precedes_return(const core::Stamp& write, core::Hlc horizon) const {
   if (!contains(write.origin)) return false;
   const auto& interval = *find(write.origin);
-  if (removal_reason(interval.former) != RemovalReason::absent) return false;
-  // As in is_of_absent(): members on release 0.4 would refuse the record.
-  if (find(interval.former)->newest == core::Hlc{}) return false;
+  const auto* const former = find(interval.former);
+  if (former == nullptr || !former->may_return()) return false;
   return std::max(write.hlc, horizon) <= interval.since && core::holds(core::Guard::unseen_merges);
 }
 

@@ -42,6 +42,11 @@ struct MembershipInterval {
 
   constexpr bool is_member() const { return until == still; }
   constexpr bool is_expelled() const { return reason == RemovalReason::expelled; }
+  // It was removed as absent, and the members have recorded what they had stored of it. Release 0.4
+  // did not record that, and would refuse the old writes that such a host brings back.
+  constexpr bool may_return() const {
+    return !is_member() && reason == RemovalReason::absent && newest != core::Hlc{};
+  }
   constexpr bool covers(core::Hlc stamped) const { return since < stamped && stamped <= until; }
 
   friend constexpr bool operator==(const MembershipInterval&, const MembershipInterval&) = default;

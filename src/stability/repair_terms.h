@@ -2,12 +2,19 @@
 // The terms of a repair from one side's point of view: the horizon, and which sides are current.
 // See stability/rules.h for the rules that follow from them.
 
+#include "core/guards.h"
 #include "core/record.h"
 #include "core/stamp.h"
 #include "stability/membership_history.h"
 #include "stability/rules.h"
 
 namespace starling::stability {
+
+// The stamp that tells whether a record is unseen. An amendment must not count: an offline PERSIST
+// would bring back a value that was deleted.
+inline const core::Stamp& stamp_to_judge(const core::RecordHead& head) {
+  return core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
+}
 
 struct RepairTerms {
   core::Hlc horizon{};

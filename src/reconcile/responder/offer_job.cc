@@ -22,11 +22,6 @@ bool will_remove(core::BytesView key, const core::Record& ours, const merkle::Ke
          offered.head.stamp <= ours.head.stamp;
 }
 
-// An amendment must not count. An offline PERSIST would bring back a value that was deleted.
-const core::Stamp& stamp_to_judge(const core::RecordHead& head) {
-  return core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
-}
-
 }
 
 using core::Errc;
@@ -55,9 +50,9 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
   for (const auto& [key, head] : offer_.heads) {
     if (is_removable(key))
       removable_[core::Bytes{core::key_for_users(key)}].push_back(decisions_.size());
-    decisions_.push_back(!terms.may_decide_on(head)              ? Decision::keep
-                         : terms.is_unseen(stamp_to_judge(head)) ? Decision::send
-                                                                 : Decision::leave);
+    decisions_.push_back(!terms.may_decide_on(head)                         ? Decision::keep
+                         : terms.is_unseen(stability::stamp_to_judge(head)) ? Decision::send
+                                                                            : Decision::leave);
     const core::Range extended{range.begin, key + '\0'};
     if (!range.is_empty() && !index_.top_level(extended)) {
       range = extended;

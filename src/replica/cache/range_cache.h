@@ -30,8 +30,8 @@ class CachedRow {
 
   core::BytesView key() const { return core::BytesView{bytes_}.substr(0, key_bytes_); }
   types::Row row() const {
-    return {key(),      core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_, is_reset_,
-            is_retired_};
+    const auto value = core::BytesView{bytes_}.substr(key_bytes_);
+    return {key(), value, stamp_, expiry_ms_, is_reset_, is_retired_};
   }
   std::size_t memory() const { return sizeof *this + bytes_.capacity(); }
 

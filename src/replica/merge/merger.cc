@@ -780,8 +780,7 @@ bool Merger::is_requested(const stability::RepairTerms& terms, const ports::Keye
   const auto& stability = storage_.stability;
   if (!terms.are_we_current || terms.horizon != stability.horizon()) return false;
   const auto& head = incoming.record.head;
-  const auto& judged = core::holds(core::Guard::unseen_by_value) ? head.stamp : head.made();
-  if (stability.is_unseen(judged)) return true;
+  if (stability.is_unseen(stability::stamp_to_judge(head))) return true;
   if (types::is_placeholder_for(incoming.key, stored.record.head, head)) return true;
   if (storage_.index.has_passed(incoming.key, head)) return stability.is_of_absent(head.made());
   return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
