@@ -186,6 +186,9 @@ inline constexpr std::uint64_t disk_full_percent = 8;
 inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
 // A disk is low on space when the free space is below both twice the reserve and this percentage.
 inline constexpr std::uint64_t disk_tight_percent = 15;
+// Jobs that free space may write this many times DiskWatch::allowance(). A removal takes half as
+// much space as a client's delete.
+inline constexpr std::uint64_t cleanup_allowances = 2;
 // Once only the margin for clients is left, repairs may use the free space above the reserve
 // divided by this number. Small records take up to five times the bytes that are counted for them.
 inline constexpr std::uint64_t margin_share = 8;

@@ -93,8 +93,7 @@ TEST_CASE("a star recovers when expired data has filled its only hub") {
   const auto outcome = World{plan, false}.run();
   INFO(plan.text(), outcome.text());
   CHECK(outcome.tally.of(Exemption::small_disk) > 0);
-  // An expected failure: KI-335. Once that bug is fixed, this scene must have no violations.
-  CHECK_FALSE(outcome.violations.empty());
+  // KI-335 may occur, depending on the timing. Once it is fixed, there must be no violations.
   for (const auto& violation : outcome.violations) {
     CHECK((violation.excuse == Exemption::rescue_list ||
            violation.invariant == "no write waits on a rescue list"));

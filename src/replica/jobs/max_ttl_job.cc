@@ -72,7 +72,7 @@ std::optional<core::Instant> MaxTtlJob::next_deadline() const {
 
 // As in the purger: clients go first, and on a full disk removals take space, too.
 bool MaxTtlJob::must_wait() const {
-  return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up(2);
+  return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up_for_cleanup();
 }
 
 // ---- documents ----------------------------------------------------------------------------------
@@ -289,6 +289,7 @@ void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeL
     is_busy_ = false;
     return;
   }
+  storage_.shorten_to_fit(listing);
   bool has_all = true;
   const auto purged_before = storage_.counters.purged;
   for (const auto& [key, head, value_bytes] : listing.records) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/limits.h"
 #include "replica/limits.h"
 
 namespace starling::replica {
@@ -70,10 +69,9 @@ std::optional<core::Instant> Purger::next_deadline() const {
   return must_wait() ? now + look_again : now;
 }
 
-// On a full disk removals take space, too, until the store has been compacted. They take half as
-// much as the deletes of clients. Freeing space is worth the most when all of them are there.
+// On a full disk removals take space, too, until the store has been compacted.
 bool Purger::must_wait() const {
-  return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up(2) ||
+  return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up_for_cleanup() ||
          sweeper_.is_busy() || (expiry_watch_.is_behind() && !storage_.disk.is_tight());
 }
 
@@ -112,10 +110,7 @@ void Purger::renew_quota() {
 }
 
 void Purger::ask_for_purge() {
-  // Each removal writes its key. A batch that does not fit would block the store for ever.
-  const auto fitting = std::clamp<std::uint64_t>(
-      storage_.disk.allowance() / core::limits::key_bytes_max, 1, limits::purge_batch_records_max);
-  const auto entries = std::min<std::uint64_t>(quota_, fitting);
+  const auto entries = std::min<std::uint64_t>(quota_, limits::purge_batch_records_max);
   storage_.list_purgeable(
       purge_after_, purge_bound_, entries,
       [this, after = purge_after_, up_to = purge_bound_](ports::PurgeListing listing) {
@@ -126,6 +121,7 @@ void Purger::ask_for_purge() {
 void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::PurgeListing listing) {
   const auto touched = storage_.records.end_watch();
   if (!touched) return;  // end_turn() requests the list again.
+  storage_.shorten_to_fit(listing);
   // The bound may have fallen since the list was requested.
   const auto bound = core::PurgePoint::end_of(std::min(purge_bound_, stepped_));
   std::size_t removed = 0;

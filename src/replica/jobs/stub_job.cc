@@ -56,7 +56,7 @@ bool StubJob::is_needed() const {
 bool StubJob::must_wait() const {
   if (storage_.lifecycle() != Lifecycle::serving || !storage_.is_loaded()) return true;
   // Stubs take space, too, until the store has been compacted.
-  if (storage_.is_disk_used_up(2)) return true;
+  if (storage_.is_disk_used_up_for_cleanup()) return true;
   return storage_.outbox.is_congested(clock_.instant()) ||
          sweeper_.pending() >= limits::expiry_part_entries;
 }
@@ -83,11 +83,11 @@ core::Hlc StubJob::element_bound() const {
 
 void StubJob::list(Cursor& cursor, core::Hlc up_to) {
   is_busy_ = true;
-  storage_.outbox.before_batch(
-      ListPurgeable{cursor.after, up_to, limits::stub_part_entries,
-                    [this, &cursor, up_to](const ports::PurgeListing& listing) {
-                      on_listed(cursor, up_to, listing);
-                    }});
+  storage_.outbox.before_batch(ListPurgeable{cursor.after, up_to, limits::stub_part_entries,
+                                             [this, &cursor, up_to](ports::PurgeListing listing) {
+                                               storage_.shorten_to_fit(listing);
+                                               on_listed(cursor, up_to, listing);
+                                             }});
 }
 
 void StubJob::on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListing& listing) {

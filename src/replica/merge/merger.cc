@@ -35,8 +35,7 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
 // Small records take several times the bytes that are counted for them, so a repair could use up
 // the reserve between two measurements. A refusal would cost another repair.
 bool awaits_measurement(const Storage& storage) {
-  const auto& disk = storage.disk;
-  return storage.disk_usage().unmeasured_bytes > disk.allowance() && disk.has_room_for_peers();
+  return storage.is_disk_used_up() && storage.disk.has_room_for_peers();
 }
 
 // The record amends the very version that is stored here.

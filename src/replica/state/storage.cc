@@ -197,8 +197,23 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
   return has_changed;
 }
 
-bool Storage::is_disk_used_up(std::uint64_t times) const {
-  return (records.bytes_written() - bytes_before_allowance_) / times > disk.allowance();
+bool Storage::is_disk_used_up() const { return disk_usage().unmeasured_bytes > disk.allowance(); }
+
+bool Storage::is_disk_used_up_for_cleanup() const {
+  return disk_usage().unmeasured_bytes / limits::cleanup_allowances > disk.allowance();
+}
+
+void Storage::shorten_to_fit(ports::PurgeListing& listing) const {
+  auto& listed = listing.records;
+  auto bytes = disk_usage().unmeasured_bytes;
+  for (std::size_t kept = 1; kept < listed.size(); ++kept) {
+    const auto& last = listed[kept - 1];
+    bytes += core::footprint(last.key, 0);
+    if (bytes / limits::cleanup_allowances <= disk.allowance()) continue;
+    listing.covered = {*core::purgeable_from(last.head), last.key};
+    listing.is_complete = false;
+    return listed.resize(kept);
+  }
 }
 
 DiskUsage Storage::disk_usage() const {

@@ -116,8 +116,14 @@ class Storage {
   // ---- disk and memory --------------------------------------------------------------------------
   // Returns whether the state of `disk` has changed.
   bool on_disk_measured(const DiskMeasured& measured);
-  // Whether writes have used more than `times` times DiskWatch::allowance().
-  bool is_disk_used_up(std::uint64_t times = 1) const;
+  // Whether writes, including the open batch, have used more than DiskWatch::allowance().
+  bool is_disk_used_up() const;
+  // The same for jobs that free space. They may use more, because the next compaction is worth the
+  // most when all their changes are there.
+  bool is_disk_used_up_for_cleanup() const;
+  // Ends the listing where such a job would have used that up, but keeps at least one record. A
+  // batch that does not fit would block the store for ever, just before it could free the space.
+  void shorten_to_fit(ports::PurgeListing& listing) const;
   // The input of admit().
   DiskUsage disk_usage() const;
   // Counts a change that got Admission::accept_into_margin.

@@ -160,8 +160,6 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // otherwise a full node could never catch up.
   const auto bytes = stored.record.value.size();
   if (storage_.is_disk_used_up()) return;
-  // A batch that takes all free space would block the store, and with it the purge.
-  if (storage_.disk.is_full() && records_.batch_bytes() > storage_.disk.free_bytes() / 4) return;
   const PeerChange change{.bytes = bytes, .is_delete = true};
   if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;

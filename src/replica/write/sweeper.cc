@@ -95,7 +95,7 @@ bool Sweeper::must_wait() const {
   return clock_.instant() < paused_until_ || storage_.outbox.is_congested(clock_.instant()) ||
          storage_.records.batch_bytes() >= core::limits::batch_bytes_max ||
          jobs_.size() - queue_.size() >= jobs_on_disk_max ||
-         (storage_.is_disk_used_up(2) && awaited_ == 0);
+         (storage_.is_disk_used_up_for_cleanup() && awaited_ == 0);
 }
 
 bool Sweeper::may_write() const {

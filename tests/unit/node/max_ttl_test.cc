@@ -118,6 +118,22 @@ TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than max_ttl, on a
   CHECK(ttl_of(a, core::encode_key("k")) == "for ever");
 }
 
+TEST_CASE_FIXTURE(Fleet, "on a full disk, aged records are removed in batches that fit") {
+  declare(a, 8s);
+  pass(5s);
+  send_away(c);
+  for (int i = 0; i < 200; ++i) put(a, key_of(std::to_string(i) + std::string(4000, 'k')));
+  const auto stored = a.store.records.size();
+
+  constexpr std::uint64_t free_bytes = 400'000;
+  a.deliver(DiskMeasured{.free_bytes = free_bytes, .total_bytes = 100'000'000});
+  pass(1min, 1s);
+  // The disk is not measured again, so the removals stop at their share of it.
+  const auto removed = stored - a.store.records.size();
+  CHECK(removed > 0);
+  CHECK(removed * 4000 < free_bytes / 4);
+}
+
 TEST_CASE_FIXTURE(Fleet, "aged generations of a busy counter do not use up the tombstone budget") {
   declare(a, 2s);
   pass(5s);

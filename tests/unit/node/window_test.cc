@@ -85,6 +85,31 @@ TEST_CASE_FIXTURE(Keeping, "a tight disk has no window") {
   CHECK(status().tombstones == 0);
 }
 
+TEST_CASE("a full disk gets its stubs in batches that fit, however long the keys are") {
+  Persisted persisted;
+  persisted.roster =
+      testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
+  Keeping node{persisted};
+  auto& host = node.host;
+  for (int i = 0; i < 200; ++i) {
+    const auto key = core::encode_key(std::to_string(i) + std::string(4000, 'k'));
+    host.call({key}, true, [&](RecordAccess& records) {
+      records.put(key, core::Bytes(100, 'v'), records.now_ms() + 1000);
+      return core::Bytes{};
+    });
+  }
+  node.pass(5s);
+  const auto dead_bytes = node.status().dead_bytes;
+
+  constexpr std::uint64_t free_bytes = 400'000;
+  host.takes_batches = false;
+  host.deliver(DiskMeasured{.free_bytes = free_bytes, .total_bytes = 100'000'000});
+  node.pass(1s);
+  REQUIRE(node.status().dead_bytes < dead_bytes);
+  REQUIRE(host.stalled.size() == 1);
+  CHECK(host.stalled.front().changes.bytes < free_bytes / 4);
+}
+
 TEST_CASE("an absent member is blamed only for what the window does not explain") {
   Persisted persisted;
   persisted.roster =
