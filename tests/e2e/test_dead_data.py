@@ -22,6 +22,7 @@ from namespaces import Namespaces  # noqa: E402
 from node import are_in_sync  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
+from timing import stretched, timed  # noqa: E402
 
 MIB = 1 << 20
 DISK_MIB = 64
@@ -133,12 +134,12 @@ class Story:
 
     def wait(self, condition, seconds, what):
         """The limit is in the time of the nodes. A node closes its connections when it changes its id."""
-        until = self.fast.now() + seconds
-        while self.fast.now() < until:
+        began = self.fast.now()
+        while self.fast.now() < began + stretched(seconds):
             with contextlib.suppress(OSError, ReplyError):
                 self.fast.sleep(self.site, 5)
                 if condition():
-                    return
+                    return timed(self.fast.now() - began <= seconds, f"a wait took more than {seconds:.0f} s")
             time.sleep(0.05)
         raise AssertionError(f"not within {seconds:.0f} s of the nodes' time: {what() if callable(what) else what}")
 

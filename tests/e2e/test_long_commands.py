@@ -13,6 +13,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from resp import Connection  # noqa: E402
+from timing import stretched  # noqa: E402
 
 CLIENTS = 60  # Their commands together take twice the memory of clients.
 FIELDS = 5000
@@ -22,12 +23,16 @@ START_OF_SET = b"*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$%d\r\n" % len(LARGE)
 checks = Checks()
 
 
+def connect(port, timeout):
+    return socket.create_connection(("127.0.0.1", port), stretched(timeout))
+
+
 def start_of_hset(key, fields):
     return b"*%d\r\n$4\r\nHSET\r\n$%d\r\n%s\r\n" % (2 + 2 * fields, len(key), key)
 
 
 def reply_to_hset(port, key):
-    with socket.create_connection(("127.0.0.1", port), 120) as connection:
+    with connect(port, 120) as connection:
         connection.sendall(start_of_hset(key, FIELDS) + PAIRS)
         connection.shutdown(socket.SHUT_WR)
         return connection.makefile("rb").read()
@@ -40,7 +45,7 @@ def swap(port, key):
 
 
 def set_slowly(port, until):
-    with socket.create_connection(("127.0.0.1", port), 60) as connection:
+    with connect(port, 60) as connection:
         connection.sendall(START_OF_SET)
         sent = 0
         while time.monotonic() < until:
@@ -67,7 +72,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         with Connection(port, 20) as client:
             client.command("PING")
             equal(client.command("SADD", "set", *range(FIELDS)), FIELDS)
-    with checks.case("a WAIT behind a long command holds up no other"), socket.create_connection(("127.0.0.1", port), 60) as waiting:
+    with checks.case("a WAIT behind a long command holds up no other"), connect(port, 60) as waiting:
         waiting.sendall(start_of_hset(b"waited", FIELDS) + PAIRS + b"*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n")
         equal(waiting.recv(100), b":%d\r\n" % FIELDS)
         with Connection(port, 20) as client:
@@ -80,7 +85,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
             assert all(pool.map(swap, [port] * CLIENTS, range(CLIENTS)))
     with checks.case("clients that wait behind slow ones outlast the timeout that closes a stalled one"), \
-            socket.create_connection(("127.0.0.1", port), 30) as stalled, concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
+            connect(port, 30) as stalled, concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
         stalled.sendall(START_OF_SET)
         equal(set(pool.map(set_slowly, [port] * CLIENTS, [time.monotonic() + 12] * CLIENTS)), {b"+OK\r\n"})
         equal(stalled.recv(100), b"")
