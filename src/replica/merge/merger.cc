@@ -547,7 +547,8 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
     return false;
   }
   // An early purge must hear of this winner, even if the disk has no space to keep the loser.
-  const bool has_lost = stored.presence == ports::Presence::found && !decision.wins;
+  const bool has_lost = stored.presence == ports::Presence::found && !decision.wins &&
+                        stored.record.head != incoming.record.head;
   if (has_lost && storage_.index.has_passed(key, stored.record.head))
     work.merged.passed_winners.insert(key);
   if (!is_admitted(work, change_of(incoming, stored, decision, records))) return false;

@@ -114,6 +114,28 @@ TEST_CASE("below the horizon a record is taken only from a current peer with the
   CHECK(behind.replica.storage.counters.lost_below_horizon == 0);
 }
 
+// Otherwise two nodes would push it back and forth, and a full one would never get to purge.
+TEST_CASE(
+    "a tombstone that the horizon has passed wins against older records, not against itself") {
+  Bare behind{{0}};
+  behind.replica.storage.index.finish_loading();
+  behind.replica.set_horizon(horizon, {});
+  const auto winners_against = [&](core::Hlc stamped) {
+    Merger::Merged merged;
+    const core::Record tombstone{{.stamp = {stamped, {2}}, .tombstone = true}};
+    behind.replica.merger.merge({{the_key, tombstone}}, session_terms(horizon, true, false),
+                                [&](Merger::Merged all) { merged = all; });
+    behind.turn();
+    return merged.passed_winners.size();
+  };
+  auto members = behind.replica.storage.stability.membership_history();
+  members.add({.id = {2}, .until = {1}, .reason = {}, .newest = {1}});
+  behind.replica.storage.stability.set_membership_history(members);
+  CHECK(winners_against({900}) == 0);
+  CHECK(winners_against({900}) == 0);
+  CHECK(winners_against({800}) == 1);
+}
+
 TEST_CASE("a rumour is taken above the horizon, and only if its writer was a member") {
   Bare bare{horizon};
   CHECK(bare.merge_rumour(horizon).refused == 1);
