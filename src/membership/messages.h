@@ -29,8 +29,7 @@ inline bool has_host(const Address& address) {
 
 enum class MemberState : std::uint8_t { alive, suspect, dead, left };
 
-// Flags for the problems that a member reports about itself. Only members of large clusters report
-// them all. In a small cluster every node sees all others, and reports only a full disk.
+// Flags for the problems that a member reports about itself.
 using Condition = std::uint16_t;
 namespace condition {
 inline constexpr Condition refuses_writes = 1;
@@ -43,7 +42,7 @@ inline constexpr Condition behind = 32;
 inline constexpr Condition differs = 64;
 // The member has not been compared with most of its neighbours for a minute.
 inline constexpr Condition uncompared = 128;
-// Clusters of every size report the following, but only once all members run release 0.5.
+// The following are reported only once all members run release 0.5.
 // The member is low on disk space, and has enough dead records that a purge would help.
 inline constexpr Condition needs_purge = 256;
 // The member has long been unable to store what it is missing, and asks to be removed for a while.

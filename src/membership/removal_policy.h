@@ -71,7 +71,7 @@ struct CallerAndMember {
   bool would_purge_free_caller = false;  // Without its heads, the caller would have space again.
 };
 
-// Whether the caller should remove the member until the others have purged.
+// Whether the caller, which is current, should remove the member until the others have purged.
 bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair);
 // Whether a node that answers a roll call accepts that, given the conditions of the two.
 bool accepts_removal(Condition caller, Condition member);

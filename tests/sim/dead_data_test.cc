@@ -100,6 +100,23 @@ TEST_CASE("a star recovers when expired data has filled its only hub") {
   }
 }
 
+// All disks are full. The hosts that return are behind, while the one that stayed is still short of
+// space. The run also loses writes to rescue lists (KI-335), so only the recovery is checked.
+TEST_CASE("hosts that have returned do not remove the last current member") {
+  const auto plan = make_plan({.seed = 10'520'253,
+                               .hosts = 8,
+                               .is_star = true,
+                               .has_history = true,
+                               .is_metered = true,
+                               .has_dead_data = true,
+                               .profile = Profile::ordinary,
+                               .window = Window::ample});
+  const auto outcome = World{plan, false}.run();
+  CHECK(outcome.tally.of(Exemption::absent_host_returns) > 0);
+  for (const auto& violation : outcome.violations)
+    CHECK(violation.invariant != "full disks recover unaided");
+}
+
 TEST_CASE("two tills return together after their removal, with the sales that they made offline") {
   auto plan = shops(5);
   plan.knobs.forget_after = 60s;

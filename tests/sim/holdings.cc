@@ -569,12 +569,24 @@ std::map<core::Bytes, Rank> Holdings::rescued() const {
   return all;
 }
 
+core::Hlc Holdings::newest_on_members(core::NodeId origin) const {
+  core::Hlc newest;
+  for (const auto& [id, node] : nodes_) {
+    const auto found = node.newest_from.find(origin);
+    if (!absent_.contains(id) && found != node.newest_from.end())
+      newest = std::max(newest, found->second);
+  }
+  return newest;
+}
+
+void Holdings::on_absent(core::NodeId node) {
+  if (absent_.insert(node).second) newest_at_removal_[node] = newest_on_members(node);
+}
+
 bool Holdings::has_reached_members(const core::Stamp& made) const {
-  return std::ranges::any_of(nodes_, [&](const auto& entry) {
-    const auto found = entry.second.newest_from.find(made.origin);
-    return !absent_.contains(entry.first) && found != entry.second.newest_from.end() &&
-           found->second >= made.hlc;
-  });
+  const auto then = newest_at_removal_.find(made.origin);
+  if (then != newest_at_removal_.end() && made.hlc <= then->second) return true;
+  return made.hlc <= newest_on_members(made.origin);
 }
 
 bool Holdings::has_in_roster(core::NodeId id, core::NodeId member) const {

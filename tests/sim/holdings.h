@@ -69,7 +69,7 @@ class Holdings {
   // Some node stores a sibling of this key. This book knows no more of siblings.
   void on_sibling(core::BytesView key) { with_siblings_.emplace(key); }
   // The members have removed this id as absent. What it never sent may arrive below the horizon.
-  void on_absent(core::NodeId node) { absent_.insert(node); }
+  void on_absent(core::NodeId node);
   const std::set<core::NodeId>& absent() const { return absent_; }
   // The node is low on disk space, so it may purge before it has caught up.
   void on_low_disk(core::NodeId node) { nodes_[node].may_purge_early = true; }
@@ -158,6 +158,8 @@ class Holdings {
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
   Excuse excuse_if_unseen(const Node& node, const core::Bytes& key, const core::RecordHead& head,
                           const core::Stamp& purged);
+  // The newest change of this origin that a node which is still a member has stored.
+  core::Hlc newest_on_members(core::NodeId origin) const;
   void check_not_dead(core::NodeId id, const testing::Write& change);
   // A delete or TTL among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -170,6 +172,8 @@ class Holdings {
   std::set<core::Bytes> with_siblings_;
   std::set<core::NodeId> accomplices_;
   std::set<core::NodeId> absent_;
+  // For each of these, its newest change that a member had stored when it was removed.
+  std::map<core::NodeId, core::Hlc> newest_at_removal_;
   std::multimap<core::Bytes, Survivor> survivors_;
   // The expired generations that a survivor has brought back, with the horizon at that time.
   std::map<std::pair<core::Bytes, core::Stamp>, core::Hlc> revived_;

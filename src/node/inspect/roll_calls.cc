@@ -180,7 +180,9 @@ void RollCalls::log_removals() {
 }
 
 std::vector<membership::RollEntry> RollCalls::expected_roll() const {
-  const auto known = facts();
+  auto known = facts();
+  // A node that is behind could remove the last member that it can catch up from.
+  known.is_automatic &= shared_.replica.storage.stability.is_current();
   const auto& contacts = joining_.roster().contacts();
   const bool can_dial_anyone = std::ranges::any_of(contacts, [this](const auto& member) {
     return member.first != self_ && seems_present(member.first) && could_be_dialled(member.first);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "membership/removal_policy.h"
 
@@ -16,6 +17,9 @@ constexpr core::Duration shortage_gap_max = std::chrono::minutes{2};
 void StuckWatch::poll() {
   const auto now = shared_.clock.instant();
   if (shortage_ && now > shortage_->last_seen + shortage_gap_max) shortage_.reset();
+  // The purge that this node was waiting for has begun.
+  const auto horizon = shared_.replica.storage.stability.horizon();
+  if (std::exchange(horizon_, horizon) != horizon) shortage_.reset();
   if (!shared_.replica.storage.disk.is_tight()) return shortage_.reset();
   if (std::ranges::none_of(shared_.links.up(),
                            [this](auto peer) { return has_no_space_for(peer); }))

@@ -42,6 +42,7 @@ class StuckWatch {
   const gossip::Heartbeats& heartbeats_;
   const Sessions& sessions_;
   std::optional<Shortage> shortage_;
+  core::Hlc horizon_;  // At the last poll.
 };
 
 }
