@@ -9,6 +9,7 @@
 
 #include "core/conflict_rules.h"
 #include "core/key.h"
+#include "ports/rescue_list.h"
 #include "replica/write/collection.h"
 #include "sim/fleet.h"
 #include "views/combine.h"
@@ -132,6 +133,36 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no l
   stay_away();
   reconnect();
   check_all_read({});
+}
+
+// Setting the tombstone aside as well would close the gap, but bring back the deleted elements.
+TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement leaves a gap") {
+  hset(office, "a", "old");
+  wait_until_in_sync();
+  // The members have no space for the new field, but they store a later write of the shop.
+  for (const std::size_t host : {0U, 1U})
+    fleet.host(host).set_room(fleet.host(host).bytes_used() + 150'000);
+  fleet.run_for(5s);
+  const core::Bytes large(200'000, 'n');
+  call(shop, [&](auto& records) {
+    records.erase(key);
+    records.collection(key).put(Type::hash, {.name = "b", .value = large});
+  });
+  fleet.write(shop, 1);
+  fleet.run_for(5s);
+  fleet.split(shop);
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  stay_away();
+  reconnect();
+  CHECK(hgetall(office).empty());  // An expected failure.
+
+  fleet.deliver(shop, node::LocalRescue{.reply_to = fleet.reply_to(shop),
+                                        .act = node::LocalRescue::Act::apply,
+                                        .range = ports::rescue_places(core::all_keys()),
+                                        .scope = node::LocalRescue::Scope::unsent});
+  fleet.run_for(5s);
+  wait_until_in_sync();
+  CHECK((hgetall(office) == Fields{{"b", large}}));
 }
 
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
