@@ -19,11 +19,18 @@ bool is_worth_a_purge(const RemovalFacts& facts, std::uint64_t heads) {
   return heads > facts.budget / limits::budget_per_useful_purge;
 }
 
-// A purge frees space on a stuck member, or shrinks what it has to download. Otherwise its problem
-// is the live data, and removing members would not help.
+// A purge frees space on a stuck member, or shrinks what it has to download. A full disk cannot use
+// the latter. Otherwise the problem is live data or another program, and a removal would not help.
 bool would_purge_help(const RemovalFacts& facts, Condition reported) {
   if (!has_flags(reported, condition::cannot_catch_up)) return false;
-  return has_flags(reported, condition::needs_purge) || is_worth_a_purge(facts, facts.heads);
+  if (has_flags(reported, condition::needs_purge)) return true;
+  return !has_flags(reported, condition::disk_full) && is_worth_a_purge(facts, facts.heads);
+}
+
+// After removals that did not help, a member may take very long to report that it is stuck again.
+bool may_be_stuck(Condition reported) {
+  return has_flags(reported, condition::cannot_catch_up) ||
+         has_flags(reported, condition::behind | condition::disk_tight);
 }
 
 }
@@ -37,10 +44,9 @@ OverdueReason why_overdue(const RemovalFacts& facts, const Absence& absence) {
   if (absence.observed < limits::absence_observed_min) return none;
 
   if (absence.node_time < limits::absence_if_disk_low) return none;
-  const bool is_full_disk_waiting =
-      does_any_report(facts, condition::disk_full | condition::needs_purge) ||
-      does_any_report(facts, condition::disk_full | condition::cannot_catch_up);
-  if (is_full_disk_waiting && is_worth_a_purge(facts, absence.heads)) return full_disk;
+  if (does_any_report(facts, condition::disk_full | condition::needs_purge) &&
+      is_worth_a_purge(facts, absence.heads))
+    return full_disk;
   if (does_any_report(facts, condition::disk_tight) && absence.heads > facts.budget)
     return low_disk;
 
@@ -76,12 +82,12 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
   if (!pair.can_member_dial_caller) return false;
   // It is cut off until the purge, which would wait for the absent member. A large cluster is
   // never complete, so there it goes as soon as the others suffer.
-  const bool is_urgent = facts.is_large && facts.heads / 2 > facts.budget;
-  if (facts.is_any_away && !is_urgent) return false;
+  const bool do_others_suffer = facts.heads / 2 > facts.budget;
+  if (facts.is_any_away && !(facts.is_large && do_others_suffer)) return false;
 
   const bool is_caller_stuck = has_flags(pair.caller, condition::cannot_catch_up);
-  if (would_purge_help(facts, pair.member)) {
-    if (!is_caller_stuck) return true;
+  if (would_purge_help(facts, pair.member) || (do_others_suffer && may_be_stuck(pair.member))) {
+    if (!is_caller_stuck || has_flags(pair.member, condition::behind)) return true;
     // One of two stuck members stays: the one to which the other can return, or the lower id.
     return !pair.can_caller_dial_member || pair.has_caller_lower_id;
   }
@@ -92,7 +98,7 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
 }
 
 bool accepts_removal(Condition caller, Condition member) {
-  return has_flags(member, condition::cannot_catch_up) ||
+  return may_be_stuck(member) ||
          has_flags(caller, condition::cannot_catch_up | condition::needs_purge);
 }
 

@@ -41,7 +41,7 @@ TEST_CASE("removal policy: how long a member may be away depends on the harm") {
       {"a full disk that a purge would help", full | needs_purge, 1h, 2 * mib, full_disk},
       {"it waits for somebody else", full | needs_purge, 30 * day, mib, none},
       {"it is full of live data", full, 30 * day, 2 * mib, none},
-      {"it is full and stuck", full | stuck, 1h, 2 * mib, full_disk},
+      {"or of other files, and stuck", full | stuck, 3 * day, 2 * mib, none},
       {"a stuck member waits for a night", stuck, 16h, 2 * mib, none},
       {"but not for a day", stuck, day, 2 * mib, stuck_member},
       {"it is stuck on live data", stuck, 30 * day, mib, none},
@@ -105,6 +105,16 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
     pair.member |= needs_purge;
     CHECK(blocks_purge(facts, pair));
   }
+  SUBCASE("one that no purge can help goes only when the others suffer") {
+    SUBCASE("its disk is full of other files") { pair.member = full | stuck; }
+    SUBCASE("it has returned, and has not reported being stuck again") {
+      pair.member = full | behind;
+    }
+    CHECK_FALSE(blocks_purge(facts, pair));
+    facts.heads = 33 * mib;
+    CHECK(blocks_purge(facts, pair));
+    CHECK(accepts_removal(pair.caller, pair.member));
+  }
   SUBCASE("none while the purge would wait for an absent member, unless a large cluster suffers") {
     facts.is_any_away = facts.is_large = true;
     CHECK_FALSE(blocks_purge(facts, pair));
@@ -115,6 +125,7 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
     pair.caller = stuck;
     CHECK_FALSE(blocks_purge(facts, pair));
     SUBCASE("") { pair.has_caller_lower_id = true; }
+    SUBCASE("or the one that is current") { pair.member |= condition::behind; }
     SUBCASE("behind NAT") { pair.can_caller_dial_member = false; }
     CHECK(blocks_purge(facts, pair));
   }
