@@ -175,7 +175,7 @@ void Cluster::note_own_cut(Host& host) {
   const int cut = applied_cut(host);
   const bool is_durable = up_to(host.held, cut) == up_to(host.durable, cut);
   if (is_durable || !holds(Guard::durable_frontiers)) host.stability.on_own_cut(cut_of(cut));
-  if (host.stability.must_publish()) publish(host);
+  if (host.stability.must_publish()) publish(host, core::end_of(host.stability.acknowledgement()));
 }
 
 // A restart ends the sessions of a host, so messages under way in them are lost.

@@ -283,7 +283,7 @@ class Cluster {
   void follow(Host& host, stability::MembershipHistory membership_history);
   core::Hlc newest_stored(const Host& host, core::NodeId writer) const;
   // Returns whether that has changed the roster.
-  bool publish(Host& host);
+  bool publish(Host& host, core::Hlc up_to = stability::MembershipInterval::still);
   // Whether a host that is behind may send this version, although the horizon has passed it.
   bool may_return(const Host& host, int version) const;
   void purge_early(Host& host, Host& member);

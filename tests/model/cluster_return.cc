@@ -53,10 +53,10 @@ void Cluster::follow(Host& host, stability::MembershipHistory membership_history
   host.stability.set_membership_history(std::move(membership_history));
 }
 
-bool Cluster::publish(Host& host) {
+bool Cluster::publish(Host& host, core::Hlc up_to) {
   bool has_changed = false;
   for (auto interval : host.membership_history().forgotten()) {
-    const auto stored = newest_stored(host, interval.id);
+    const auto stored = std::min(newest_stored(host, interval.id), up_to);
     if (interval.reason != RemovalReason::absent || stored <= interval.newest) continue;
     interval.newest = stored;
     auto history = host.membership_history();

@@ -90,7 +90,7 @@ void Cluster::on_heartbeat(Host& host, const Message& heartbeat) {
     for (std::size_t i = 0; i < ids.size(); ++i) frontier.push_back(cut_of(heartbeat.frontier[i]));
   }
   stability.on_equal({heartbeat.from}, cut_of(heartbeat.cut), frontier);
-  if (stability.must_publish()) publish(host);
+  if (stability.must_publish()) publish(host, core::end_of(stability.acknowledgement()));
 }
 
 // ---- sessions ----------------------------------------------------------------------------------

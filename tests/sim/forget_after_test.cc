@@ -98,6 +98,35 @@ TEST_CASE("forget_after: only the majority forgets, although the minority has gr
   scene.check_reunion();
 }
 
+// The host repairs with each member, and the first one takes a while to pass the write on.
+TEST_CASE("forget_after: no member makes a host set aside a write that another has just merged") {
+  constexpr std::size_t shop = 4;
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    Fleet fleet{{.hosts = 5, .seed = seed, .forget_after = limit}};
+    fleet.found(5);
+    fleet.run_for(10s);
+    fleet.write(0, 0);
+    fleet.run_for(10s);
+    fleet.split(shop);
+    fleet.run_for(30s);
+    fleet.write(shop, 1);
+    fleet.run_for(2s);
+    fleet.kill(shop);
+    fleet.split(0);
+    fleet.erase(0, 0);
+    const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
+    fleet.run_for(10s);
+    REQUIRE(fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 10min));
+
+    fleet.start(shop);
+    REQUIRE(fleet.run_until(
+        [&] { return fleet.is_equal() && fleet.host(shop).status()->is_current; }, 2min));
+    CHECK(fleet.host(shop).status()->rescued_records == 0);
+    for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+  }
+}
+
 TEST_CASE("forget_after: a cluster scales from 3 to 8 to 2 to 5") {
   Scene scene{{.hosts = 8}, 5};
   auto& fleet = scene.fleet;

@@ -719,7 +719,14 @@ void Joining::publish_stored_writes() {
   std::vector<stability::MembershipInterval> raised;
   for (const auto& interval : known.intervals()) {
     if (interval.newest == core::Hlc{}) continue;
-    if (const auto ours = with_stored_writes(interval); ours != interval) raised.push_back(ours);
+    auto ours = with_stored_writes(interval);
+    // A later write may have just returned. A member that has yet to get it would make its host set
+    // it aside. No delete of it can be purged before this node acknowledges more.
+    if (stability.must_publish()) {
+      const auto acknowledged = core::end_of(stability.acknowledgement());
+      ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
+    }
+    if (ours != interval) raised.push_back(ours);
   }
   if (raised.empty()) return;
   auto history = known;
