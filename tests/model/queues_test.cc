@@ -183,6 +183,34 @@ TEST_CASE(
   core::left_out = core::Guard::none;
 }
 
+TEST_CASE("the wait for a host that was removed as absent lasts until its return is complete") {
+  constexpr core::NodeId us{1}, absent{2}, new_id{3};
+  constexpr core::Hlc returned{100};
+  stability::MembershipHistory members;
+  members.add({.id = us});
+  members.add(
+      {.id = absent, .until = {5}, .reason = stability::RemovalReason::absent, .newest = {5}});
+  members.add({.id = new_id, .since = returned});
+  stability::Stability stability{us, {}, returned};
+  stability.set_membership_history(members);
+  const replica::HeardWrites heard{us, stability, {}};
+  replica::Clock clock{replica::Persisted{}};
+  replica::WriterWaits waits{us, stability, heard, clock};
+  const auto due_at = [&](core::Duration time) {
+    clock.set_now({core::Instant{time}, {}});
+    return waits.on_time().keys.size();
+  };
+  due_at(0s);
+  waits.set("sales", {{{7}, absent}});
+  REQUIRE(stability.has_caught_up());
+  CHECK(due_at(10min) == 0);
+  SUBCASE("the older entries have had their chance") {
+    stability.declare_complete({returned.value + 1});
+    CHECK(due_at(11min) == 1);
+  }
+  SUBCASE("the host has gone again") { CHECK(due_at(1h) == 1); }
+}
+
 TEST_CASE("waiting streams that did not fit are searched for as soon as most waits have ended") {
   constexpr core::NodeId us{1}, writer{2};
   constexpr int streams = 8'000;
