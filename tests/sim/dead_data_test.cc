@@ -1,13 +1,24 @@
-// Shops that close for months, and sessions that fill small disks. These are ordinary runs, so no
-// operator helps, and every check applies.
+// Shops that close for months, and sessions that fill small disks. The plans are ordinary runs, so
+// no operator helps, and every check applies. The scenes after them measure what expired data
+// costs.
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <format>
 #include <utility>
 #include <vector>
 
+#include "core/key.h"
+#include "core/prng.h"
+#include "replica/limits.h"
+#include "replica/write/collection.h"
+#include "sim/fleet.h"
 #include "sim/world.h"
+#include "types/stub.h"
 
 namespace starling::sim::dead_data_test {
 namespace {
@@ -135,6 +146,180 @@ TEST_CASE("a host that has handed over before a long closure is offered nothing 
   CHECK(outcome.stats.set_aside > 0);  // The members have deleted some of its records.
   CHECK(outcome.stats.listed_as_unsent == 0);
   CHECK(outcome.tally.of(Exemption::outlives_purged_delete) == 0);
+}
+
+// ---- what expired data costs --------------------------------------------------------------------
+
+struct OfficeAndShop {
+  static constexpr std::size_t office = 0;
+  static constexpr std::size_t shop = 1;
+  static constexpr std::size_t value_bytes = 1'000;
+
+  explicit OfficeAndShop(std::uint64_t misses_per_1000 = 0)
+      : fleet{{.hosts = 2, .misses_per_1000 = misses_per_1000, .keep_deletes = 24h}} {
+    fleet.found(2);
+    fleet.run_for(1min);
+  }
+  node::Status status(std::size_t host) {
+    return *fleet.host(host).status(node::Node::Members::none);
+  }
+  static core::Bytes session(std::size_t number) {
+    return core::encode_key(std::format("session:{:08}", number * 7'919 % 100'003));
+  }
+  // It cannot be compressed.
+  core::Bytes random_value() {
+    core::Bytes value(value_bytes, '\0');
+    for (auto& byte : value) byte = static_cast<char>(prng.below(256));
+    return value;
+  }
+  void put_string(std::size_t number) {
+    fleet.call(office, session(number), [=, value = random_value()](node::RecordAccess& records) {
+      records.put(session(number), value, records.now_ms() + 30'000);
+    });
+    fleet.run_for(5ms);
+  }
+  void put_field(std::size_t number, std::size_t field) {
+    fleet.call(office, session(number), [=, value = random_value()](node::RecordAccess& records) {
+      records.collection(session(number))
+          .put(types::Type::hash, {.name = std::format("{}", field), .value = value});
+    });
+    fleet.run_for(5ms);
+  }
+  void expire_in_a_minute(std::size_t number) {
+    fleet.call(office, session(number), [=](node::RecordAccess& records) {
+      records.amend(session(number), records.now_ms() + 60'000);
+    });
+    fleet.run_for(5ms);
+  }
+  // Starts the shop once all values may be dropped. Returns the bytes that it needs to catch up.
+  std::uint64_t download_on_return() {
+    fleet.run_for(62min);
+    fleet.kill(office);  // Now only a repair can bring the writes.
+    fleet.start(office);
+    fleet.run_for(10s);
+    const auto before = fleet.traffic[shop].bytes_received;
+    fleet.start(shop);
+    REQUIRE(fleet.run_until([this] { return fleet.is_equal(); }, 2min));
+    return fleet.traffic[shop].bytes_received - before;
+  }
+
+  Fleet fleet;
+  core::Prng prng{1};
+};
+
+// The office is within its budget, so it still stores the values.
+TEST_CASE_FIXTURE(OfficeAndShop, "a returning host downloads no expired values") {
+  constexpr std::size_t values = 1'000;
+  SUBCASE("strings that were renewed") {
+    fleet.kill(shop);
+    for (std::size_t number = 0; number < values; ++number) {
+      put_string(number);
+      expire_in_a_minute(number);
+    }
+  }
+  SUBCASE("small hashes") {
+    fleet.kill(shop);
+    for (std::size_t number = 0; number < values; ++number) {
+      put_field(number, 0);
+      expire_in_a_minute(number);
+    }
+  }
+  SUBCASE("a hash that takes many batches") {
+    fleet.kill(shop);
+    for (std::size_t field = 0; field < values; ++field) put_field(0, field);
+    expire_in_a_minute(0);
+  }
+  SUBCASE("fields of hashes whose TTLs it has already") {
+    for (std::size_t number = 0; number < values; ++number) {
+      put_field(number, 0);
+      expire_in_a_minute(number);
+    }
+    fleet.run_for(5s);
+    fleet.kill(shop);
+    for (std::size_t number = 0; number < values; ++number) put_field(number, 1);
+  }
+  CHECK(download_on_return() < values * value_bytes / 4);
+  CHECK(status(office).dead_bytes > values * value_bytes);
+  CHECK(status(shop).keys[0] == 0);
+}
+
+TEST_CASE_FIXTURE(OfficeAndShop, "a returning host downloads a large hash whose TTL is running") {
+  constexpr std::size_t fields = 1'000;
+  fleet.kill(shop);
+  put_field(0, 0);
+  expire_in_a_minute(0);
+  for (std::size_t field = 0; field < fields; ++field) put_field(1, field);
+  fleet.call(office, session(1), [](node::RecordAccess& records) {
+    records.amend(session(1), records.now_ms() + 2 * 3'600'000);
+  });
+  CHECK(download_on_return() > fields * value_bytes);
+  CHECK(status(shop).keys[0] == 1);
+}
+
+TEST_CASE_FIXTURE(OfficeAndShop, "a shop catches up on expired sessions that exceed its disk") {
+  fleet.host(shop).set_room(500'000);
+  fleet.kill(shop);
+  for (std::size_t number = 0; number < 1'000; ++number) {
+    put_string(number);
+    expire_in_a_minute(number);
+  }
+  fleet.write(office, 0);
+  const auto id = fleet.host(shop).id();
+  download_on_return();
+  CHECK(status(shop).keys[0] == 1);
+  CHECK_FALSE(status(shop).is_disk_tight);
+  CHECK(fleet.host(shop).id() == id);
+}
+
+// Each read waits for the disk, as in a store that is much larger than memory.
+struct LargeStores : OfficeAndShop {
+  LargeStores() : OfficeAndShop{1000} {}
+};
+
+TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue for their stubs") {
+  constexpr std::size_t overdue = 4'000;
+  constexpr auto step_ms = replica::limits::element_stub_step_ms;
+  constexpr std::size_t large = 60;
+  constexpr std::size_t clients = 50;
+  auto writer = shop;
+  SUBCASE("those of clients") {}
+  SUBCASE("those of a peer") { writer = office; }
+  std::size_t written = 0;
+  const auto write_hash = [&](std::size_t host, std::size_t bytes, std::uint64_t ttl_ms) {
+    const auto key = session(written++);
+    fleet.call(host, key, [=](node::RecordAccess& records) {
+      records.collection(key).put(types::Type::hash, {"data", core::Bytes(bytes, 'v')});
+      records.amend(key, records.now_ms() + ttl_ms);
+    });
+  };
+  for (; written < overdue; fleet.run_for(1ms)) write_hash(office, value_bytes, 60'000);
+  const auto expired_ms = fleet.host(shop).node_time().ms() + 60'000;
+  fleet.run_for(30min);
+  // These exceed the budget, and are too recent to lose their values.
+  for (; written < overdue + large; fleet.run_for(1s)) write_hash(office, 500'000, 60'000);
+  fleet.kill(shop);  // This empties its caches.
+  fleet.start(shop);
+  fleet.run_for(5min);
+  const auto before = status(shop);
+  const auto stubs = [&] {
+    return (before.dead_bytes - std::min(before.dead_bytes, status(shop).dead_bytes)) / value_bytes;
+  };
+  const auto due_ms = (expired_ms + types::element_stub_delay_ms) / step_ms * step_ms + step_ms;
+  fleet.run_for(std::chrono::milliseconds{due_ms - fleet.host(shop).node_time().ms()} - 1s);
+  fleet.host(shop).slow_down(true);
+  for (int poll = 0; poll < 3'000 && status(shop).pending_sweeps == 0; ++poll) fleet.run_for(1ms);
+  REQUIRE(status(shop).pending_sweeps > 0);
+
+  // The clients write as fast as they can. They wait for the disk less often than sweeps do.
+  for (const auto deadline = fleet.now() + 1min; stubs() < overdue / 4;) {
+    REQUIRE(fleet.now() < deadline);
+    const auto goal = std::min<std::size_t>(status(writer).metadata_entries + clients, 3 * overdue);
+    while (written < goal) write_hash(writer, 10, 3'600'000);
+    fleet.run_for(5ms);
+  }
+  CHECK(status(shop).metadata_entries - before.metadata_entries < stubs());
+  fleet.host(shop).slow_down(false);
+  CHECK(fleet.run_until([&] { return status(shop).keys[0] == written - overdue - large; }, 1min));
 }
 
 }

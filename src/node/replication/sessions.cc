@@ -26,6 +26,50 @@ types::StubFilter stub_filter_for(const replica::Storage& storage, const replica
   return {clock.is_trusted() ? clock.hlc().ms() : 0, storage.are_all_upgraded};
 }
 
+// Returns the keys of the TTL records that could turn more of these elements into stubs, but are
+// not among them. A large collection fills several batches, and the peer may have its TTL already.
+template <typename Keyed>
+std::vector<core::Bytes> missing_ttl_keys(const std::vector<Keyed>& records, std::uint64_t now_ms) {
+  std::set<core::Bytes> missing;
+  for (const auto& one : records) {
+    // An element is older than the end of its generation.
+    if (one.record.head.stamp.hlc.ms() + types::element_stub_delay_ms > now_ms) continue;
+    if (one.record.value.size() < types::stubbed_value_bytes_min) continue;
+    auto keys = types::ttl_keys_of(one.key, one.record);
+    if (!keys.empty()) missing.insert(std::move(keys.front()));
+  }
+  for (const auto& one : records) missing.erase(one.key);
+  return {missing.begin(), missing.end()};
+}
+
+// Drops the expired values from records that are about to be sent, and passes them to `done`. That
+// happens immediately, unless TTL records must be read first.
+template <typename Keyed, typename Done>
+void drop_expired_values(replica::Storage& storage, const replica::Clock& clock,
+                         std::vector<Keyed> records, Done done) {
+  auto stubs = stub_filter_for(storage, clock);
+  for (auto& one : records) stubs.apply(one.key, one.record);
+  if (!storage.are_all_upgraded || storage.records.dead().expired()[core::elements] == 0)
+    return done(std::move(records));
+  auto keys = missing_ttl_keys(records, clock.hlc().ms());
+  if (keys.empty()) return done(std::move(records));
+  storage.read(std::move(keys), [&storage, &clock, records = std::move(records),
+                                 done = std::move(done)](auto ttls) mutable {
+    for (auto& one : records) {
+      const auto ttl_keys = types::ttl_keys_of(one.key, one.record);
+      if (ttl_keys.empty()) continue;
+      const auto ttl = std::ranges::lower_bound(ttls, ttl_keys.front(), {},
+                                                [](auto& read) -> auto& { return read.first; });
+      if (ttl == ttls.end() || ttl->first != ttl_keys.front()) continue;
+      if (ttl->second.presence != ports::Presence::found) continue;
+      auto filter = stub_filter_for(storage, clock);
+      filter.apply(ttl->first, ttl->second.record);
+      filter.apply(one.key, one.record);
+    }
+    done(std::move(records));
+  });
+}
+
 // Nodes that join together mostly become current within this time.
 constexpr std::chrono::seconds ask_if_current_delay{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
@@ -405,42 +449,53 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
 }
 
 void Sessions::read(reconcile::List&& list) {
-  storage_.list(
-      list.range, list.options,
-      [this, want = list.options.want, done = std::move(list.done)](ports::Listing listing) {
-        replica_.writer.unsent().end_read();
-        for (const auto& one : listing.records) note_read(one.record);
-        auto stubs = stub_filter_for(storage_, clock_);
-        for (auto& one : listing.records) stubs.apply(one.key, one.record);
-        const auto may_send = [this](const auto& one) {
-          return replica_.writer.may_send(one.record);
-        };
-        if (want == ports::Want::heads || std::ranges::all_of(listing.records, may_send))
-          return answer(done, std::move(listing));
-        storage_.outbox.after_next_sync([this, done, listing = std::move(listing)]() mutable {
-          answer(done, std::move(listing));
-        });
+  auto on_listed = [this, want = list.options.want,
+                    done = std::move(list.done)](ports::Listing listing) {
+    replica_.writer.unsent().end_read();
+    for (const auto& one : listing.records) note_read(one.record);
+    if (want == ports::Want::heads) return answer(done, std::move(listing));
+    auto listed = std::move(listing.records);
+    auto send = [this, done, listing = std::move(listing)](auto records) mutable {
+      listing.records = std::move(records);
+      const auto may_send = [this](const auto& one) {
+        return replica_.writer.may_send(one.record);
+      };
+      if (std::ranges::all_of(listing.records, may_send)) return answer(done, std::move(listing));
+      storage_.outbox.after_next_sync([this, done, listing = std::move(listing)]() mutable {
+        answer(done, std::move(listing));
       });
+    };
+    drop_expired_values(storage_, clock_, std::move(listed), std::move(send));
+  };
+  storage_.list(list.range, list.options, std::move(on_listed));
 }
 
 void Sessions::read(reconcile::Fetch&& fetch) {
   storage_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
     replica_.writer.unsent().end_read();
     for (const auto& [key, stored] : results) note_read(stored.record);
-    reconcile::Fetch::Records found;
+    std::vector<ports::KeyedRecord> fetched;
+    reconcile::Fetch::Records found;  // Filled from `fetched` below.
     found.reserve(results.size());
-    bool needs_sync = false;
-    auto stubs = stub_filter_for(storage_, clock_);
     for (auto& [key, stored] : results) {
       const bool is_found = stored.presence == ports::Presence::found;
       if (is_found && stored.bytes_left_out > 0) break;
-      needs_sync |= is_found && !replica_.writer.may_send(stored.record);
-      if (is_found) stubs.apply(key, stored.record);
-      found.push_back(is_found ? std::optional{std::move(stored.record)} : std::nullopt);
+      if (is_found) fetched.push_back({std::move(key), std::move(stored.record)});
+      found.push_back(is_found ? std::optional{core::Record{}} : std::nullopt);
     }
-    if (!needs_sync) return answer(done, std::move(found));
-    storage_.outbox.after_next_sync(
-        [this, done, found = std::move(found)]() mutable { answer(done, std::move(found)); });
+    auto send = [this, done, found = std::move(found)](auto records) mutable {
+      bool needs_sync = false;
+      auto next = records.begin();
+      for (auto& record : found) {
+        if (!record) continue;
+        record = std::move(next++->record);
+        needs_sync |= !replica_.writer.may_send(*record);
+      }
+      if (!needs_sync) return answer(done, std::move(found));
+      storage_.outbox.after_next_sync(
+          [this, done, found = std::move(found)]() mutable { answer(done, std::move(found)); });
+    };
+    drop_expired_values(storage_, clock_, std::move(fetched), std::move(send));
   });
 }
 
