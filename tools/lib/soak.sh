@@ -37,6 +37,7 @@ sizes      daemons    10  end-to-end tests that the gate runs at a smaller size,
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
+previous   daemons    10  builds the previous release, and upgrades from it with expired data and a member that is off
 founding   daemons     3  ten clusters of eight nodes form from a token, with crashes and partitions
 memory     daemons    40  peak memory use of every command, with 1 and with 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
@@ -103,6 +104,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
     founding) echo "tools/dev test e2e founding --runs $(times_over "$2" 3.3) --seed $seed" ;;
     upgrade) echo "tools/dev test e2e upgrade --under-load" ;;
+    previous) echo "tools/dev test upgrade" ;;
     memory)
       for clients in 1 100; do
         seq 20 | sed "s|.*|tools/dev test e2e memory_by_command --all --clients $clients --shard & 20|"

@@ -6,9 +6,9 @@ verb_test() {
   kind=$1
   shift
   case $kind in
-    quick | unit | e2e | suite | clients | manifests | valkey) "test_$kind" "$@" ;;
+    quick | unit | e2e | suite | upgrade | clients | manifests | valkey) "test_$kind" "$@" ;;
     *) give_up "unknown test '$kind'; run tools/dev test, or add one of:" \
-      "  all, quick, unit, e2e, suite, clients, manifests, valkey, kubernetes, release" ;;
+      "  all, quick, unit, e2e, suite, upgrade, clients, manifests, valkey, kubernetes, release" ;;
   esac
 }
 
@@ -182,6 +182,20 @@ test_suite() {
   shift
   build_stage "building" "$chosen" "$program"
   watched "$bin/$program" "$@"
+}
+
+previous_release=155d8f06 # 0.4.0
+
+test_upgrade() {
+  build_stage "building daemon and client" "$chosen" starlingd starling || return
+  other_bin=${STARLING_PREVIOUS_BIN:-}
+  if [ -z "$other_bin" ]; then
+    git cat-file -e "$previous_release^{commit}" ||
+      give_up "this checkout lacks commit $previous_release, the previous release; run: git fetch --unshallow"
+    other_bin=$top/build/against/$previous_release/build/release/bin
+    slowly "building the previous release" "$top/build/log/previous-release.log" build_commit "$previous_release" || return
+  fi
+  watched isolated python3 tests/e2e/previous_release.py "$other_bin" "$@"
 }
 
 test_clients() {

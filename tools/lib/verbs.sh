@@ -21,6 +21,8 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   test e2e NAME [OPTION...] run one end-to-end test, such as: test e2e kill --kills 100
   test suite NAME [OPTION...]
                             run one suite (contract, golden, model, mutants, property, sim) with doctest options
+  test upgrade [ENDING]     build the previous release, and upgrade a cluster from it while a member is off
+                            (upgraded, forgotten); STARLING_PREVIOUS_BIN selects its published programs instead
   test manifests            check deploy/kubernetes against the Kubernetes schemas from PyPI
   test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
   test valkey [UNIT...]     run Valkey's tests, such as pubsub, against a node
@@ -43,7 +45,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   bench                     run the published benchmarks and update benchmarks.md and the README
   bench NAME...             run the benchmarks with these names or prefixes, or "all"
   bench against COMMIT      compare throughput and instructions per command with another commit;
-                            exits with 1 if this build is slower
+                            exits with 1 if this build is slower (--peers, --sessions)
   tidy                      check the source rules and list the longest functions and files
   tidy --deep [DIR...]      run clang-tidy's bugprone checks on all or some directories in src/
   format                    format all sources
@@ -256,21 +258,33 @@ is_wanted() { # is_wanted NAME WANTED...: "all" matches every name.
   return 1
 }
 
+# build_commit COMMIT [CMAKE_OPTION...]: builds the daemon and the client of another commit, and sets $other_bin.
+build_commit() {
+  other=$top/build/against/$1
+  other_bin=$other/build/release/bin
+  [ -d "$other" ] || git worktree add --force --detach "$other" "$1" > /dev/null || return
+  shift
+  (cd "$other" && cmake --preset release --no-warn-unused-cli "$@" > /dev/null &&
+    cmake --build --preset release --target starlingd starling)
+}
+
 bench_against() {
   cd "$top" || exit
   commit=$(git rev-parse --verify --quiet --short "${1:-}^{commit}") ||
     give_up "there is no commit '${1:-}'; run: tools/dev bench against COMMIT"
   shift
-  other=$top/build/against/$commit
-  [ -d "$other" ] || git worktree add --force --detach "$other" "$commit" > /dev/null || exit
   step_release_rocksdb
-  verb_build starlingd
+  verb_build starlingd starling
   # Commits before 0.4 ignore STARLING_ROCKSDB, and look here.
   [ "$STARLING_INSIDE" = native ] || install -D -p "$rocksdb" /opt/rocksdb/librocksdb.a
-  (cd "$other" && cmake --preset release --no-warn-unused-cli -DSTARLING_ROCKSDB="$rocksdb" > /dev/null &&
-    cmake --build --preset release --target starlingd) || exit
+  build_commit "$commit" -DSTARLING_ROCKSDB="$rocksdb" || exit
+  if [ "${1:-}" = --sessions ]; then
+    shift
+    isolated python3 tools/bench/sessions.py "$other_bin" "$@"
+    return
+  fi
   need_packages valgrind
-  isolated python3 tools/bench/against.py "$other/build/release/bin" "$@"
+  isolated python3 tools/bench/against.py "$other_bin" "$@"
 }
 
 verb_bench() {
@@ -298,7 +312,8 @@ verb_bench() {
   for program in build/release/bin/starling_bench_* tools/bench/*.py; do
     name=$(basename "$program" .py)
     name=${name#starling_bench_}
-    [ "$name" != against ] && [ -e "$program" ] && is_wanted "$name" "$@" || continue
+    case $name in against | sessions) continue ;; esac # These need another build.
+    [ -e "$program" ] && is_wanted "$name" "$@" || continue
     ran=yes
     say "bench $name"
     [ "$name" != write_path ] || need_packages valgrind

@@ -1,0 +1,287 @@
+"""Upgrades a cluster from the real release 0.4.0, host by host, while it has expired data and one member is off.
+
+    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten]
+
+Nothing may be lost. What release 0.4 can live with starts immediately. The rest starts once the member that was off has been
+upgraded or forgotten, and `doctor` names it until then. The test skips time, and needs the right to mount.
+"""
+import contextlib
+import functools
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, check_tree, contains, equal  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from contents import contents  # noqa: E402
+from fast_time import FastTime  # noqa: E402
+from namespaces import Namespaces  # noqa: E402
+from node import are_in_sync  # noqa: E402
+from resp import ReplyError  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
+
+MIB, HOUR, DAY = 1 << 20, 3600, 86_400
+BUDGET = MIB // 4
+SESSIONS, SESSION_BYTES = 200, 10_000
+VALUES = SESSIONS * SESSION_BYTES  # Of the strings, and again of the hashes.
+END = 7_258_118_400  # The year 2200.
+WAITING = "the upgrade to release 0.5 is waiting for "
+checks = Checks()
+
+
+class Story:
+    def __init__(self, site, fast, old_programs):
+        self.site, self.fast = site, fast
+        self.office, self.shop, self.closed = site.add("office", 11), site.add("shop", 12), site.add("closed", 13)
+        self.small = site.add("small", 14, disk_mib=512)
+        for node in site.nodes:
+            node.bin_folder = old_programs
+        self.expected = {}  # As contents() returns it.
+
+    # ---- chapters -----------------------------------------------------------------------------
+    def run_old_release(self):
+        for node in self.site.nodes:
+            node.start()
+        for node in self.site.nodes:
+            node.wait_healthy()
+        self.site.unite()
+        equal({node.status()["version"] for node in self.site.nodes}, {"0.4.0"})
+        self.write(self.office, [("HSET", "tariff", "milk", 1, "tea", 2), ("EXPIREAT", "tariff", END), ("RPUSH", "log", "a", "b"),
+                                 ("SADD", "staff", "ann", "bob"), ("INCRBY", "sales", 5), ("SET", "voucher", "valid")])
+        self.wait_for_sync()
+        self.closed.set_address(None)
+        self.write(self.closed, [("SET", "offline sale", "made"), ("INCRBY", "sales", 2)])
+        self.closed.stop()
+        self.closed.set_address(self.closed.address, self.closed.gateway)
+        self.write(self.office, [("DEL", "voucher"), ("HDEL", "tariff", "tea"), ("SREM", "staff", "bob")])
+        self.expected = {b"tariff": ({b"milk": (b"1", -1)}, END * 1000), b"log": ([b"a", b"b"], -1), b"staff": ({b"ann"}, -1),
+                         b"sales": (b"5", -1)}
+        self.write_strings("early")
+        self.write(self.office, [command for number in range(SESSIONS) for command in (
+            ("HSET", f"cart:{number}", "items", os.urandom(SESSION_BYTES)), ("EXPIRE", f"cart:{number}", HOUR))])
+        self.wait_for_sync()
+        self.skip(3 * HOUR)
+        self.wait_for_values(self.running(), 2)
+
+    def upgrade_first_host(self):
+        self.upgrade(self.office)
+        self.wait_for_values([self.office], 1)
+        self.wait_for_values([self.shop, self.small], 2)
+        self.wait_for_awaited({"shop", "small", "closed"})
+
+    def send_stubs_to_old_release(self):
+        self.shop.stop()
+        self.write_strings("late")
+        self.wait_for_sync()
+        self.small.stop()  # It would send the values.
+        self.skip(3 * HOUR)
+        self.restart(self.office)  # Now only a repair can bring the writes.
+        self.start(self.shop)
+        self.wait_for_sync()
+        self.wait_for_values([self.shop], 2)
+        self.start(self.small)
+
+    def upgrade_other_hosts(self):
+        for node in (self.shop, self.small):
+            self.upgrade(node)
+        self.wait_for_values(self.running(), 1)
+        self.wait_for_awaited({"closed"})
+
+    def fetch_backlog_on_low_disk(self):
+        filler = self.small.data_dir.with_name("filler")
+        self.small.stop()
+        self.small.run("fallocate", "-l", shutil.disk_usage(filler.parent).free - 60 * MIB, filler)
+        self.set(self.office, {f"article:{number}": "new" for number in range(1000)})
+        self.wait_for_sync()
+        for node in (self.office, self.shop):
+            self.restart(node)
+        self.start(self.small)
+        self.wait_for_sync()
+        assert self.small.status()["disk_low"]
+        filler.unlink()
+
+    def renew_number(self):
+        before = self.office.status()["elements"]
+        for number in range(100):
+            self.write(self.office, [("SET", "last seen", number), ("EXPIREAT", "last seen", END)])
+        self.expected[b"last seen"] = (b"99", END * 1000)
+        self.wait_for_sync()
+        gained = self.shop.status()["elements"] - before
+        assert gained < 10, f"{gained} more TTL records"
+
+    def outlast_a_week(self):
+        self.pile_up_heads()
+        self.skip(8 * DAY)
+        self.fast.sleep(self.site, 120)
+        equal([node.status()["roster_members"] for node in self.running()], [4, 4, 4])
+        self.wait_for_values(self.running(), 1, heads=4 * BUDGET)
+        self.wait_for_awaited({"closed"})
+
+    def end_upgrade(self, ending):
+        if ending == "upgraded":
+            self.closed.bin_folder = None
+            self.start(self.closed)
+            self.expect_offline_writes()
+        else:
+            self.wait(lambda: self.office.cli("cluster", "forget", "closed", "--yes").returncode == 0, "the forget")
+        self.wait_for_awaited(set())
+        self.wait_for_values(self.running(), 0, heads=4 * BUDGET)
+        self.wait_for_sync()
+
+    def rejoin_forgotten_host(self):
+        self.start(self.closed)
+        refusal = self.closed.cli("join", "--keep-data", "--yes", self.office.invitation())
+        contains(refusal.stderr, "requires release 0.5")
+        self.closed.stop()
+        self.closed.bin_folder = None
+        self.start(self.closed)
+        self.closed.cli("join", "--keep-data", "--yes", self.office.invitation(), check=True)
+        self.wait(lambda: self.closed.status()["current"], "the end of the join")
+        self.closed.cli("conflicts", "rescue", "apply", "--all", "--yes", check=True)
+        self.expect_offline_writes()
+        self.wait_for_sync()
+
+    def remove_absent_host(self):
+        self.wait(lambda: all(one["counts_for_majority"] for one in self.office.others() if one["linked"]), "voters")
+        old_id = self.shop.status()["id"]
+        self.shop.set_address(None)
+        self.set(self.shop, {"unsent sale": "made"})
+        self.shop.stop()
+        self.shop.set_address(self.shop.address, self.shop.gateway)
+        self.write(self.office, [("DEL", "log")])
+        del self.expected[b"log"]
+        self.fast.sleep(self.site, 60)
+        self.pile_up_heads()
+        self.skip(8 * DAY)
+        self.wait(lambda: self.office.status().get("absent") == [{"id": old_id, "name": "shop"}], "the removal of the shop")
+        self.wait(lambda: all(node.status()["dead_bytes"] <= BUDGET for node in self.running()), "a purge")
+        self.start(self.shop)
+        self.wait(lambda: self.shop.status()["id"] != old_id and self.shop.status()["current"], "the return of the shop")
+        self.wait_for_sync()
+        for node in self.running():
+            equal(node.status()["rescued_records"], 0, node.cli("conflicts", "rescue", "list").stdout)
+            check_tree(node)
+
+    # ---- actions ------------------------------------------------------------------------------
+    def write(self, node, commands):
+        with node.connect(60) as client:
+            equal([reply for reply in client.pipeline(commands) if isinstance(reply, ReplyError)], [], f"refusals of {node.name}")
+
+    def set(self, node, strings):
+        self.write(node, [("SET", *string) for string in strings.items()])
+        self.expected |= {key.encode(): (value.encode(), -1) for key, value in strings.items()}
+
+    def write_strings(self, prefix):
+        """Sessions that are renewed once. Release 0.4 sends these whole."""
+        self.write(self.office, [command for number in range(SESSIONS) for command in (
+            ("SET", f"{prefix}:{number}", os.urandom(SESSION_BYTES), "EX", HOUR // 2), ("EXPIRE", f"{prefix}:{number}", HOUR))])
+
+    def pile_up_heads(self):
+        """Tombstones of three times the budget. Only a purge frees their space."""
+        keys = [os.urandom(2000) for _ in range(3 * BUDGET // 2000)]
+        self.write(self.office, [command for key in keys for command in (("SET", key, 1), ("DEL", key))])
+        self.fast.sleep(self.site, 10)
+
+    def expect_offline_writes(self):
+        self.expected |= {b"offline sale": (b"made", -1), b"sales": (b"7", -1)}
+
+    def start(self, node):
+        node.start().wait_running()
+
+    def restart(self, node):
+        node.stop()
+        self.start(node)
+
+    def upgrade(self, node):
+        """Every host writes while this one is down, and again when it is back."""
+        node.stop()
+        for other in self.running():
+            self.set(other, {f"{other.name} without {node.name}": "v"})
+        node.bin_folder = None
+        self.start(node)
+        for other in self.running():
+            self.set(other, {f"{other.name} with {node.name}": "v"})
+        self.wait_for_sync()
+
+    def skip(self, seconds):
+        self.fast.timeline.skip(seconds)
+        self.fast.sleep(self.site, 5)
+
+    # ---- waiting ------------------------------------------------------------------------------
+    def running(self):
+        return [node for node in self.site.nodes if node.is_running()]
+
+    def wait(self, condition, what):
+        """Waits for up to 15 minutes of the nodes' time. A node closes its connections when it changes its id."""
+        until = self.fast.now() + 15 * 60
+        while self.fast.now() < until:
+            with contextlib.suppress(OSError, ReplyError):
+                self.fast.sleep(self.site, 2)
+                if condition():
+                    return
+            time.sleep(0.05)
+        raise AssertionError(f"not in time: {what() if callable(what) else what}")
+
+    def wait_for_sync(self):
+        """Also checks that the hosts have exactly the expected keys, apart from sessions."""
+        newest_write = max(node.time_ms() for node in self.running()) // 1000 + 1
+        self.wait(lambda: are_in_sync([node.status() for node in self.running()], newest_write), "equal roots")
+        for node in self.running() if self.expected else ():
+            found = {key: held for key, held in contents(node.socket_path).items() if not 0 < held[1] < END * 1000}
+            wrong = [key for key in found.keys() | self.expected.keys() if found.get(key) != self.expected.get(key)]
+            equal({key: found.get(key) for key in wrong}, {}, f"wrong keys on {node.name}")
+
+    def wait_for_values(self, nodes, sets, heads=BUDGET):
+        """Waits until these nodes store the values of so many sets of expired sessions. They may keep more within the budget."""
+        def dead():
+            return [node.status()["dead_bytes"] for node in nodes]
+
+        self.wait(lambda: all(0 <= one - sets * VALUES < BUDGET + heads for one in dead()),
+                  lambda: f"{sets} sets of values, but the dead bytes are {dead()}")
+
+    def wait_for_awaited(self, names):
+        """Waits until `doctor` names exactly these hosts on every upgraded one."""
+        def named(node):
+            sentence = node.cli("doctor").stdout.partition(WAITING)[2].partition(";")[0]
+            return {one.name for one in self.site.nodes if one.name in sentence}
+
+        for node in self.running():
+            if not node.bin_folder:
+                self.wait(lambda: named(node) == names, lambda: f"doctor on {node.name} names {named(node)}, not {names}")
+
+
+def play(old_programs, ending):
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        fast = FastTime(pathlib.Path(folder))
+        with Cluster(pathlib.Path(folder, "cluster"), 0, {"keep_deletes_bytes": f"{BUDGET >> 10}KiB"}, wrapper=fast.wrapper,
+                     backend=Namespaces()) as site:
+            story = Story(site, fast, old_programs)
+            checks.nodes = site.nodes
+            chapters = {
+                "release 0.4 keeps expired values while a member is off": story.run_old_release,
+                "the first upgraded host drops expired strings": story.upgrade_first_host,
+                "release 0.4 accepts their stubs": story.send_stubs_to_old_release,
+                "the other hosts follow, and doctor names the member that is off": story.upgrade_other_hosts,
+                "a host that is low on space fetches a backlog that fits": story.fetch_backlog_on_low_disk,
+                "a number that is set and given a TTL gains no records": story.renew_number,
+                "a week later, hashes still have their values, and nobody is removed": story.outlast_a_week,
+                f"hashes lose their values once that member is {ending}": functools.partial(story.end_upgrade, ending)}
+            if ending == "forgotten":
+                chapters["it rejoins with its offline writes, but only after its upgrade"] = story.rejoin_forgotten_host
+            chapters["the next absent host is removed, and returns with its unsent write"] = story.remove_absent_host
+            for sentence, chapter in chapters.items():
+                with checks.case(f"{ending}: {sentence}"):
+                    chapter()
+                if checks.failed:  # Each chapter depends on the earlier ones.
+                    return
+
+
+ENDINGS = ("upgraded", "forgotten")
+if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(ENDINGS):
+    sys.exit(__doc__)
+side_by_side(checks, *(functools.partial(play, pathlib.Path(sys.argv[1]).resolve(), ending) for ending in sys.argv[2:] or ENDINGS))
+checks.end()
