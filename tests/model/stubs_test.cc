@@ -385,6 +385,29 @@ TEST_CASE_FIXTURE(Hosts,
   CHECK(has_stub(0));
 }
 
+TEST_CASE_FIXTURE(Hosts, "a low disk keeps values for a day, in case the date is ahead") {
+  const auto measure = [&](std::uint64_t free_bytes) {
+    storage(0).disk = replica::DiskWatch{{.full = 100'000'000, .tight = 200'000'000}};
+    storage(0).disk.on_measured({.free_bytes = free_bytes, .total_bytes = 1'000'000'000});
+  };
+  exceed_budget(0);
+  all[0].clock().set_needs_confirmation(true);
+  all[0].clock().confirm();
+  set(0, 'v', 36'000'000);
+  measure(150'000'000);
+  clocks[0].wall.ms += 24 * 3'600'000;
+  all[0].clock().set_disputed(false);
+  pass_all(1min);
+  CHECK_FALSE(has_stub(0));
+  SUBCASE("but no longer") {
+    clocks[0].wall.ms += 11 * 3'600'000;
+    all[0].clock().set_disputed(false);
+  }
+  SUBCASE("unless it is almost full") { measure(110'000'000); }
+  pass_all(1s);
+  CHECK(has_stub(0));
+}
+
 TEST_CASE_FIXTURE(Hosts,
                   "key metadata counts the stub of a field with its own TTL, not the value") {
   exceed_budget(0);

@@ -11,6 +11,12 @@
 #include "types/stub.h"
 
 namespace starling::replica {
+namespace {
+
+// Covers a hardware clock that holds local time, in any time zone.
+constexpr std::uint64_t usual_date_error_ms_max = 24 * 3'600'000;
+
+}
 
 void StubJob::Cursor::note_value(std::optional<core::Hlc> expired) {
   core::take_earlier(next, expired);
@@ -62,9 +68,14 @@ bool StubJob::must_wait() const {
 }
 
 // A host that hears no member may have booted with a date far ahead, and may hold the only copy of
-// its values. But a host that is offline for months must not fill its disk.
+// its values. But a host that is offline for months must not fill its disk, so the less space it
+// has, the more it relies on its date.
 std::uint64_t StubJob::present_ms() const {
-  return (storage_.disk.is_tight() ? clock_.hlc() : clock_.certain_time()).ms();
+  const auto certain_ms = clock_.certain_time().ms();
+  if (!storage_.disk.is_tight()) return certain_ms;
+  const auto now_ms = clock_.hlc().ms();
+  if (storage_.disk.is_almost_full()) return now_ms;
+  return std::max(certain_ms, now_ms - std::min(now_ms, usual_date_error_ms_max));
 }
 
 core::Hlc StubJob::string_bound() const {
