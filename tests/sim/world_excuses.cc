@@ -11,9 +11,9 @@ bool World::allows(Exemption exemption) const {
   if (plan_.is_within_window() && !applies_within_window(exemption)) return false;
   if (terms_of(exemption).is_allowed_in(plan_.profile)) return true;
   // A host that was removed as absent joins with its data, so the limits of a join apply to it.
-  constexpr Exemption limits_of_join[] = {Exemption::write_before_catching_up,
-                                          Exemption::gap_after_join, Exemption::extended_ttl,
-                                          Exemption::outside_under_rule};
+  constexpr Exemption limits_of_join[] = {
+      Exemption::write_before_catching_up, Exemption::gap_after_join, Exemption::extended_ttl,
+      Exemption::outside_under_rule, Exemption::deleted_meanwhile};
   return !returned_.empty() && std::ranges::contains(limits_of_join, exemption);
 }
 
