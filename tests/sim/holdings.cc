@@ -114,6 +114,11 @@ void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
       !is_dead(node.newest, node.horizon, change.key, version)) {
     return;
   }
+  // A withdrawal only ends the element that is stored already, which was checked when it came.
+  if (types::is_withdrawal(version.head) && change.before &&
+      change.before->stamp == version.head.stamp) {
+    return;
+  }
   const auto held = std::min(node.horizon, node.completeness);
   const bool is_deleted = is_dead(node.newest, {}, change.key, version);
   auto excuse =
