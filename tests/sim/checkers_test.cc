@@ -155,6 +155,22 @@ void store_in(ConflictBook& book, std::size_t host, const testing::Write& write)
   book.on_batch(host, batch, {});
 }
 
+TEST_CASE("a write needs no journal entry if the winner's host held it until an equal one won") {
+  const auto found = [](bool was_held) {
+    const auto loser = value_at(at(1), 1);
+    const auto equal = value_at(at(2, node_b), 1);
+    const auto winner = tombstone_at(at(3, core::NodeId{0x30000}));
+    ConflictBook book;
+    if (was_held) store_in(book, 0, {key, {}, loser});
+    store_in(book, 0, {key, was_held ? std::optional{loser.head} : std::nullopt, equal});
+    store_in(book, 0, {.key = key, .before = equal.head, .after = winner, .is_ours = true});
+    store_in(book, 1, {key, loser.head, winner});  // The equal write never reaches this host.
+    return broken(book.violations());
+  };
+  CHECK(found(true).empty());
+  CHECK(found(false) == Names{"no loser in silence"});
+}
+
 TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {
   const auto found = [](bool has_seen_delete) {
     const auto field = core::encode_element(key, core::Kind::field, "f");

@@ -19,6 +19,7 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   std::erase_if(newest_, is_of_host);
   std::erase_if(held_, is_of_host);
   std::erase_if(swept_, is_of_host);
+  std::erase_if(equalled_on_, is_of_host);
   std::erase_if(elements_, is_of_host);
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
@@ -62,6 +63,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       // Power loss may have taken the last record.
       if (before) add(before->stamp);
       if (newest.origin) add(newest);
+      equalled_before_[{key, head.stamp}] = equalled_on_[{key, host}];
       if (core::is_element(key)) {
         const core::Bytes base{core::key_for_users(key)};
         written_after_[{key, head.stamp}] = {base, floors_[{base, host}]};
@@ -79,10 +81,11 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     if (head.tombstone) deletes_.insert({key, head.stamp});
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;
-    if (is_harmless || (before->tombstone && has_seen_effect({key, head.stamp}, before->stamp)))
-      continue;
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
+    if (is_equal || is_harmless) equalled_on_[{key, host}].insert(before->stamp);
+    if (is_harmless || (before->tombstone && has_seen_effect({key, head.stamp}, before->stamp)))
+      continue;
     if (is_equal)
       equalled_by_[{key, before->stamp}] = std::max(equalled_by_[{key, before->stamp}], head.stamp);
     if (!is_equal && !has_seen({key, head.stamp}, before->stamp)) {
@@ -132,6 +135,14 @@ bool ConflictBook::has_seen_removal(const Write& later, const core::Stamp& earli
   if (removal == written_after_.end()) return false;
   const auto removed = elements_seen_.find(removal->second);
   return removed != elements_seen_.end() && removed->second.contains(earlier);
+}
+
+bool ConflictBook::has_held_before_equal(const Write& later, const core::Stamp& earlier) const {
+  const auto has_held = [&](const core::Stamp& write) {
+    const auto held = equalled_before_.find({later.first, write});
+    return held != equalled_before_.end() && held->second.contains(earlier);
+  };
+  return has_held(later.second) || has_seen_any(later, has_held);
 }
 
 // TypeBook checks what deletes and TTLs end.
@@ -185,6 +196,7 @@ Violations ConflictBook::violations() const {
     if (equalled_by_.contains(loser) && equalled_by_.at(loser) > winner) continue;
     if (journaled_.contains(loser) || has_seen_removal({loser.first, winner}, loser.second))
       continue;
+    if (has_held_before_equal({loser.first, winner}, loser.second)) continue;
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);
     };

@@ -40,6 +40,8 @@ class ConflictBook {
   bool has_seen_effect(const Write& later, const core::Stamp& deleted) const;
   // The writer of this element held a SET or DEL of its key that had seen the earlier version.
   bool has_seen_removal(const Write& later, const core::Stamp& earlier) const;
+  // The writer, or one whose write it had seen, held the earlier write until an equal one won.
+  bool has_held_before_equal(const Write& later, const core::Stamp& earlier) const;
   // The element that the change replaces had ended, or differs in nothing but its generation.
   bool is_no_loss(std::size_t host, const testing::Write& change, std::uint64_t now_ms);
 
@@ -54,6 +56,9 @@ class ConflictBook {
   std::set<Write> deletes_;
   std::set<Write> on_new_disks_;
   std::map<Write, core::Stamp> equalled_by_;  // The last equal record that has replaced it.
+  // By key and host: the records that lost there to an equal one, or after they had ended.
+  std::map<std::pair<core::Bytes, std::size_t>, std::set<core::Stamp>> equalled_on_;
+  std::map<Write, std::set<core::Stamp>> equalled_before_;  // Those on the host of each write.
   std::set<Write> ended_;  // Some host has replaced them knowingly, or given them a TTL.
   std::set<Write> stale_;  // Of these, losers that a host still held below its horizon.
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.
