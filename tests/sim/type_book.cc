@@ -132,6 +132,7 @@ void TypeBook::note_knowledge(Key& key, Entry& command) {
   }
   command.known = key.stamps[host][command.place];
   command.is_behind = has_accidents_ && behind_[host];
+  command.is_returning = command.is_behind && returned_[host];
   command.held = key.stored[host];
   command.heard_of = command.held | key.received[host];
   const auto is_stored = [host](const Piece* piece) { return piece->batches.contains(host); };

@@ -120,6 +120,8 @@ class TypeBook {
   void on_disk_lost(std::size_t host);
   // The members have removed this id as absent.
   void on_absent(core::NodeId id) { absent_.insert(id); }
+  // The host has taken a new id after such a removal.
+  void on_return(std::size_t host) { returned_.set(host); }
   // The host is gone for good, with its copies of other hosts' commands. Its own must survive.
   void on_discarded(std::size_t host);
   // Commands with these stamps were made outside the cluster: what they removed may be there.
@@ -180,9 +182,10 @@ class TypeBook {
     Hosts kept_by{};  // Durably.
     Hosts lost_by{};  // With a disk.
     bool is_outside = false;
-    bool is_behind = false;   // Its host was.
-    core::Stamp made{};       // Of an increment or a TTL: its own stamp.
-    bool is_removed = false;  // From some store.
+    bool is_behind = false;     // Its host was.
+    bool is_returning = false;  // Its host was behind after a removal as absent.
+    core::Stamp made{};         // Of an increment or a TTL: its own stamp.
+    bool is_removed = false;    // From some store.
     bool is_journaled = false;
     bool is_unsent = false;                  // See note_unsent().
     bool is_stubbed = false;                 // Some host has stored its element without the value.
@@ -247,6 +250,7 @@ class TypeBook {
   Hosts behind_;
   Hosts lacking_value_;
   std::set<core::NodeId> absent_;
+  Hosts returned_;
   bool has_accidents_ = true;
   bool is_within_window_ = false;
   bool are_all_equal_ = false;

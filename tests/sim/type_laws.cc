@@ -439,10 +439,11 @@ class TypeBook::Judge {
   // Hosts saw the write expire and dropped its value, before they heard of a longer TTL.
   bool may_stay_expired(const Entry& write) const {
     if (!grants(Exemption::field_stays_expired) || !may_seem_ended(write, now_ms_)) return false;
-    const auto is_unsent_ttl = [](const Entry& one) {
-      return one.act == Act::expire && one.is_unsent;
+    // Until a removed host has caught up, it goes on changing keys that the members have purged.
+    const auto is_offline_ttl = [](const Entry& one) {
+      return one.act == Act::expire && (one.is_unsent || one.is_returning);
     };
-    const bool was_purged = write.is_removed && !write.is_unsent && any(is_unsent_ttl);
+    const bool was_purged = write.is_removed && !write.is_unsent && any(is_offline_ttl);
     return (write.is_stubbed && write.is_voided) || was_purged;
   }
 

@@ -157,6 +157,27 @@ TEST_CASE("a host that has missed an extension ends only its own data") {
   CHECK(story.judge(counter(1, far_ms)) == miscounted);
 }
 
+TEST_CASE("only a host that is returning may extend the TTL of a purged field in vain") {
+  const auto found = [](bool has_returned, bool is_behind, bool is_purged) {
+    Story story;
+    const auto write = story.run(0, {base, Act::put, field, 1});
+    story.store(1, write);
+    story.run(0, {base, Act::expire}, hash(1), 2'000);
+    story.ms = 3'000;
+    ports::Batch purge;
+    purge.removals.push_back({write.key, write.record.head});
+    if (is_purged) story.book.on_batch(0, story.ms, purge, {});
+    if (has_returned) story.book.on_return(1);
+    story.book.set_behind(1, is_behind);
+    story.run(1, {base, Act::expire}, hash(1), far_ms);
+    return story.judge({});
+  };
+  CHECK(found(true, true, true) == "field_stays_expired");
+  CHECK(found(false, true, true) == "order of stamps");
+  CHECK(found(true, false, true) == "order of stamps");
+  CHECK(found(true, true, false) == "order of stamps");
+}
+
 TEST_CASE("a TTL that overtakes the delete of a value is unknown until that delete arrives") {
   Story story;
   story.store(1, story.run(0, {base, Act::put, {}, 1}));

@@ -224,6 +224,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
   // The members have already removed that id, so the operator has nothing to do.
   if (is_absent(former)) {
     returned_.insert(host);
+    typed_.book().on_return(host);
     return;
   }
   if (is_held(former)) return;
