@@ -5,6 +5,7 @@
 
 #include "sim/past_laws.h"
 #include "sim/sibling_book.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -24,6 +25,8 @@ class UndoBounds {
   std::map<Item, Writes> allowed;
   std::map<Item, Writes> needed;
   std::map<Item, Writes> expired;  // Only a TTL keeps these from being allowed.
+  // The last write of its element, whose value the host had dropped before a longer TTL arrived.
+  std::map<Item, Writes> dropped;
 
  private:
   enum class Fate : std::uint8_t { expired, either, lives };
@@ -98,6 +101,11 @@ class UndoBounds {
       if (one->head.tombstone || selection_.has(stamp) || stamp < last_shown) continue;
       auto fate = fate_of(place, stamp, true);
       if (place != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
+      const auto is_placeholder = [&](const Version* other) {
+        return types::is_placeholder_for(place, other->head, one->head);
+      };
+      if (one == at(place).back() && std::ranges::any_of(at(place), is_placeholder))
+        dropped[item_at(place)] |= one->amount;
       add(place, fate, one->amount, stamp == last && last == last_shown ? one->amount : 0);
     }
   }
@@ -197,7 +205,9 @@ std::string fault_of_values(const UndoneKey& undone, const KeyView& before, cons
     const auto had = writes_of_item(before, item);
     const auto has = writes_of_item(after, item);
     const bool is_hidden = item.type < after.type && had == 0;
-    if ((writes & second.needed[item] & ~has) != 0 && !is_hidden && !is_left(item))
+    // The audit has judged whether such a value may stay expired.
+    const auto was_gone = (first.dropped[item] | second.dropped[item]) & ~had;
+    if ((writes & second.needed[item] & ~has & ~was_gone) != 0 && !is_hidden && !is_left(item))
       return "a write is missing that is not selected";
   }
   return {};
