@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/assert.h"
 #include "core/little_endian.h"
 
 namespace starling::wire {
@@ -101,7 +102,6 @@ class InPlaceBuilder final : public capnp::MessageBuilder {
     others_.push_back(std::make_unique<std::uint64_t[]>(words));  // Zero.
     return {reinterpret_cast<capnp::word*>(others_.back().get()), words};
   }
-  bool is_in_place(Segment segment) const { return segment.begin() == first_.begin(); }
 
  private:
   kj::ArrayPtr<capnp::word> first_;
@@ -113,25 +113,18 @@ class InPlaceBuilder final : public capnp::MessageBuilder {
 
 core::Bytes encode_message(std::size_t words_expected,
                            const std::function<void(capnp::MessageBuilder&)>& fill) {
+  STARLING_ASSERT(words_expected > 0);  // Or the root would not be in place.
   core::Bytes out(table_bytes(1) + words_expected * word_bytes, '\0');
   InPlaceBuilder message{out};
   fill(message);
   const auto segments = message.getSegmentsForOutput();
+  if (segments.size() > 1) return encode_message(message.sizeInWords(), fill);
   core::Bytes table;
-  append_number(table, static_cast<std::uint32_t>(segments.size()) - 1);
-  for (const auto& segment : segments) {
-    append_number(table, static_cast<std::uint32_t>(segment.size()));
-  }
-  table.resize(table_bytes(segments.size()));
-  if (segments.size() == 1 && message.is_in_place(segments[0])) {
-    out.resize(table.size() + segments[0].size() * word_bytes);
-    std::ranges::copy(table, out.begin());
-    return out;
-  }
-  for (const auto& segment : segments) {
-    table.append(reinterpret_cast<const char*>(segment.begin()), segment.size() * word_bytes);
-  }
-  return table;
+  append_number(table, 0);
+  append_number(table, static_cast<std::uint32_t>(segments[0].size()));
+  out.resize(table.size() + segments[0].size() * word_bytes);
+  std::ranges::copy(table, out.begin());
+  return out;
 }
 
 core::Result<void> decode_message(core::BytesView bytes,
@@ -150,6 +143,8 @@ core::Result<core::Bytes> encode_packed(std::size_t words_expected, std::size_t 
                                         const std::function<void(capnp::MessageBuilder&)>& fill) {
   capnp::MallocMessageBuilder message{static_cast<unsigned>(words_expected)};
   fill(message);
+  if (message.getSegmentsForOutput().size() > 1)
+    return encode_packed(message.sizeInWords(), words_max, fill);
   // The reader counts the root's pointer twice.
   if (message.sizeInWords() >= words_max) return fail(Errc::over_limit, "too long to be packed");
   kj::VectorOutputStream stream{words_expected * word_bytes};

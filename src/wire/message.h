@@ -18,7 +18,9 @@ namespace starling::wire {
 
 inline constexpr std::size_t word_bytes = 8;  // A message is made of words.
 
-// `fill` writes the root. If `words_expected` is below the true size, the message is copied.
+// `fill` writes the root. If `words_expected` is below the true size, it is called again, so that
+// the message has one segment. The reader would count a pointer into another segment twice if it
+// belongs to an optional field, and then take the message for an attack.
 core::Bytes encode_message(std::size_t words_expected,
                            const std::function<void(capnp::MessageBuilder&)>& fill);
 

@@ -75,6 +75,20 @@ TEST_CASE("frames around the limit of packing decode, also if they omit many fie
   }
 }
 
+TEST_CASE("a frame decodes although its size was underestimated") {
+  membership::Introduction ours{.self = golden::update()};
+  for (std::uint64_t id = 1; id <= 40; ++id) {
+    CAPTURE(id);
+    ours.roster.removals.push_back({{id}, {1}});
+    ours.roster.return_keys.push_back({{id}});  // Revoked, so it omits all its pointers.
+    ours.roster.expulsions.push_back({{id}, {1}, 1});
+    for (std::size_t bytes = 1; bytes < 160; bytes += 8) {
+      ours.self.address.assign(bytes, 'a');
+      CHECK(decode_link_frame(encode_link_frame({{1}, ours})));
+    }
+  }
+}
+
 TEST_CASE("a packed frame that is cut short, or claims many zeros, is refused") {
   const auto sent = encode_link_frame(golden::frames().front().message);
   CHECK_FALSE(decode_link_frame(core::BytesView{sent}.substr(0, 3)));
