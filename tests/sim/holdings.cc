@@ -263,6 +263,10 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       // members had seen is no survivor, so it excuses no other violation.
       if (core::is_ttl_record(change.key) && !head.tombstone && !absent_.empty())
         excuse = Exemption::outlives_purged_delete;
+      // It also brings a value that its own EXPIRE has ended, in order to end the increments of
+      // that value. The record is dead, so it is no survivor either.
+      if (!excuse && has_passed(node.horizon, head) && absent_.contains(head.amended.origin))
+        excuse = Exemption::outlives_purged_delete;
     }
     add("nothing older comes back", id, change.key, rank,
         " is followed by " + rank_text(version.rank), excuse);

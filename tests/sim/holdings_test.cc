@@ -405,6 +405,25 @@ TEST_CASE("an older share may follow a purged one only if its whole sum is taken
   CHECK(pair.broken() == expected);
 }
 
+TEST_CASE("an older value may follow a purged delete only if an absent host has ended it") {
+  const auto found = [](bool is_absent, std::uint64_t expiry_ms) {
+    Pair pair;
+    for (const auto node : {node_a, node_b}) pair.hold(node, tombstone_at(at(3)));
+    pair.set(node_a, Meta::completeness, 5);
+    pair.set(node_a, Meta::horizon, 5);
+    if (is_absent) pair.holdings.on_absent(node_b);
+    auto older = value_at(at(1));
+    older.head.amended = at(2, node_b);
+    older.head.expiry_ms = expiry_ms;
+    pair.hold(node_a, older);
+    return pair.broken();
+  };
+  CHECK(found(true, 4) == "outlives_purged_delete");
+  CHECK(found(true, 0) == "nothing older comes back");
+  CHECK(found(true, 6) == "nothing older comes back");
+  CHECK(found(false, 4) == "nothing older comes back");
+}
+
 TEST_CASE("a horizon passes what a joiner had purged in another cluster, and nothing else") {
   const core::NodeId heir{12};
   Pair pair;
