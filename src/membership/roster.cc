@@ -278,8 +278,13 @@ void Roster::Shared::merge_return_key(const ReturnKey& other) {
   // Any other reason means that an operator has removed the host.
   if (history.removal_reason(other.id) != stability::RemovalReason::absent) return;
   auto& known = return_keys.try_emplace(other.id, other).first->second;
-  // One of the two is revoked, or has been replaced by a rotation.
-  if (known.key != other.key) known.revoke();
+  if (known.key.empty() || known.key == other.key) return;
+  if (other.key.empty()) return known.revoke();
+  const bool is_older = has_replaced(known, other.key);
+  const bool is_newer = has_replaced(other, known.key);
+  // If the history has forked, either key may be that of a thief.
+  if (is_older == is_newer) return known.revoke();
+  if (is_newer) known = other;
 }
 
 void Roster::Shared::revoke_return_keys() {
@@ -305,9 +310,11 @@ void Roster::pass_return_keys(const Roster& other, Shared& merged) const {
     merged.merge_return_key(is_stale ? ReturnKey{id} : entry);
     const auto* const member = other.find(id);
     if (member == nullptr || member->key.empty()) continue;
-    // The other roster may know of a rotation that the removing members have missed. If it has
-    // missed one itself, that says nothing against the key.
-    if (!has_replaced(entry, member->key)) merged.merge_return_key({id, member->key});
+    // The other roster may know of a rotation that the removing members have missed.
+    auto theirs = return_key_of(*member);
+    // An expelled host may have planted that rotation, so it can only revoke the key.
+    if (has_missed_expulsion(other, *this)) theirs.replaced.clear();
+    merged.merge_return_key(theirs);
   }
 }
 

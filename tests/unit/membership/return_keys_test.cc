@@ -96,6 +96,48 @@ TEST_CASE_FIXTURE(Rosters, "a roster that has only missed a rotation does not re
   CHECK(may_return_after_merge(before));
 }
 
+TEST_CASE_FIXTURE(Rosters, "a return key follows a rotation that only one roster has seen") {
+  const auto rotated = [](Contact member, std::string_view letters) {
+    for (const char letter : letters)
+      follow_keys(member, std::vector{member.key, core::Bytes(32, letter)}, {60});
+    return member;
+  };
+  const auto listing = [this](const Contact& member) {
+    auto roster = before;
+    roster.set_keys(member);
+    return roster;
+  };
+  const auto key_after = [](const Roster& one, const Roster& other) {
+    CHECK(one.with(other).hash_of_keys() == other.with(one).hash_of_keys());
+    CHECK(Roster::decode(one.with(other).encode()).value() == one.with(other));
+    return core::Bytes{one.with(other).return_key(shop.id)};
+  };
+  const auto without = [&](const Contact& member) {
+    return removing(listing(member), member, RemovalReason::absent);
+  };
+  const auto older = rotated(shop, "a");
+  const auto newer = rotated(older, "bcde");
+  CHECK(key_after(without(older), listing(newer)) == newer.key);
+  CHECK(key_after(without(newer), listing(older)) == newer.key);
+  CHECK(key_after(without(older), without(newer)) == newer.key);
+
+  SUBCASE("but not a fork") {
+    CHECK(key_after(without(rotated(older, "t")), listing(newer)).empty());
+    CHECK(key_after(without(newer), listing(rotated(older, "t"))).empty());
+  }
+  SUBCASE("nor one that an expelled host may have planted") {
+    auto aware = listing(older);
+    aware.add_expulsion({.id = {3}, .by = {1}, .mark = 77});
+    CHECK(key_after(removing(aware, older, RemovalReason::absent), listing(newer)).empty());
+  }
+  SUBCASE("and a revoked key stays revoked") {
+    auto revoked = without(older);
+    revoked.revoke_return_key(shop.id);
+    CHECK(key_after(revoked, listing(newer)).empty());
+    CHECK(key_after(revoked, without(newer)).empty());
+  }
+}
+
 TEST_CASE_FIXTURE(Rosters, "a return key admits only one successor") {
   auto history = before.membership_history();
   history.add({.id = {9}, .former = shop.id});
