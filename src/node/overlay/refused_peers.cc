@@ -15,6 +15,8 @@ constexpr core::Duration log_again_after = 1h;
 // Anybody can dial this node, from many addresses. So the log is limited for all of them together.
 constexpr core::Duration log_pause = 1min;
 constexpr core::Duration remembered_for = 2min;  // Several times the pause between two dials.
+// A host that waits for a purge dials only every four minutes.
+constexpr core::Duration return_later_remembered_for = 5min;
 
 // Both sides print this, and both texts move the host that is alone.
 std::string advice_about_stranger(bool is_alone) {
@@ -88,7 +90,9 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused, is_alone);
   if (was_dialled && peer.reason != reason) peer.logged_at.reset();
-  peer = {was_dialled, name, reason, now, peer.logged_at};
+  const bool must_wait = refused.reason == LinkRefusal::return_later;
+  const auto listed_until = now + (must_wait ? return_later_remembered_for : remembered_for);
+  peer = {was_dialled, name, reason, now, listed_until, peer.logged_at};
   const bool is_too_early = !was_dialled && now < next_log_at_;
   if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
   peer.logged_at = now;
@@ -121,7 +125,7 @@ void RefusedPeers::on_link_up(const membership::Address& address) {
 std::vector<RefusedPeer> RefusedPeers::list(core::Instant now) const {
   std::vector<RefusedPeer> listed;
   for (const auto& [address, peer] : peers_) {
-    if (now >= peer.heard_at + remembered_for) continue;
+    if (now >= peer.listed_until) continue;
     listed.push_back({peer.name, address, peer.reason, now - peer.heard_at, peer.was_dialled});
   }
   // Only some may be shown: those first that this node wants a link to.

@@ -36,6 +36,7 @@ class RefusedPeers {
     std::string name;
     std::string reason;
     core::Instant heard_at;
+    core::Instant listed_until;
     std::optional<core::Instant> logged_at{};
   };
   void make_room(bool is_dialled);

@@ -29,6 +29,12 @@ TEST_CASE("a refused peer is logged once an hour, and listed while it keeps tryi
   CHECK(peers.on_refused(edge_b, "edge-b", noon + 60min));
 }
 
+TEST_CASE("a host that waits for a purge keeps the explanation until its next attempt") {
+  RefusedPeers peers;
+  peers.on_refused({"10.0.0.2:7381", {2}, LinkRefusal::return_later, true}, "office", noon);
+  CHECK(peers.list(noon + 250s).size() == 1);
+}
+
 TEST_CASE("a peer that is linked is not listed any more, whichever side dialled") {
   RefusedPeers peers;
   peers.on_refused(edge_b, "edge-b", noon);
