@@ -52,7 +52,7 @@ OverdueReason why_overdue(const RemovalFacts& facts, const Absence& absence) {
 
   // In these two cases the horizon has to reach the present, so any absent member is in the way.
   if (absence.node_time < limits::absence_if_member_waits) return none;
-  if (facts.is_return_waiting) return waiting_host;
+  if (facts.return_wait) return waiting_host;
   if (std::ranges::any_of(facts.conditions, [&](auto one) { return would_purge_help(facts, one); }))
     return stuck_member;
 
@@ -86,7 +86,8 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
   if (facts.is_any_away && !(facts.is_large && do_others_suffer)) return false;
 
   const bool is_caller_stuck = has_flags(pair.caller, condition::cannot_catch_up);
-  if (would_purge_help(facts, pair.member) || (do_others_suffer && may_be_stuck(pair.member))) {
+  const bool is_purge_due = do_others_suffer || facts.return_wait >= limits::stuck_timeout_min;
+  if (would_purge_help(facts, pair.member) || (is_purge_due && may_be_stuck(pair.member))) {
     if (!is_caller_stuck || has_flags(pair.member, condition::behind)) return true;
     // One of two stuck members stays: the one to which the other can return, or the lower id.
     return !pair.can_caller_dial_member || pair.has_caller_lower_id;

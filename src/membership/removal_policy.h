@@ -7,6 +7,7 @@
 // `keep_deletes_bytes`. See README.md for the rules as a table, and limits.h for the times.
 
 #include <cstdint>
+#include <optional>
 #include <set>
 
 #include "core/age_histogram.h"
@@ -25,7 +26,8 @@ struct RemovalFacts {
   std::uint64_t budget = 0;
   std::uint64_t heads = 0;           // On this node.
   std::set<Condition> conditions{};  // Of the members that are present, including this node.
-  bool is_return_waiting = false;    // A removed host waits for a purge before it may return.
+  // For how long the host that was removed last has waited for a purge; none: no host waits.
+  std::optional<core::Duration> return_wait{};
   bool is_large = false;
   bool is_any_away = false;
 };

@@ -1,6 +1,7 @@
 #include "node/horizon/horizon_tracker.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "core/guards.h"
@@ -96,6 +97,12 @@ void HorizonTracker::declare_complete(core::Hlc up_to) {
     durable_completeness_ = std::min(up_to, storage_.stability.completeness());
     apply();
   });
+}
+
+std::optional<core::Duration> HorizonTracker::return_wait() const {
+  if (!is_return_waiting()) return std::nullopt;
+  const auto now_ms = clock_.hlc().ms();
+  return std::chrono::milliseconds{now_ms - std::min(now_ms, returns_after().ms())};
 }
 
 bool HorizonTracker::needs_early_purge() const {

@@ -80,8 +80,9 @@ class HorizonTracker {
   bool is_purge_overdue() const;
   // The horizon has passed stored records that some member may still need.
   bool is_spreading() const;
-  // A host was removed to let the members purge, and the horizon has yet to reach that moment.
-  bool is_return_waiting() const { return horizon_to_be() < returns_after(); }
+  // If a host was removed to let the members purge, and the horizon has yet to reach that moment:
+  // how long ago that was.
+  std::optional<core::Duration> return_wait() const;
   // This node is behind and low on disk space, so it may be unable to catch up before it has purged
   // the records that the horizon has passed.
   bool needs_early_purge() const;
@@ -105,6 +106,7 @@ class HorizonTracker {
   // Whether that horizon would purge something, or let a removed host return.
   bool is_worth_reaching(core::Hlc horizon) const;
   core::Hlc returns_after() const { return storage_.stability.latest_returns_after(); }
+  bool is_return_waiting() const { return horizon_to_be() < returns_after(); }
   bool has_use_of_its_own() const;
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;

@@ -97,7 +97,7 @@ membership::RemovalFacts RollCalls::facts() const {
                                  .is_automatic = is_automatic(),
                                  .budget = shared_.options.window.bytes_max,
                                  .heads = shared_.replica.storage.records.dead().heads().total(),
-                                 .is_return_waiting = tracker_.is_return_waiting(),
+                                 .return_wait = tracker_.return_wait(),
                                  .is_large = neighbours_.is_large()};
   for (const auto& [id, member] : joining_.roster().contacts()) {
     facts.conditions.insert(condition_of(id));

@@ -70,7 +70,7 @@ TEST_CASE("removal policy: a voter that has seen the member lately vetoes its re
 
 TEST_CASE("removal policy: a host that waits to return waits a day for an absent member") {
   auto facts = facts_with(0, 0);
-  facts.is_return_waiting = true;
+  facts.return_wait = 1s;
   CHECK(why_overdue(facts, {.node_time = 16h, .observed = 16h}) == OverdueReason::none);
   CHECK(why_overdue(facts, {.node_time = day, .observed = day}) == OverdueReason::waiting_host);
 }
@@ -110,8 +110,11 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
     SUBCASE("it has returned, and has not reported being stuck again") {
       pair.member = full | behind;
     }
+    facts.return_wait = 9min;
     CHECK_FALSE(blocks_purge(facts, pair));
-    facts.heads = 33 * mib;
+    facts.return_wait = 10min;
+    CHECK(blocks_purge(facts, pair));
+    facts = facts_with(pair.member, 33 * mib);
     CHECK(blocks_purge(facts, pair));
     CHECK(accepts_removal(pair.caller, pair.member));
   }
