@@ -324,6 +324,10 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
            "A cluster that was restored from a backup has forgotten all members in that backup, "
            "and may readmit the healthy ones. ";
   }
+  if (!join.is_return && join.keeps_data && ours.is_upgraded() && !there.is_upgraded()) {
+    return "Some members of that cluster may still run release 0.4, which cannot read the expired "
+           "collections that this node may hold. Finish the upgrade there first. ";
+  }
   if (!join.is_return || !removals.empty()) return removals;
   // The expelled host may have forged its own removal there, but it cannot forge the mark.
   if (has_missed_other_expulsion(there, ours, join.inviter_key)) {

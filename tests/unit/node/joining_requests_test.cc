@@ -285,6 +285,27 @@ TEST_CASE(
   CHECK(std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains(expected));
 }
 
+TEST_CASE("a join needs force if it could bring stubs to members that run release 0.4") {
+  for (const bool keeps_data : {false, true}) {
+    FakeHost host{1, {}, with_members({entry(1)})};
+    host.start();
+    REQUIRE(host.node.roster().is_upgraded());
+    membership::RosterContents there{{entry(2)}};
+    there.is_upgraded = false;
+    Welcomed join{.reply_to = host.make_reply_to(++host.tickets),
+                  .id = {9},
+                  .key = "k",
+                  .voucher = "",
+                  .roster = membership::Roster::from(there)->encode(),
+                  .address = "host-2:1"};
+    join.keeps_data = keeps_data;
+    host.deliver(std::move(join));
+    const auto reply = host.reply_to(host.tickets);
+    const bool is_refused = reply && !std::get<AdminResult>(*reply).is_done;
+    CHECK(is_refused == keeps_data);
+  }
+}
+
 TEST_CASE("an expulsion warns if forged ones may displace it") {
   membership::RosterContents contents{{entry(1), entry(2), entry(3)}};
   for (std::uint64_t mark = 0; mark < membership::limits::expulsions_max; ++mark)

@@ -97,7 +97,9 @@ TEST_CASE("first sync: clients wait only on a node without keys") {
     Welcomed welcomed;
     welcomed.reply_to = host.make_reply_to(++host.tickets);
     welcomed.id = {9};
-    welcomed.roster = membership::Roster{}.encode();
+    membership::Roster roster;
+    roster.set_upgraded();
+    welcomed.roster = roster.encode();
     host.deliver(std::move(welcomed));
     const auto stored = decode_meta_number(host.store.meta.at(ports::Meta::first_sync));
     CHECK(static_cast<FirstSync>(stored) ==
