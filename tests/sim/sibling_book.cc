@@ -32,8 +32,16 @@ bool is_ruled(const core::Bytes& key) {
 ports::Batch without_siblings(const ports::Batch& batch) {
   auto rest = batch;
   auto writes = testing::writes_of(batch);
-  if (std::erase_if(writes, [](const auto& change) { return is_sibling(change.key); }) > 0)
-    rest.records = testing::change_list(writes);
+  if (std::erase_if(writes, [](const auto& change) { return is_sibling(change.key); }) > 0) {
+    // The checkers look for stubs among the withdrawn writes, which precede the others of a key.
+    rest.records = {};
+    for (const auto& change : batch.records.all()) {
+      if (change.kind != ports::Change::Kind::withdrawn) continue;
+      rest.records.add_write(change.key, change.before, change.record());
+      rest.records.withdraw(rest.records.all().size() - 1);
+    }
+    for (const auto& write : writes) testing::add_write(rest.records, write);
+  }
   std::erase_if(rest.removals, [](const auto& removal) { return is_sibling(removal.key); });
   return rest;
 }
