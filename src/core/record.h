@@ -30,7 +30,8 @@ enum class ChangeKind : std::uint8_t {
   // (stability/ttl_limit.h), or a retired TTL record is reinstated (types/generations.h).
   ttl_limit = 2,
   ttl_copy = 3,   // A TTL record that repeats the TTL of a string or field for its increments.
-  creation = 4,   // A TTL record that was written because its key was created.
+  // A TTL record that was written because its key was created, or a placeholder (types/stub.h).
+  creation = 4,
   increment = 5,  // A counter share that adds to its number (types/share.h).
   reset = 6,      // A counter share whose increments have all been replaced.
   // A tombstone that completes a new collection (stability/replacement.h), or a TTL record that is
