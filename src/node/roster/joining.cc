@@ -721,8 +721,9 @@ void Joining::publish_stored_writes() {
     if (interval.newest == core::Hlc{}) continue;
     auto ours = with_stored_writes(interval);
     // A later write may have just returned. A member that has yet to get it would make its host set
-    // it aside. No delete of it can be purged before this node acknowledges more.
-    if (stability.must_publish()) {
+    // it aside. No delete of it can be purged before this node acknowledges more, except by the
+    // early purge of a node that is behind.
+    if (stability.must_publish() && stability.is_current()) {
       const auto acknowledged = core::end_of(stability.acknowledgement());
       ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
     }
