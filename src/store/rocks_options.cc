@@ -173,7 +173,19 @@ rocksdb::CacheEntryRoleOptions charged() {
 
 std::uint64_t file_bytes_on(std::uint64_t disk_bytes) {
   constexpr std::uint64_t mebibyte = 1024 * 1024;
+  // The ballast, a sixteenth of a very small disk, must have room for a merge of several files.
+  if (disk_bytes > 0 && disk_bytes < 128 * mebibyte) return mebibyte;
   return std::clamp(disk_bytes / 1024, 2 * mebibyte, 16 * mebibyte);
+}
+
+// Both grow with each compaction, the manifest quickly if keys are long.
+void limit_own_files(rocksdb::DBOptions& options, std::uint64_t disk_bytes) {
+  if (disk_bytes == 0) return;
+  const auto within = [](std::uint64_t wanted, std::uint64_t usual) {
+    return std::clamp(wanted, usual / 16, usual);
+  };
+  options.max_manifest_file_size = within(disk_bytes / 64, options.max_manifest_file_size);
+  options.max_log_file_size = within(disk_bytes / 1024, options.max_log_file_size);
 }
 
 rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,

@@ -64,6 +64,9 @@ rocksdb::DBOptions database_options(const Memory& memory, rocksdb::Env* env);
 // The size of table files on a disk of this size. The space for one compaction and for one
 // rewritten blob file follows from it, so that a small disk needs little room for them.
 std::uint64_t file_bytes_on(std::uint64_t disk_bytes);
+// Keeps RocksDB's manifest and text logs from using up the reserve of a small disk. 0: the size of
+// the disk is unknown.
+void limit_own_files(rocksdb::DBOptions& options, std::uint64_t disk_bytes);
 rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
                                             std::uint64_t file_bytes);
 

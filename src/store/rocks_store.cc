@@ -807,12 +807,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   }
   auto chosen = database_options(impl->memory, impl->env_of_db.get());
   chosen.max_open_files = static_cast<int>(options.files_max);
-  // The manifest grows with each compaction, quickly if keys are long. It must not use up the
-  // reserve of a small disk, or the next compaction would not fit.
-  if (disk_bytes > 0) {
-    chosen.max_manifest_file_size = std::clamp<std::uint64_t>(
-        disk_bytes / 256, chosen.max_manifest_file_size / 4, chosen.max_manifest_file_size);
-  }
+  limit_own_files(chosen, disk_bytes);
   chosen.listeners.push_back(impl->want);
   chosen.listeners.push_back(std::make_shared<ModestCompactions>());
   rocksdb::DB* db = nullptr;
