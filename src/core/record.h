@@ -29,7 +29,7 @@ enum class ChangeKind : std::uint8_t {
   // Every node computes this amendment itself: a max_ttl has shortened the TTL of a string
   // (stability/ttl_limit.h), or a retired TTL record is reinstated (types/generations.h).
   ttl_limit = 2,
-  ttl_copy = 3,   // A TTL record that repeats the TTL of a string or field for its increments.
+  ttl_copy = 3,  // A TTL record that repeats the TTL of a string or field for its increments.
   // A TTL record that was written because its key was created, or a placeholder (types/stub.h).
   creation = 4,
   increment = 5,  // A counter share that adds to its number (types/share.h).
