@@ -245,10 +245,10 @@ std::vector<std::string> Fleet::audit() {
   }
   for (const auto& host : hosts_) {
     const auto status = host->status(node::Node::Members::none);
-    if (status && status->counters.protocol_errors + status->counters.lost_below_horizon > 0) {
-      broken.push_back(status->name +
-                       " has met a wrong message, or lost a record below the horizon");
-    }
+    if (status && status->counters.protocol_errors > 0)
+      broken.push_back(status->name + " has received an invalid message");
+    if (status && status->counters.lost_below_horizon > 0)
+      broken.push_back(status->name + " has lost a record below the horizon");
   }
   return broken;
 }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -293,6 +295,10 @@ std::size_t play_partitions(std::uint64_t seed) {
 TEST_CASE("forget_after: changing partitions end in one cluster") { CHECK(play_partitions(1) > 0); }
 
 TEST_CASE("forget_after: 100 seeds of changing partitions" * doctest::test_suite("long")) {
+  if (const char* const only = std::getenv("STARLING_PARTITIONS_SEED")) {
+    play_partitions(std::stoull(only));
+    return;
+  }
   std::size_t with_removals = 0;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) with_removals += play_partitions(seed) > 0;
   CHECK(with_removals > 50);
