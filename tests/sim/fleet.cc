@@ -57,7 +57,8 @@ Fleet::Fleet(const FleetOptions& options)
       knobs_{knobs_of_fleet(options)},
       prng_{core::Prng{options.seed}.fork("fleet")},
       network_{timeline_, *this, knobs_, options.hosts, prng_.fork("network")},
-      dials_(options.hosts) {
+      dials_(options.hosts),
+      linked_ids_(options.hosts) {
   for (std::size_t i = 0; i < options.hosts; ++i) {
     HostOptions host{.index = i, .skew_ms = static_cast<std::int64_t>(prng_.below(41)) - 20};
     if (options.hosts_per_site > 0) host.site = std::format("site-{}", i / options.hosts_per_site);
@@ -326,7 +327,7 @@ void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   trace.add(bytes);
   auto frame = hosts_[to]->decode(bytes);
   if (alter_frame) alter_frame(to, frame.value());
-  hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
+  hosts_[to]->deliver(node::FrameReceived{linked_as(to, from), std::move(frame).value()});
 }
 
 bool Fleet::is_link_admitted(std::size_t one, std::size_t other) {
@@ -347,6 +348,7 @@ void Fleet::report_removal(std::size_t member, std::size_t host) {
 }
 
 void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
+  linked_ids_[host][peer] = hosts_[peer]->id();
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
   deliver(host, node::DialAnswered{has_dialled ? hosts_[peer]->place() : "", hosts_[peer]->id()});
   // If both have dialled, the transport reports both connections.
@@ -373,19 +375,19 @@ void Fleet::report_up(std::size_t host, std::size_t peer, bool continues) {
 }
 
 void Fleet::on_link_paused(std::size_t host, std::size_t peer) {
-  deliver(host, node::LinkDown{hosts_[peer]->id(), "silence", true});
+  deliver(host, node::LinkDown{linked_as(host, peer), "silence", true});
 }
 
 void Fleet::on_link_down(std::size_t host, std::size_t peer, const std::string& reason) {
-  deliver(host, node::LinkDown{hosts_[peer]->id(), reason});
+  deliver(host, node::LinkDown{linked_as(host, peer), reason});
 }
 
 void Fleet::on_link_drained(std::size_t host, std::size_t peer) {
-  deliver(host, node::LinkDrained{hosts_[peer]->id()});
+  deliver(host, node::LinkDrained{linked_as(host, peer)});
 }
 
 void Fleet::on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) {
-  deliver(host, node::LinkMoved{hosts_[peer]->id(), has_repair_moved});
+  deliver(host, node::LinkMoved{linked_as(host, peer), has_repair_moved});
 }
 
 void Fleet::on_dial(std::size_t host, const node::Dial& effect) {

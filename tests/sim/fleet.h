@@ -155,6 +155,10 @@ class Fleet final : private Receiver, private Surroundings {
   }
 
   void on_down(std::size_t host, bool is_noticed);
+  // The id that `peer` had when its link to `host` came up. It may have restarted under a new one.
+  core::NodeId linked_as(std::size_t host, std::size_t peer) const {
+    return linked_ids_[host].at(peer);
+  }
   void report_removal(std::size_t member, std::size_t host);
   void report_up(std::size_t host, std::size_t peer, bool continues);
   void note_claims(const membership::Claims& claims);
@@ -168,7 +172,8 @@ class Fleet final : private Receiver, private Surroundings {
   std::vector<std::unique_ptr<Host>> hosts_;
   std::map<membership::Address, std::size_t> host_of_address_;
   core::IdMap<std::size_t> host_of_id_;
-  std::vector<std::multiset<std::size_t>> dials_;  // By host.
+  std::vector<std::multiset<std::size_t>> dials_;                // By host.
+  std::vector<std::map<std::size_t, core::NodeId>> linked_ids_;  // By host and peer.
   std::set<std::size_t> were_down_;
   std::set<std::size_t> rejoining_;  // These may restart under a new id.
   std::set<std::size_t> writers_;
