@@ -492,9 +492,13 @@ void refused(const Status& status, Findings& findings) {
     // This node needs no link to a host that has left or was removed.
     const bool is_needed =
         peer.was_dialled && !peer.reason.starts_with("it claims an id that was forgotten");
-    findings.push_back({"refused", is_needed ? Level::failure : Level::warning,
-                        "no link to " + name + peer.address + ": " + peer.reason,
-                        "fix the cause given in this message"});
+    const bool rejoins = peer.reason.contains("will rejoin automatically");
+    findings.push_back(
+        {"refused", is_needed ? Level::failure : Level::warning,
+         "no link to " + name + peer.address + ": " + peer.reason,
+         rejoins
+             ? "wait; if this lasts, run starling doctor on a member to see what blocks the purge"
+             : "fix the cause given in this message"});
   }
   if (shown == 0) findings.push_back({"refused", Level::ok, "no peers have been refused"});
 }

@@ -215,10 +215,12 @@ void Joining::on_forget(const LocalForget& request) {
         return refuse(request.member + " was already forgotten");
       const auto fine = remove_members(std::array{core::NodeId{*id}}, RemovalReason::forgotten);
       if (!fine) return refuse(fine.error().detail);
-      return reply(request.reply_to, true,
-                   request.member +
-                       " was removed by forget_after and is now forgotten, so its host will no "
-                       "longer rejoin automatically with its own writes");
+      return reply(
+          request.reply_to, true,
+          request.member +
+              " was removed by forget_after and is now forgotten, so its host will no "
+              "longer rejoin automatically. If you invite it, the writes and deletes that it "
+              "made before the tombstone window go to its rescue list");
     }
     return refuse("no member is called " + request.member);
   }
