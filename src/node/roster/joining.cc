@@ -722,8 +722,8 @@ void Joining::publish_stored_writes() {
     auto ours = with_stored_writes(interval);
     // A later write may have just returned. A member that has yet to get it would make its host set
     // it aside. No delete of it can be purged before this node acknowledges more, except by the
-    // early purge of a node that is behind.
-    if (stability.must_publish() && stability.is_current()) {
+    // early purge of a node that is behind. A stamp from the future would be approached cut by cut.
+    if (stability.must_publish() && stability.is_current() && ours.newest <= clock_.hlc()) {
       const auto acknowledged = core::end_of(stability.acknowledgement());
       ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
     }
