@@ -273,6 +273,32 @@ TEST_CASE("a node that has used half of its reserve on expired values catches up
   for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
 }
 
+// The stub is small, but the value that it beats goes to the conflict journal.
+TEST_CASE("a full node accepts an expired write that beats a large value of its own") {
+  constexpr std::size_t office = 0;
+  constexpr std::size_t shop = 1;
+  SmallDisks disks{{.hosts = 2}, {shop}};
+  auto& fleet = disks.fleet;
+  const auto key = core::encode_key("report");
+  const auto put = [&](std::size_t host, std::size_t bytes, std::uint64_t expiry_ms) {
+    fleet.call(host, key, [=](node::RecordAccess& records) {
+      records.put(key, core::Bytes(bytes, 'r'), expiry_ms);
+    });
+    fleet.run_for(30s);
+  };
+  fleet.split(shop);
+  put(shop, 20'000, 0);
+  put(office, 1'000, fleet.host(office).node_time().ms() + 5'000);
+  fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 60'000);
+  fleet.run_for(1ms);
+  REQUIRE(disks.is_full(shop));
+
+  fleet.split(0);
+  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 3min));
+  CHECK(fleet.host(shop).journal().records.size() == 1);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
 TEST_CASE("a node on which the live data does not fit keeps its id, and needs a larger disk") {
   SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
   disks.write_live(0, 600);

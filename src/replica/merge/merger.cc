@@ -140,7 +140,8 @@ bool frees_space(const core::RecordHead& winner, std::size_t bytes,
 }
 
 PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
-                     const MergeDecision& decision, const RecordTable& records) {
+                     const MergeDecision& decision, const RecordTable& records,
+                     std::uint64_t now_ms) {
   const auto& [key, record] = incoming;
   const auto& loser = decision.wins ? stored.record : record;
   const bool is_found = stored.presence == ports::Presence::found;
@@ -154,7 +155,11 @@ PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult
   // The tombstone of a key that this node does not have only takes space, like a value.
   const bool is_new_key =
       stored.presence == ports::Presence::absent && !records.metadata_filter().may_have(key);
-  change.is_delete = record.head.tombstone && !is_new_key;
+  // An expired winner is a delete, too, and may use the reserve to put its loser in the journal.
+  const bool ends_value = decision.wins && decision.journals_loser &&
+                          record.head.is_expired(now_ms) &&
+                          bytes_to_store(record, stored) < stored.value_bytes();
+  change.is_delete = (record.head.tombstone && !is_new_key) || ends_value;
   if (decision.wins && !change.is_delete) change.bytes += core::footprint(key, 0);
   return change;
 }
@@ -551,7 +556,8 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
                         stored.record.head != incoming.record.head;
   if (has_lost && storage_.index.has_passed(key, stored.record.head))
     work.merged.passed_winners.insert(key);
-  if (!is_admitted(work, change_of(incoming, stored, decision, records))) return false;
+  if (!is_admitted(work, change_of(incoming, stored, decision, records, clock_.hlc().ms())))
+    return false;
   store(work, std::move(incoming), stored, sibling_keys, decision);
   return true;
 }
