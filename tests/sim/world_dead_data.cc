@@ -127,10 +127,13 @@ bool World::does_live_data_fit() {
     }
   }
   std::uint64_t bytes = 0;
+  std::size_t largest = 0;
   for (const auto& [key, record] : newest) {
-    if (record.head.is_live(latest_time_.ms()))
-      bytes += key.size() + record.value.size() + core::record_header_bytes_max;
+    if (!record.head.is_live(latest_time_.ms())) continue;
+    bytes += key.size() + record.value.size() + core::record_header_bytes_max;
+    largest = std::max(largest, record.value.size());
   }
+  bytes += largest;  // A repair needs space for two copies of a value: see replica::admit().
   return std::ranges::all_of(hosts_, [bytes](const auto& host) { return host->can_hold(bytes); });
 }
 
@@ -138,10 +141,12 @@ bool World::does_live_data_fit() {
 // extra time only if a disk is low or a host was removed, and only until the hosts agree.
 void World::await_recovery() {
   const auto began = timeline_.time();
-  if (plan_.has(FaultKind::full_disks)) {
-    while (!does_live_data_fit() && timeline_.time() < began + space_comes_within)
+  const auto make_live_data_fit = [&] {
+    if (!plan_.has(FaultKind::full_disks)) return;
+    while (timeline_.time() < began + space_comes_within && !does_live_data_fit())
       delete_large_values();
-  }
+  };
+  make_live_data_fit();
   const auto healed = timeline_.time();
   // A disk may become low only when its host receives what it has missed.
   core::Duration limit = plan_.may_run_out_of_space() ? space_comes_within : 0s;
@@ -159,6 +164,8 @@ void World::await_recovery() {
       break;
     }
     timeline_.run_until(timeline_.time() + 700ms);  // Not a multiple of any other period.
+    // The loser of a conflict may have stayed as a sibling.
+    make_live_data_fit();
   }
   outcome_.stats.recovered_after = timeline_.time() - began;
   // The undo at the end of the run brings deleted values back.
