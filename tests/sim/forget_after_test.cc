@@ -129,6 +129,42 @@ TEST_CASE("forget_after: no member makes a host set aside a write that another h
   }
 }
 
+// A host that is still behind takes the other's write from one member, before the rest have it.
+TEST_CASE("forget_after: hosts that return together do not make each other set writes aside") {
+  constexpr std::size_t members = 4;
+  constexpr std::size_t hosts = members + 2;
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    Fleet fleet{{.hosts = hosts, .seed = seed, .forget_after = limit}};
+    fleet.found(hosts);
+    fleet.run_for(10s);
+    fleet.write(0, 0);
+    fleet.run_for(10s);
+    fleet.split(members);
+    fleet.run_for(30s);
+    for (auto shop = members; shop < hosts; ++shop) {
+      fleet.write(shop, shop);
+      fleet.run_for(2s);
+      fleet.kill(shop);
+    }
+    fleet.split(0);
+    fleet.erase(0, 0);
+    const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
+    fleet.run_for(10s);
+    REQUIRE(fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 10min));
+
+    for (auto shop = members; shop < hosts; ++shop) {
+      fleet.start(shop);
+      fleet.run_for(1s);
+    }
+    const auto is_current = [](Host& host) { return host.status()->is_current; };
+    REQUIRE(fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == hosts; },
+                            3min));
+    CHECK(fleet.count([](Host& host) { return host.status()->rescued_records > 0; }) == 0);
+    for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+  }
+}
+
 TEST_CASE("forget_after: a cluster scales from 3 to 8 to 2 to 5") {
   Scene scene{{.hosts = 8}, 5};
   auto& fleet = scene.fleet;

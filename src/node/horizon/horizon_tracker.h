@@ -86,9 +86,9 @@ class HorizonTracker {
   // This node is behind and low on disk space, so it may be unable to catch up before it has purged
   // the records that the horizon has passed.
   bool needs_early_purge() const;
-  // This turn may lead to an acknowledgement or a purge. The roster must first show what this node
-  // has stored of removed members.
-  bool must_publish() const { return storage_.stability.must_publish() || comparison_; }
+  // This turn may allow that purge. The roster must first show all that this node has stored of
+  // removed members.
+  bool is_about_to_purge_early() const { return comparison_.has_value(); }
   // How often records that were spreading have become purgeable.
   std::uint64_t late_purges() const { return late_purges_; }
 

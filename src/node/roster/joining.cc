@@ -709,11 +709,12 @@ stability::MembershipInterval Joining::with_stored_writes(
 }
 
 void Joining::publish_stored_writes() {
-  if (!tracker_.must_publish() || storage_.is_renewing()) return;
-  // A node that is behind gets here only after a whole repair. Others look once for each cut.
   auto& stability = storage_.stability;
+  const bool purges_early = tracker_.is_about_to_purge_early();
+  if (!(stability.must_publish() || purges_early) || storage_.is_renewing()) return;
+  // An early purge gets here only after a whole repair. Otherwise, look once for each cut.
   const std::pair state{stability.acknowledgement(), stability.roster_hash()};
-  if (std::exchange(published_at_, state) == state && stability.must_publish()) return;
+  if (std::exchange(published_at_, state) == state && !purges_early) return;
 
   const auto& known = rosters_.newest().membership_history();
   std::vector<stability::MembershipInterval> raised;
@@ -721,9 +722,9 @@ void Joining::publish_stored_writes() {
     if (interval.newest == core::Hlc{}) continue;
     auto ours = with_stored_writes(interval);
     // A later write may have just returned. A member that has yet to get it would make its host set
-    // it aside. No delete of it can be purged before this node acknowledges more, except by the
-    // early purge of a node that is behind. A stamp from the future would be approached cut by cut.
-    if (stability.must_publish() && stability.is_current() && ours.newest <= clock_.hlc()) {
+    // it aside. No delete of it can be purged before this node acknowledges more, except by an
+    // early purge. A stamp from the future would be approached cut by cut.
+    if (!purges_early && ours.newest <= clock_.hlc()) {
       const auto acknowledged = core::end_of(stability.acknowledgement());
       ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
     }
