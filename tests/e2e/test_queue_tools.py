@@ -14,6 +14,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
+from timing import stretched  # noqa: E402
 
 WRITTEN = r"edge-a@\d{4}-\d\d-\d\dT[\d:.]{12}Z(\+\d+)?"
 checks = Checks()
@@ -121,7 +122,7 @@ def past(a, folder):
         run(a, "RPUSH old a b", *[("RPUSH", "new", *range(5000))] * 4)
         before = next_second()
         run(a, "RENAME new old")
-        says(a, f"undo old --since {before} --until {next_second()} --yes")
+        says(a, f"undo old --since {before} --until {next_second()} --yes --timeout {stretched(20)}s")
         equal(run(a, "LRANGE old 0 5"), [b"a", b"b"])
 
 
