@@ -25,9 +25,9 @@ Admission admit_by_size(const DiskUsage& disk, const PeerChange& change) {
   const auto& measured = disk.measured;
   // A value that loses immediately can leave two rows of history, unless the disk is low on space.
   // One that takes the place of the stored value has not lost.
-  const std::uint64_t copies = disk.keeps_history && !measured.is_tight() && change.grows ? 3 : 1;
-  if (copies * change.bytes > free_above(disk, measured.reserve_bytes() / 2))
-    return Admission::refuse;
+  const bool may_leave_rows = disk.keeps_history && !measured.is_tight() && change.grows;
+  if (may_leave_rows && 3 * change.bytes > free_above(disk, 0)) return Admission::refuse;
+  if (change.bytes > free_above(disk, measured.reserve_bytes() / 2)) return Admission::refuse;
   if (!change.is_repair || measured.is_full()) return Admission::accept;
   // Until the next compaction, the store holds the value twice: in its log and in a table.
   if (2 * change.bytes > free_above(disk, measured.reserve_bytes())) return Admission::refuse;

@@ -112,8 +112,9 @@ TEST_CASE("a new TTL for a large value needs no space for history") {
   DiskWatch watch;
   watch.on_measured({20 * mebibyte, 100 * mebibyte, false});
   const DiskUsage disk{.measured = watch, .keeps_history = true};
-  CHECK(admit(disk, {.bytes = 6 * mebibyte}) == Admission::refuse);
-  CHECK(admit(disk, {.bytes = 6 * mebibyte, .grows = false}) == Admission::accept);
+  CHECK(admit(disk, {.bytes = 6 * mebibyte}) == Admission::accept);
+  CHECK(admit(disk, {.bytes = 7 * mebibyte}) == Admission::refuse);
+  CHECK(admit(disk, {.bytes = 7 * mebibyte, .grows = false}) == Admission::accept);
 }
 
 TEST_CASE("a peer's change is admitted by its kind and the free space") {
