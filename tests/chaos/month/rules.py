@@ -8,6 +8,7 @@ from month.trace import DAY, QUEUE, Audit, Condition, End, Failure, Notice, Writ
 
 TOLERANCE = 1.0  # Seconds by which right clocks may differ.
 NOTICE_DELAY = 30  # Seconds for which a node may report a condition that has ended.
+JOURNAL_KEEPS = 7 * DAY  # The next audit may come after a whole tombstone window.
 PURGE_WARNING_AFTER = 540  # The daemon's ten minutes count from the last acknowledgement.
 REMOVED_AFTER = 2 * DAY  # No night is that long.
 SHARES_MAX = 2  # Records of one host for one counter.
@@ -115,7 +116,8 @@ def can_lose(later, earlier):
 def excuse_losers(report, audit, losers, winner):
     for loser in losers:
         limit = exemptions.OLD_DATE_WRITE if loser.behind else exemptions.CLOSE_WRITES
-        if id(loser) not in report.excused[limit] and loser.key not in audit.journal:
+        has_aged = not loser.behind and audit.at - loser.at > JOURNAL_KEEPS
+        if id(loser) not in report.excused[limit] and loser.key not in audit.journal and not has_aged:
             return "lost", f"is {winner.value}, and no conflict journal has {describe(loser)}"
         report.excuse(limit, loser)
     return None
