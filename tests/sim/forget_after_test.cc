@@ -100,6 +100,14 @@ TEST_CASE("forget_after: only the majority forgets, although the minority has gr
   scene.check_reunion();
 }
 
+// Deletes key 0, and waits for its purge. The members must remove all absent hosts for that.
+void purge_a_delete(Fleet& fleet) {
+  fleet.erase(0, 0);
+  const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
+  fleet.run_for(10s);
+  REQUIRE(fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 10min));
+}
+
 // The host repairs with each member, and the first one takes a while to pass the write on.
 TEST_CASE("forget_after: no member makes a host set aside a write that another has just merged") {
   constexpr std::size_t shop = 4;
@@ -116,10 +124,7 @@ TEST_CASE("forget_after: no member makes a host set aside a write that another h
     fleet.run_for(2s);
     fleet.kill(shop);
     fleet.split(0);
-    fleet.erase(0, 0);
-    const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
-    fleet.run_for(10s);
-    REQUIRE(fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 10min));
+    purge_a_delete(fleet);
 
     fleet.start(shop);
     REQUIRE(fleet.run_until(
@@ -148,10 +153,7 @@ TEST_CASE("forget_after: hosts that return together do not make each other set w
       fleet.kill(shop);
     }
     fleet.split(0);
-    fleet.erase(0, 0);
-    const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
-    fleet.run_for(10s);
-    REQUIRE(fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 10min));
+    purge_a_delete(fleet);
 
     for (auto shop = members; shop < hosts; ++shop) {
       fleet.start(shop);
