@@ -19,8 +19,8 @@ bool is_worth_a_purge(const RemovalFacts& facts, std::uint64_t heads) {
   return heads > facts.budget / limits::budget_per_useful_purge;
 }
 
-// A purge frees space on a stuck member, or shrinks what it has to download. A full disk cannot use
-// the latter. Otherwise the problem is live data or another program, and a removal would not help.
+// A purge helps a stuck member if it frees space there. It also shrinks the download, but that
+// helps only if the disk is not full.
 bool would_purge_help(const RemovalFacts& facts, Condition reported) {
   if (!has_flags(reported, condition::cannot_catch_up)) return false;
   if (has_flags(reported, condition::needs_purge)) return true;

@@ -721,9 +721,10 @@ void Joining::publish_stored_writes() {
   for (const auto& interval : known.intervals()) {
     if (interval.newest == core::Hlc{}) continue;
     auto ours = with_stored_writes(interval);
-    // A later write may have just returned. A member that has yet to get it would make its host set
-    // it aside. No delete of it can be purged before this node acknowledges more, except by an
-    // early purge. A stamp from the future would be approached cut by cut.
+    // A returning host may have just sent us a write that other members lack. If `newest` covered
+    // it, they would tell the host to set it aside. So stop at our acknowledgement, which also
+    // bounds all purges except an early one. Publish a stamp from the future at once, or the roster
+    // would change at every cut until that time.
     if (!purges_early && ours.newest <= clock_.hlc()) {
       const auto acknowledged = core::end_of(stability.acknowledgement());
       ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
