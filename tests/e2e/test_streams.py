@@ -4,6 +4,7 @@
 """
 import argparse
 import concurrent.futures
+import os
 import pathlib
 import shutil
 import subprocess
@@ -14,6 +15,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, check_tree, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
+MIB = 1 << 20
 checks = Checks()
 
 
@@ -141,23 +143,25 @@ def two_hosts(cluster):
         wait_until(lambda: "ERR" not in refusal(shop, *read), 60, "a delivery")
 
 
-def tight_disk(cluster):
+def low_disk(cluster):
     office, shop = checks.nodes = cluster.nodes
-    with checks.case("entries behind a gap do not fill a tight disk, and all come when it has room"):
+    with checks.case("entries behind a gap do not fill a disk that is low on space, and all come once there is space"):
         office.stop()
-        Writer(shop).add(2_000)
+        for _ in range(16):  # More than a repair can fetch, so they leave a gap.
+            shop.redis("XADD", "orders", "*", "video", os.urandom(1_000_000))
         restart(shop)
-        office.start(disk_tight="1GiB").wait_ready()
+        filler = office.folder / "filler"
+        filler.write_bytes(bytes(shutil.disk_usage(office.folder).free - 9 * MIB))
+        office.start().wait_ready()
         cluster.wait_linked()
         for number in range(40):
-            shop.redis("XADD", "orders", "*", "photo", bytes(200_000))
+            shop.redis("XADD", "orders", "*", "photo", os.urandom(200_000))
             shop.redis("SET", "sent", number)
             wait_until(lambda: office.redis("GET", "sent") == b"%d" % number, 60, "the rumour")
-        backlog = office.redis("STARLING", "BACKLOG", "orders")
-        assert backlog[backlog.index(b"waiting") + 1] < 30, backlog
-        office.stop()
-        office.start(disk_tight="auto").wait_ready()
-        wait_until(lambda: office.redis("XLEN", "orders") == 2_040, 120, "all entries")
+            equal(office.redis("SET", "received", number), "OK")
+        assert office.redis("XLEN", "orders") < 16
+        filler.unlink()
+        wait_until(lambda: office.redis("XLEN", "orders") == 56, 120, "all entries")
 
 
 def limits(node):
@@ -195,10 +199,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch, Cluster(pathlib
         member.stop()
     limits(four.nodes[0])
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128m", "none", scratch], check=True)
+    two = Cluster(scratch, 2)
+    subprocess.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "size=64m,mode=700", "none", two.nodes[0].folder], check=True)
     try:
-        with Cluster(scratch, 2) as two:
-            tight_disk(two)
+        with two:
+            low_disk(two)
     finally:
-        subprocess.run(["umount", "-l", scratch])
+        subprocess.run(["umount", "-l", two.nodes[0].folder])
 checks.end()
