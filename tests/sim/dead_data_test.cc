@@ -153,7 +153,6 @@ TEST_CASE("a host that has handed over before a long closure is offered nothing 
 struct OfficeAndShop {
   static constexpr std::size_t office = 0;
   static constexpr std::size_t shop = 1;
-  static constexpr std::size_t value_bytes = 1'000;
 
   explicit OfficeAndShop(std::uint64_t misses_per_1000 = 0)
       : fleet{{.hosts = 2, .misses_per_1000 = misses_per_1000, .keep_deletes = 24h}} {
@@ -205,6 +204,7 @@ struct OfficeAndShop {
 
   Fleet fleet;
   core::Prng prng{1};
+  std::size_t value_bytes = 1'000;
 };
 
 // The office is within its budget, so it still stores the values.
@@ -275,6 +275,48 @@ TEST_CASE_FIXTURE(OfficeAndShop, "a shop catches up on expired sessions that exc
 struct LargeStores : OfficeAndShop {
   LargeStores() : OfficeAndShop{1000} {}
 };
+
+// Stubs hash like their values, so the two trees are equal until a sweep has found the stubs.
+TEST_CASE_FIXTURE(LargeStores, "a handover includes the values that its receiver had dropped") {
+  constexpr std::size_t fields = 2'000;
+  value_bytes = 10'000;  // Together they exceed the budget.
+  for (std::size_t field = 0; field < fields; ++field) put_field(0, field);
+  expire_in_a_minute(0);
+  fleet.run_for(10s);
+  fleet.split(shop);
+  fleet.call(shop, session(0), [](node::RecordAccess& records) { records.amend(session(0), 0); });
+  fleet.run_for(75min);
+  REQUIRE(status(office).dead_bytes < fields * value_bytes / 4);
+  fleet.kill(office);  // This empties its caches.
+  fleet.start(office);
+  fleet.run_for(10s);
+
+  fleet.host(office).slow_down(true);
+  fleet.split(0);
+  const auto has_handed_over = [&] { return bool{fleet.host(shop).node().handed_over_to()}; };
+  SUBCASE("when a host leaves") {
+    fleet.deliver(shop, node::LocalLeave{fleet.reply_to(shop), 5min});
+    REQUIRE(fleet.run_until(has_handed_over, 5min));
+  }
+  SUBCASE("at shutdown, which may give up") {
+    while (status(office).pending_sweeps == 0) fleet.run_for(1ms);
+    fleet.deliver(shop, node::LocalAdmin{fleet.reply_to(shop), node::LocalAdmin::Act::hand_over});
+    fleet.run_until(has_handed_over, 10s);
+  }
+  const bool may_destroy_disk = has_handed_over();
+  fleet.kill(shop);
+  if (!may_destroy_disk) fleet.start(shop);
+  fleet.host(office).slow_down(false);
+  fleet.run_for(1min);
+  REQUIRE(fleet.run_until([this] { return fleet.is_equal(); }, 5min));
+  CAPTURE(may_destroy_disk);
+  std::size_t size = 0;
+  fleet.call(office, session(0), [&](node::RecordAccess& records) {
+    size = records.collection(session(0)).state().size;
+  });
+  fleet.run_for(10s);
+  CHECK(size == fields);
+}
 
 TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue for their stubs") {
   constexpr std::size_t overdue = 4'000;

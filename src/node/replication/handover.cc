@@ -402,9 +402,9 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   if (!parts_.joining.roster().contains(peer)) return;
   if (request.purpose == HandoverPurpose::remove) return remove(peer, request.number);
   parts_.rumours.acknowledge(peer);
-  const auto& stability = storage_.stability;
   // Equal records need no cut to pass.
-  const bool is_equal = storage_.is_loaded() && request.records == storage_.index.newest();
+  const bool is_equal = storage_.is_loaded() && !shared_.replica.sweeper.is_behind() &&
+                        request.records == storage_.index.newest();
   if (is_equal && request.purpose == HandoverPurpose::stop &&
       writer_.has_stored_up_to(writer_.last_stamp()))
     on_shared_with(peer);
@@ -414,19 +414,23 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
       state_ == State::serving && self != nullptr && self->standing.is_handed_over();
   // The peer may be the only member that knows of an expulsion, or of the result of a roll call.
   const bool holds_all = !has_stale_mark && request.roster_hash == roster_version() &&
-                         (is_equal || holds_writes(peer, request.newest_writes) ||
-                          stability.frontier_of(peer) >= request.cut);
+                         (is_equal || has_caught_up_with(peer, request));
   if (holds_all && state_ == State::serving) inherit_from(peer);
   reply(peer, request.number,
         holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
 }
 
-bool Handover::holds_writes(core::NodeId peer, const std::vector<core::Stamp>& newest) const {
-  // Bounds say nothing about the records that the peer brought along when it joined.
+bool Handover::has_caught_up_with(core::NodeId peer, const HandoverRequest& request) const {
   const auto frontier = storage_.stability.frontier_of(peer);
-  if (!frontier ||
-      *frontier <= core::cut_of(storage_.stability.membership_history().find(peer)->since))
+  if (!frontier) return false;
+  // The peer may have extended a TTL, and hold the only copy of values that were dropped here.
+  if (shared_.replica.sweeper.is_behind()) return false;
+  if (core::end_of(*frontier) < storage_.last_placeholder_at) return false;
+  if (*frontier >= request.cut) return true;
+  // Bounds say nothing about the records that the peer brought along when it joined.
+  if (*frontier <= core::cut_of(storage_.stability.membership_history().find(peer)->since))
     return false;
+  const auto& newest = request.newest_writes;
   const auto is_held = [this](const auto& write) { return writer_.heard().holds_up_to(write); };
   return !newest.empty() && std::ranges::all_of(newest, is_held);
 }

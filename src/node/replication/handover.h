@@ -111,7 +111,8 @@ class Handover {
   // This member is shutting down, and holds all data of this node.
   void on_shared_with(core::NodeId peer);
 
-  bool holds_writes(core::NodeId peer, const std::vector<core::Stamp>& newest) const;
+  // Whether the frontier or the bounds of the writers prove that this node has all the peer's data.
+  bool has_caught_up_with(core::NodeId peer, const HandoverRequest& request) const;
   void inherit_from(core::NodeId peer);
   HandoverReply::Availability availability(bool holds_all) const;
   void remove(core::NodeId peer, std::uint64_t number);

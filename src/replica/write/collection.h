@@ -332,6 +332,7 @@ class Collection {
   bool is_dropped_ = false;
   bool is_miscounted_ = false;  // See lower_count().
   bool has_lost_last_expiry_ = false;
+  bool is_revived_ = false;  // An ended generation runs again, and may consist of stubs.
   // These two are of the stored entry, because a sweep does not see the changes of this run.
   bool lacks_name_index_ = false;
   std::uint64_t field_weight_ = 0;  // On average.

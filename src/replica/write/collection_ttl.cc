@@ -106,6 +106,7 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
   if (!before.has_come(now_ms_, horizon())) return;
   if (entry_.has_elements || entry_.has_element_shares || !entry_.sweep.has_exact_counts()) {
     entry_.sweep.request_recount();
+    is_revived_ = true;
     return;
   }
   // The shares of a counter lie together, so the other generations need no count.

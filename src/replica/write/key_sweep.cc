@@ -186,8 +186,9 @@ void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& 
   if (collection_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
   if (!core::holds(core::Guard::revived_stub_tombstone)) return transaction_.remove(element, {});
   collection_.replace_by_tombstone(element);
-  // The horizon may have passed the placeholder already. If this run is dropped, purges only wait.
   auto& storage = collection_.storage_;
+  storage.last_placeholder_at = collection_.clock_.hlc();
+  // The horizon may have passed the placeholder already. If this run is dropped, purges only wait.
   if (storage.stability.on_placeholder()) {
     storage.records.write_meta(ports::Meta::purge_progress,
                                storage.stability.least_progress().encode());

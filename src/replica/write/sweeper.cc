@@ -31,13 +31,13 @@ Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
   return at;
 }
 
-void Sweeper::visit(core::BytesView base, bool has_passed) {
+void Sweeper::visit(core::BytesView base, bool is_overdue) {
   if (jobs_.size() >= limits::sweeps_max && !jobs_.contains(base)) {
     must_search_ = true;
     return;
   }
   auto& job = add(base)->second;
-  if (has_passed) set_overdue(job, true);
+  if (is_overdue) set_overdue(job, true);
 }
 
 void Sweeper::when_counted(core::BytesView base, Continuation done) {
@@ -193,7 +193,9 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   const bool is_late = entry.sweep.removes_passed ||
                        entry.floor.hlc <= storage_.stability.horizon() ||
                        clock_.instant() - job.since > limits::sweep_timeout;
-  set_overdue(job, entry.sweep.is_removing() && is_late);
+  // It is the count that finds revived stubs.
+  const bool may_find_stubs = job.is_overdue && !entry.sweep.has_exact_counts();
+  set_overdue(job, may_find_stubs || (entry.sweep.is_removing() && is_late));
   if (!entry.sweep.is_removing()) job.since = clock_.instant();
   auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();

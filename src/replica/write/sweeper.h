@@ -46,9 +46,9 @@ class Sweeper {
                           WriterWaits::Purpose::withdrawal},
         must_search_{has_work} {}
 
-  // The key with this base record may need a sweep. `has_passed`: the horizon has passed a TTL
-  // that may end some of its records.
-  void visit(core::BytesView base, bool has_passed = false);
+  // The key with this base record may need a sweep. `is_overdue`: the tree is wrong until then,
+  // because the horizon has passed a TTL, or because a longer one may have revived stubs.
+  void visit(core::BytesView base, bool is_overdue = false);
   // Runs `done` when the key blocks no calls any more (KeySweep::keeps_calls_waiting).
   void when_counted(core::BytesView base, Continuation done);
   // Counts, lists and reads what a dropped run has missed, then runs `done` with the keys pinned.
@@ -63,7 +63,8 @@ class Sweeper {
   void on_time();
   std::optional<core::Instant> next_deadline() const;
 
-  // The tree has dead elements that other nodes have removed: no root may be sent or compared.
+  // The tree has dead elements that other nodes have removed, or stubs in place of live ones. No
+  // root may be sent or compared.
   bool is_behind() const { return overdue_ > 0 || must_search_ || search_.has_value(); }
   // The same for the key with this base record.
   bool is_behind_with(core::BytesView base) const;

@@ -704,7 +704,7 @@ core::Hlc Transaction::apply() {
     if (collection->is_changed_ && !collection->is_dropped_ &&
         (collection->entry_.needs_sweep() || collection->has_only_expired() ||
          collection->entry_.needs_stubs(sweeper_.stub_bound_ms()))) {
-      sweeper_.visit(base, collection->entry_.sweep.removes_passed);
+      sweeper_.visit(base, collection->entry_.sweep.removes_passed || collection->is_revived_);
     }
   }
   close();
