@@ -26,6 +26,7 @@ using namespace std::chrono_literals;
 
 // Of the disk of the store: below so much free space it is full. A few values of the largest size.
 constexpr std::uint64_t disk_needs_bytes = 100'000;
+// Comes on top of the size of the disk, because the store does not report it as free space.
 constexpr std::uint64_t ballast_bytes = disk_needs_bytes / 4;
 // As in app/assembly.cc.
 constexpr core::Duration disk_interval = 1s;
@@ -599,13 +600,13 @@ bool Host::can_hold(std::uint64_t record_bytes) const {
 }
 
 bool Host::has_room_for(const ports::Batch& changes) const {
-  return !room_ || bytes_used() + changes.bytes + ballast_bytes <= *room_;
+  return !room_ || bytes_used() + changes.bytes <= *room_;
 }
 
 // As the store does: it deletes the ballast, and waits until there is room.
 void Host::write_blocking(node::WriteBatch&& effect) {
   is_out_of_room_ = !has_room_for(effect.changes);
-  if (is_out_of_room_ && bytes_used() + effect.changes.bytes > *room_) {
+  if (is_out_of_room_ && bytes_used() + effect.changes.bytes > *room_ + ballast_bytes) {
     return on_worker(
         [this, effect = std::move(effect)]() mutable { write_blocking(std::move(effect)); });
   }
