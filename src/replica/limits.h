@@ -192,6 +192,9 @@ inline constexpr std::uint64_t cleanup_allowances = 2;
 // Once only the margin for clients is left, repairs may use the free space above the reserve
 // divided by this number. Small records take up to five times the bytes that are counted for them.
 inline constexpr std::uint64_t margin_share = 8;
+// A loan from the reserve ends after this many attempts of the store to free space. The first may
+// have begun before the write, and the second before the disk was found to be tight.
+inline constexpr int loan_rounds = 3;
 // Between two compactions, smaller values may use the free space divided by this number. Purging
 // needs the rest.
 inline constexpr std::uint64_t smaller_values_share = 8;

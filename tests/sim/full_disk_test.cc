@@ -339,6 +339,40 @@ TEST_CASE("a node that is low on space fetches a backlog that fits") {
   CHECK(disks.fleet.is_equal());
 }
 
+TEST_CASE("a node fetches a large value that fits, and accepts writes meanwhile") {
+  SmallDisks disks{{.hosts = 2}, {1}};
+  auto& fleet = disks.fleet;
+  const auto key = core::encode_key("report");
+  const auto put = [&](std::size_t host, std::size_t bytes) {
+    fleet.call(host, key,
+               [=](node::RecordAccess& records) { records.put(key, core::Bytes(bytes, 'r'), 0); });
+    fleet.run_for(5s);
+  };
+  SUBCASE("a new one") {
+    miss_writes(disks, 190'000, [&] { put(0, 60'000); });
+  }
+  SUBCASE("one that replaces another") {
+    put(0, 60'000);
+    miss_writes(disks, 140'000, [&] { put(0, 61'000); });
+  }
+  SUBCASE("a small one that moves a large one to the journal") {
+    fleet.split(1);
+    put(1, 60'000);
+    miss_writes(disks, 140'000, [&] { put(0, 10); });
+    fleet.split(0);
+  }
+  const auto until = fleet.host(0).node_time().ms() + 60'000;
+  while (fleet.host(0).node_time().ms() < until && !fleet.is_equal()) {
+    fleet.run_for(50ms);
+    REQUIRE_FALSE(disks.is_full(1));
+  }
+  CHECK(fleet.is_equal());
+  for (int step = 0; step < 60; ++step) {
+    fleet.run_for(50ms);
+    REQUIRE_FALSE(disks.is_full(1));
+  }
+}
+
 TEST_CASE("a backlog that is too large leaves a node writable, and resumes when space is freed") {
   SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
   auto& fleet = disks.fleet;

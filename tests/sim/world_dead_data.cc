@@ -127,13 +127,10 @@ bool World::does_live_data_fit() {
     }
   }
   std::uint64_t bytes = 0;
-  std::size_t largest = 0;
   for (const auto& [key, record] : newest) {
-    if (!record.head.is_live(latest_time_.ms())) continue;
-    bytes += key.size() + record.value.size() + core::record_header_bytes_max;
-    largest = std::max(largest, record.value.size());
+    if (record.head.is_live(latest_time_.ms()))
+      bytes += key.size() + record.value.size() + core::record_header_bytes_max;
   }
-  bytes += largest;  // A repair needs space for two copies of a value: see replica::admit().
   return std::ranges::all_of(hosts_, [bytes](const auto& host) { return host->can_hold(bytes); });
 }
 

@@ -149,9 +149,10 @@ PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult
   if (decision.journals_loser) change.bytes += loser.value.size();
   if (decision.keeps_loser) change.bytes += loser.value.size();
   if (decision.wins) change.bytes += bytes_to_store(record, stored);
-  if (is_found) change.grows = change.bytes > (decision.wins ? stored.value_bytes() : 0);
-  if (is_found && decision.wins)
+  if (is_found && decision.wins) {
+    change.replaced_bytes = core::footprint(key, stored.value_bytes());
     change.frees_space = frees_space(record.head, change.bytes, stored);
+  }
   // The tombstone of a key that this node does not have only takes space, like a value.
   const bool is_new_key =
       stored.presence == ports::Presence::absent && !records.metadata_filter().may_have(key);
@@ -556,8 +557,12 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
                         stored.record.head != incoming.record.head;
   if (has_lost && storage_.index.has_passed(key, stored.record.head))
     work.merged.passed_winners.insert(key);
-  if (!is_admitted(work, change_of(incoming, stored, decision, records, clock_.hlc().ms())))
-    return false;
+  const auto change = change_of(incoming, stored, decision, records, clock_.hlc().ms());
+  if (!is_admitted(work, change)) return false;
+  // The history must not keep a node out of sync. It pauses, as it does on a disk that is low.
+  if (!decision.wins &&
+      !has_space_for_rows(storage_.disk_usage(), change, incoming.record.value.size()))
+    storage_.records.recorder().set_now(clock_.hlc(), storage_.stability.horizon(), false);
   store(work, std::move(incoming), stored, sibling_keys, decision);
   return true;
 }
@@ -589,7 +594,10 @@ bool Merger::is_admitted(Work& work, PeerChange change) {
     work.merged.lacks_space = true;
     return false;
   }
-  if (admission == Admission::accept_into_margin) storage_.use_margin(change.bytes);
+  if (admission == Admission::accept_into_reserve)
+    storage_.disk.lend_reserve(change.peak_bytes() - change.growth());
+  if (admission == Admission::accept_into_margin || admission == Admission::accept_into_reserve)
+    storage_.use_margin(change.growth());
   work.merged.has_made_room |= admission == Admission::accept_to_free_space;
   return true;
 }
@@ -665,7 +673,9 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
   }
   const auto& stored = records.pinned(key);
   const auto bytes = bytes_to_store(record, stored);
-  if (!is_admitted(work, {.bytes = bytes, .is_delete = record.head.tombstone})) return;
+  const PeerChange change{
+      .bytes = bytes, .replaced_bytes = stored.value_bytes(), .is_delete = record.head.tombstone};
+  if (!is_admitted(work, change)) return;
   if (record.is_bare && stored.bytes_left_out > 0) {
     work.records.push_back(std::move(incoming));
     return;

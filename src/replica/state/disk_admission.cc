@@ -23,18 +23,19 @@ std::uint64_t margin_left(const DiskUsage& disk) {
 
 Admission admit_by_size(const DiskUsage& disk, const PeerChange& change) {
   const auto& measured = disk.measured;
-  // A value that loses immediately can leave two rows of history, unless the disk is low on space.
-  // One that takes the place of the stored value has not lost.
-  const bool may_leave_rows = disk.keeps_history && !measured.is_tight() && change.grows;
-  if (may_leave_rows && 3 * change.bytes > free_above(disk, 0)) return Admission::refuse;
   if (change.bytes > free_above(disk, measured.reserve_bytes() / 2)) return Admission::refuse;
+  if (change.peak_bytes() > free_above(disk, 0)) return Admission::refuse;
   if (!change.is_repair || measured.is_full()) return Admission::accept;
-  // Until the next compaction, the store holds the value twice: in its log and in a table.
-  if (2 * change.bytes > free_above(disk, measured.reserve_bytes())) return Admission::refuse;
-  // That compaction gives back the space of a replaced value, so it needs no margin.
-  if (!change.grows) return Admission::accept;
-  if (change.bytes <= free_above(disk, measured.margin_end_bytes())) return Admission::accept;
-  return change.bytes <= margin_left(disk) ? Admission::accept_into_margin : Admission::refuse;
+
+  const bool is_above_margin = change.growth() <= free_above(disk, measured.margin_end_bytes());
+  if (!is_above_margin && change.growth() > margin_left(disk)) return Admission::refuse;
+  if (change.peak_bytes() <= free_above(disk, measured.reserve_bytes()))
+    return is_above_margin ? Admission::accept : Admission::accept_into_margin;
+  // Small changes can wait for the next compaction. A large one might never fit above the reserve.
+  const bool is_large =
+      change.peak_bytes() > measured.margin_end_bytes() - measured.reserve_bytes();
+  return is_large && measured.can_lend_reserve() ? Admission::accept_into_reserve
+                                                 : Admission::refuse;
 }
 
 }
@@ -50,6 +51,13 @@ Admission admit(const DiskUsage& disk, const PeerChange& change) {
   if (disk.measured.is_out_of_room() || disk.unmeasured_bytes + change.bytes > share)
     return Admission::refuse;
   return Admission::accept_to_free_space;
+}
+
+bool has_space_for_rows(const DiskUsage& disk, const PeerChange& change,
+                        std::uint64_t loser_bytes) {
+  constexpr std::uint64_t rows_max = 2;
+  return change.bytes + rows_max * loser_bytes <=
+         free_above(disk, disk.measured.reserve_bytes() / 2);
 }
 
 std::uint64_t space_for_backlog(const DiskUsage& disk) {

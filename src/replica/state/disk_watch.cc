@@ -20,16 +20,26 @@ DiskWatch::Bounds DiskWatch::bounds_for(const DiskMeasured& measured) const {
 bool DiskWatch::on_measured(const DiskMeasured& measured) {
   free_ = std::min(measured.free_bytes, measured.total_bytes);
   total_ = measured.total_bytes;
+  // The store frees space in rounds, but only while the disk is tight.
+  const bool has_round_ended =
+      std::exchange(times_freed_, measured.times_freed) != measured.times_freed || !is_tight();
+  if (lent_ > 0 && has_round_ended && --loan_rounds_left_ == 0) lent_ = 0;
   const auto bounds = bounds_for(measured);
-  const auto is_below = [this](std::uint64_t bound, bool was_below) {
-    return free_ < (was_below ? bound / 4 * 5 : bound);
+  const auto is_below = [](std::uint64_t free, std::uint64_t bound, bool was_below) {
+    return free < (was_below ? bound / 4 * 5 : bound);
   };
   auto state = State::roomy;
-  if (is_below(bounds.tight, is_tight())) state = State::tight;
-  if (measured.is_out_of_room || is_below(bounds.full, is_full())) state = State::full;
+  if (is_below(free_, bounds.tight, is_tight())) state = State::tight;
+  if (measured.is_out_of_room || is_below(free_ + lent_, bounds.full, is_full()))
+    state = State::full;
   reserve_ = bounds.full;
   is_out_of_room_ = measured.is_out_of_room;
   return std::exchange(state_, state) != state;
+}
+
+void DiskWatch::lend_reserve(std::uint64_t bytes) {
+  lent_ = bytes;
+  loan_rounds_left_ = limits::loan_rounds;
 }
 
 // The store writes each value twice, to the log and to a table, and may be behind with the latter.

@@ -32,6 +32,10 @@ class DiskWatch {
 
   // Returns whether the state has changed.
   bool on_measured(const DiskMeasured& measured);
+  // The store is about to use these bytes until it next frees space. They do not make the disk
+  // full.
+  void lend_reserve(std::uint64_t bytes);
+  bool can_lend_reserve() const { return lent_ == 0; }
 
   State state() const { return state_; }
   bool is_tight() const { return state_ != State::roomy; }
@@ -65,6 +69,9 @@ class DiskWatch {
   std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
   std::uint64_t free_ = 0;
   std::uint64_t total_ = 0;  // 0: never measured.
+  std::uint64_t times_freed_ = 0;
+  std::uint64_t lent_ = 0;
+  int loan_rounds_left_ = 0;
 };
 
 }

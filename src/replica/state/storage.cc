@@ -220,7 +220,6 @@ DiskUsage Storage::disk_usage() const {
   const auto written = records.bytes_written() - bytes_before_allowance_;
   return {.measured = disk,
           .unmeasured_bytes = written + records.batch_bytes() + records.recorder().open_bytes(),
-          .keeps_history = records.recorder().is_on(),
           .margin_used_bytes = margin_used_bytes_};
 }
 

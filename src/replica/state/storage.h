@@ -126,7 +126,7 @@ class Storage {
   void shorten_to_fit(ports::PurgeListing& listing) const;
   // The input of admit().
   DiskUsage disk_usage() const;
-  // Counts a change that got Admission::accept_into_margin.
+  // Counts the growth of a change that got Admission::accept_into_margin or accept_into_reserve.
   void use_margin(std::uint64_t bytes) { margin_used_bytes_ += bytes; }
   // A repair has stored all that it found, so the next one may use its share of the margin again.
   void on_backlog_stored() { margin_used_bytes_ = 0; }

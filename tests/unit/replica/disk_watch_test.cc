@@ -108,13 +108,34 @@ TEST_CASE("a disk that has refused changes is full, whatever was measured") {
   CHECK(watch.state() == State::roomy);
 }
 
-TEST_CASE("a new TTL for a large value needs no space for history") {
+TEST_CASE("space that is lent from the reserve does not make the disk full") {
+  DiskWatch watch;
+  const auto measure = [&](std::uint64_t free_mebibytes, std::uint64_t times_freed) {
+    DiskMeasured measured{free_mebibytes * mebibyte, 100 * mebibyte, false};
+    measured.times_freed = times_freed;
+    watch.on_measured(measured);
+  };
+  measure(12, 7);
+  watch.lend_reserve(6 * mebibyte);
+  measure(6, 8);
+  CHECK(watch.state() == State::tight);
+  CHECK_FALSE(watch.can_lend_reserve());
+  SUBCASE("but other data does") { measure(1, 8); }
+  SUBCASE("unless it does not come back") {
+    measure(6, 9);
+    measure(6, 10);
+  }
+  CHECK(watch.is_full());
+}
+
+TEST_CASE("a large value that loses is admitted even if its history does not fit") {
   DiskWatch watch;
   watch.on_measured({20 * mebibyte, 100 * mebibyte, false});
-  const DiskUsage disk{.measured = watch, .keeps_history = true};
-  CHECK(admit(disk, {.bytes = 6 * mebibyte}) == Admission::accept);
-  CHECK(admit(disk, {.bytes = 7 * mebibyte}) == Admission::refuse);
-  CHECK(admit(disk, {.bytes = 7 * mebibyte, .grows = false}) == Admission::accept);
+  const DiskUsage disk{.measured = watch};
+  const PeerChange journal_entry{.bytes = 7 * mebibyte, .is_repair = true};
+  CHECK(admit(disk, journal_entry) == Admission::accept_into_reserve);
+  CHECK_FALSE(has_space_for_rows(disk, journal_entry, 7 * mebibyte));
+  CHECK(has_space_for_rows(disk, {}, 7 * mebibyte));
 }
 
 TEST_CASE("a peer's change is admitted by its kind and the free space") {
@@ -126,21 +147,25 @@ TEST_CASE("a peer's change is admitted by its kind and the free space") {
     Admission expected;
     std::uint64_t margin_used_bytes = 0;
   };
-  const auto repair = [](std::uint64_t bytes) { return PeerChange{bytes, true}; };
+  const auto repair = [](std::uint64_t bytes, std::uint64_t replaced_bytes = 0) {
+    return PeerChange{.bytes = bytes, .replaced_bytes = replaced_bytes, .is_repair = true};
+  };
   const Row rows[] = {
       {"a repair on a roomy disk", 50, repair(mebibyte), accept},
       {"a repair on a tight disk", 12, repair(2 * mebibyte), accept},
       {"a repair that would take the margin", 12, repair(3 * mebibyte), refuse},
-      {"a repair whose second copy would reach the reserve", 20, repair(7 * mebibyte), refuse},
+      {"a repair whose second copy needs the reserve", 20, repair(7 * mebibyte),
+       accept_into_reserve},
+      {"a repair whose second copy exceeds the disk", 30, repair(16 * mebibyte), refuse},
+      {"a large value that moves to the journal", 11, repair(5 * mebibyte + 100, 5 * mebibyte),
+       accept_into_reserve},
+      {"a small value that can wait for a compaction", 9, repair(600'000, 600'000), refuse},
       {"a small repair within the margin", 9, repair(1000), accept_into_margin},
       {"the same, after many others", 9, repair(1000), refuse, mebibyte / 8},
-      {"a repair that replaces as much",
-       9,
-       {.bytes = mebibyte / 2, .is_repair = true, .grows = false},
-       accept},
+      {"a repair that replaces as much", 9, repair(mebibyte / 2, mebibyte / 2), accept},
       {"a repair on a full disk", 5, repair(mebibyte), accept},
       {"a repair that would cross half of the reserve", 5, repair(2 * mebibyte), refuse},
-      {"a rumour that takes the margin", 12, {.bytes = 8 * mebibyte}, accept},
+      {"a rumour that takes the margin", 12, {.bytes = 6 * mebibyte}, accept},
       {"a rumour below half of the reserve", 3, {.bytes = 1000}, refuse},
       {"a delete", 0, {.is_delete = true}, accept},
       {"a delete whose loser fits", 3, {.bytes = mebibyte, .is_delete = true}, accept},
