@@ -394,16 +394,16 @@ TEST_CASE_FIXTURE(Hosts, "a low disk keeps values for a day, in case the date is
   all[0].clock().set_needs_confirmation(true);
   all[0].clock().confirm();
   set(0, 'v', 36'000'000);
-  measure(150'000'000);
+  SUBCASE("low") { measure(150'000'000); }
+  SUBCASE("almost full") { measure(110'000'000); }
+  SUBCASE("full") { measure(90'000'000); }
   clocks[0].wall.ms += 24 * 3'600'000;
   all[0].clock().set_disputed(false);
   pass_all(1min);
   CHECK_FALSE(has_stub(0));
-  SUBCASE("but no longer") {
-    clocks[0].wall.ms += 11 * 3'600'000;
-    all[0].clock().set_disputed(false);
-  }
-  SUBCASE("unless it is almost full") { measure(110'000'000); }
+
+  clocks[0].wall.ms += 11 * 3'600'000;
+  all[0].clock().set_disputed(false);
   pass_all(1s);
   CHECK(has_stub(0));
 }

@@ -67,14 +67,14 @@ bool StubJob::must_wait() const {
          sweeper_.pending() >= limits::expiry_part_entries;
 }
 
-// A host that hears no member may have booted with a date far ahead, and may hold the only copy of
-// its values. But a host that is offline for months must not fill its disk, so the less space it
-// has, the more it relies on its date.
+// A host that hears no member may have booted with a date that is ahead, and may hold the only copy
+// of its values. But the certain time starts again at each boot, so a host that is offline for
+// months would fill its disk. It then relies on its date, except for the last day: to refuse writes
+// is better than to lose them.
 std::uint64_t StubJob::present_ms() const {
   const auto certain_ms = clock_.certain_time().ms();
   if (!storage_.disk.is_tight()) return certain_ms;
   const auto now_ms = clock_.hlc().ms();
-  if (storage_.disk.is_almost_full()) return now_ms;
   return std::max(certain_ms, now_ms - std::min(now_ms, usual_date_error_ms_max));
 }
 
