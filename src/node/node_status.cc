@@ -385,6 +385,7 @@ void Node::watch_horizon() {
   HorizonWatch::Observation observation{.self = options_.id,
                                         .is_waited_for = tracker_.is_purge_overdue(),
                                         .is_frozen = shared_.is_frozen(),
+                                        .lacks_space = sessions_.lacks_space(),
                                         .newest = storage_.index.newest_cut(),
                                         .step_seconds = stability.step_seconds(),
                                         .members = {}};
@@ -401,7 +402,11 @@ void Node::watch_horizon() {
   const auto ids = joining_.roster().ids();  // In the same order as the two vectors above.
   const auto count = std::min({ids.size(), frontier.size(), acknowledged.size()});
   for (std::size_t at = 0; at < count; ++at) {
-    observation.members.push_back({ids[at], frontier[at], acknowledged[at]});
+    const auto* const member = members_.members().find(ids[at]);
+    observation.members.push_back({.id = ids[at],
+                                   .frontier = frontier[at],
+                                   .acknowledged = acknowledged[at],
+                                   .is_away = member == nullptr || member->is_gone()});
   }
   horizon_watch_.look(observation, now);
   if (!horizon_watch_.take_due(now)) return;

@@ -306,14 +306,15 @@ void returnable(const Status& status, Findings& findings) {
   for (const auto& host : status.returnable | std::views::take(rows_max)) {
     findings.push_back({"roster", Level::ok,
                         host.name +
-                            " was removed as absent and will rejoin when it returns; to "
+                            " was removed automatically, because it was offline or a disk was "
+                            "full, and will rejoin by itself; to "
                             "prevent that: starling cluster forget " +
                             core::to_text(host.id)});
   }
   if (status.returnable.size() <= rows_max) return;
   findings.push_back(
       {"roster", Level::ok,
-       plural(status.returnable.size() - rows_max, "more absent host", "more absent hosts") +
+       plural(status.returnable.size() - rows_max, "more removed host", "more removed hosts") +
            " may rejoin"});
 }
 
@@ -543,12 +544,16 @@ std::optional<HealthFinding> clock(const Facts& facts) {
       "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
+// If not, live data or another program has filled the disk, however many records are dead.
+bool would_purge_make_space(const Status& status) {
+  // A full disk accepts writes again at a quarter above its reserve.
+  const auto margin = status.disk_reserve_bytes / 4;
+  if (status.dead_bytes <= margin) return false;
+  return status.disk_free_bytes + status.dead_bytes > status.disk_reserve_bytes + margin;
+}
+
 std::string advice_about_disk(const Status& status) {
-  const auto values = std::ranges::fold_left(status.live_records, std::uint64_t{0}, std::plus{});
-  const auto dead = status.tombstones + status.expired_records;
-  const bool awaits_purge =
-      dead > (values + status.tombstones) / 2 || status.dead_bytes > status.disk_total_bytes / 10;
-  if (!awaits_purge) {
+  if (!would_purge_make_space(status)) {
     return "delete other files from the disk that holds data_dir, or delete keys (starling del "
            "KEY); drain queues and streams instead of deleting them: see \"The disk is full\" in "
            "the manual";
@@ -846,7 +851,7 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_tight)
+    if (status.is_disk_tight || (status.stall && status.stall->reason == node::Obstacle::no_room))
       return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";

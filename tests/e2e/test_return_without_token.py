@@ -19,7 +19,7 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
         office.redis("MSET", "order", 1, "offer", 1)
         cluster.wait_equal()
         old = stop_until_removed(office, b, c)
-        contains(office.cli("doctor").stdout, "edge-b was removed as absent", "edge-c was removed as absent")
+        contains(office.cli("doctor").stdout, "edge-b was removed automatically", "edge-c was removed automatically")
         contains(office.cli("status").stdout, "removed while offline")
         office.redis("DEL", "offer")
         cluster.partition("a", "bc")

@@ -369,7 +369,7 @@ function of_this_node(monitor, here) {
     node.frozen === true && {level: warning, kind: "frozen",
       title: `${here} is frozen: replication is paused`, commands: [["starling node thaw", "resumes replication"]]},
     node.current === false && {level: warning, kind: "behind",
-      title: `${here} is behind: it missed deletes while it was offline`,
+      title: `${here} is behind: it has missed deletes that other members have purged`,
       more: "It receives records, but will not send its old records until it has caught up.",
       commands: [["starling status"]]},
     rescued > 0 && {level: warning, kind: "rescue",

@@ -49,7 +49,10 @@ HorizonWatch::Held holder_of(const HorizonWatch::Observation& observation, core:
       lag_between(least_known.frontier, observation.newest) > usual_wait(observation) ||
       lag_between(slowest.acknowledged, least_known.frontier) < usual_wait(observation) / 2;
   if (!lacks_data) return {slowest.id, slowest.acknowledged, since};
-  return {observation.is_frozen ? observation.self : least_known.id, least_known.frontier, since};
+  // A member that is present is not to blame if this node cannot store its records.
+  const bool is_own_fault =
+      observation.is_frozen || (observation.lacks_space && !least_known.is_away);
+  return {is_own_fault ? observation.self : least_known.id, least_known.frontier, since};
 }
 
 }

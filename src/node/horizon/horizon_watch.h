@@ -27,11 +27,13 @@ class HorizonWatch {
     core::NodeId id;
     core::Cut frontier;      // We hold all that the member held as of this cut.
     core::Cut acknowledged;  // The member holds all that any member held as of this cut.
+    bool is_away = false;
   };
   struct Observation {
     core::NodeId self;
     bool is_waited_for = false;  // Records wait to be purged.
     bool is_frozen = false;      // This node is frozen, so it is the one that lacks data.
+    bool lacks_space = false;    // Its disk is too full for the records of a peer.
     core::Cut newest;            // Our newest cut.
     std::uint64_t step_seconds = core::limits::horizon_step_seconds;
     std::vector<Member> members;  // The roster, this node included.

@@ -67,9 +67,9 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
                    "and this warning will clear in 2 minutes; if it is yours and should rejoin, "
                    "run starling invite here, then starling join there with --keep-data";
     case LinkRefusal::absent:
-      return is_by_peer ? "it says that this node was removed as absent; this node will rejoin "
-                          "automatically"
-                        : "it was removed as absent, and will rejoin automatically";
+      return is_by_peer ? "it says that this node was removed automatically; this node will rejoin "
+                          "by itself"
+                        : "it was removed automatically, and will rejoin by itself";
     case LinkRefusal::return_later:
       return is_by_peer ? "it has removed this node in order to purge; this node will rejoin "
                           "automatically afterwards"

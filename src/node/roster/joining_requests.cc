@@ -68,7 +68,8 @@ void Joining::renew_after_removal() {
   identity_.removed_id = options_.id;
   save_identity();
   out_.after_synced(RestartProcess{
-      options_.name + " was removed as absent, and is rejoining under a new id; it keeps its data",
+      options_.name +
+          " was removed automatically, and is rejoining under a new id; it keeps its data",
       core::Severity::info});
 }
 

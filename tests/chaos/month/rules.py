@@ -208,7 +208,7 @@ def cause_of(notice, conditions):
         case _, "identity" | "membership" | "member" | "roster" | "sync" | "catch-up" if holds("returning", {*named, notice.host}):
             return "a removed host returns"
         # A member knows the removed host only by its address.
-        case "log", "link" if "removed as absent" in notice.text and any(one.kind == "returning" for one in conditions):
+        case "log", "link" if "removed automatically" in notice.text and any(one.kind == "returning" for one in conditions):
             return "a removed host returns"
         case "log", "roster" if "removed automatically" in notice.text and holds("away", named, REMOVED_AFTER):
             return "an absent member is removed"

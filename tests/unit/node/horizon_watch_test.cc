@@ -54,6 +54,16 @@ struct Watched {
 
 }
 
+TEST_CASE_FIXTURE(Watched, "a node without space blames itself, unless a member is away") {
+  seen.lacks_space = true;
+  away = {3};  // Its frontier stands still.
+  pass(11min);
+  CHECK(named == std::set<std::uint64_t>{1});
+  seen.members[2].is_away = true;
+  pass(1s);
+  CHECK(watch.held()->by == away);
+}
+
 TEST_CASE_FIXTURE(Watched, "acknowledgements that come late and in steps hold nothing back") {
   pass(1h);
   CHECK(named.empty());

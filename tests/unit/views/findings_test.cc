@@ -351,9 +351,14 @@ TEST_CASE("a disk that dead records have filled needs room for their purge, not 
   };
   CHECK(fix().contains("starling del"));
 
-  SUBCASE("tombstones") { from.node.tombstones = 1500; }
-  SUBCASE("many expired values") { from.node.expired_records = 600; }
-  SUBCASE("large expired values") { from.node.dead_bytes = from.node.disk_total_bytes / 2; }
+  // Other files have filled the disk.
+  from.node.disk_reserve_bytes = 10'000'000;
+  from.node.disk_free_bytes = 1'000'000;
+  from.node.tombstones = 50'000;
+  from.node.dead_bytes = 5'000'000;
+  CHECK(fix().starts_with("delete other files"));
+
+  from.node.disk_free_bytes = 9'000'000;
   CHECK(fix().contains("Not enough space to purge"));
 }
 
