@@ -98,6 +98,7 @@ TEST_CASE("a full disk gets its stubs in batches that fit, however long the keys
       return core::Bytes{};
     });
   }
+  host.pass(25h);  // No member has confirmed its date, which may be a day ahead.
   node.pass(5s);
   const auto dead_bytes = node.status().dead_bytes;
 
