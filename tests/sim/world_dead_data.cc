@@ -6,6 +6,7 @@
 #include <format>
 #include <ranges>
 
+#include "core/context.h"
 #include "core/key.h"
 #include "membership/roster.h"
 #include "sim/world.h"
@@ -28,6 +29,14 @@ bool has_full_disk(const std::unique_ptr<Host>& host) {
 
 bool has_low_disk(const std::unique_ptr<Host>& host) {
   return host->is_up() && host->node().disk().is_tight();
+}
+
+// The space that a host needs, beyond that of `winner`, to store it in place of `held`. The loser
+// of a conflict must stay in the journal (P12), and under a conflict rule also as a sibling.
+std::uint64_t space_for_conflict(const core::Record& winner, const core::Record& held) {
+  if (winner.head.stamp == held.head.stamp || core::has_seen(winner, held.head.stamp)) return 0;
+  if (core::is_ruled(winner) || core::is_ruled(held)) return 2 * held.value.size();
+  return std::min(held.value.size(), winner.value.size());
 }
 
 }
@@ -97,7 +106,8 @@ void World::delete_large_values() {
     for (const auto& [key, record] : contents_of(host)) {
       if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
       if (is_typed(key)) continue;
-      const bool is_known = known.contains(key) && known.at(key).head >= record.head;
+      const bool is_known = known.contains(key) && known.at(key).head >= record.head &&
+                            space_for_conflict(known.at(key), record) == 0;
       if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
     }
   }
@@ -118,7 +128,7 @@ void World::make_room() {
   for (const auto& host : hosts_) host->set_room({});
 }
 
-// Whether every disk can hold the newest versions that have not expired.
+// Whether every disk can hold the newest versions that have not expired, and resolve any conflict.
 bool World::does_live_data_fit() {
   Contents newest;
   for (std::size_t host = 0; host < hosts_.size(); ++host) {
@@ -131,6 +141,12 @@ bool World::does_live_data_fit() {
     if (record.head.is_live(latest_time_.ms()))
       bytes += key.size() + record.value.size() + core::record_header_bytes_max;
   }
+  std::uint64_t for_conflict = 0;
+  for (std::size_t host = 0; host < hosts_.size(); ++host) {
+    for (const auto& [key, record] : contents_of(host))
+      for_conflict = std::max(for_conflict, space_for_conflict(newest.at(key), record));
+  }
+  bytes += for_conflict;
   return std::ranges::all_of(hosts_, [bytes](const auto& host) { return host->can_hold(bytes); });
 }
 
