@@ -427,6 +427,29 @@ TEST_CASE("a host that rejoins becomes current while another member is offline")
   CHECK(disks.status(2).is_current);
 }
 
+// A host that is behind removes nobody, and cannot become current while its peer refuses its
+// writes.
+TEST_CASE("a full member recovers although the only other one is behind") {
+  SmallDisks disks{{.hosts = 2}, {0}};
+  auto& fleet = disks.fleet;
+  disks.delete_old_keys(0);
+  REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
+  fleet.split(1);
+  disks.fill(0, 0, Garbage::tombstones);
+  fleet.host(0).set_room(fleet.host(0).bytes_used() + 40'000);
+  disks.write_live(1, 100);
+  fleet.split(0);
+  const auto former = fleet.host(1).id();
+  fleet.rejoin(1, 0);
+  fleet.run_for(2min);
+  fleet.deliver(0, node::LocalForget{fleet.reply_to(0), core::to_text(former)});
+  fleet.run_for(3min);
+  REQUIRE(disks.status(0).roster_members == 2);
+  REQUIRE_FALSE(disks.status(1).is_current);
+  disks.wait_for_recovery(30min);
+  CHECK(disks.status(1).rescued_records == 100);  // Because an operator has forgotten their writer.
+}
+
 TEST_CASE("a full shop recovers after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);

@@ -185,7 +185,10 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
   known.is_automatic &= shared_.replica.storage.stability.is_current();
   const auto& contacts = joining_.roster().contacts();
   const bool can_dial_anyone = std::ranges::any_of(contacts, [this](const auto& member) {
-    return member.first != self_ && seems_present(member.first) && could_be_dialled(member.first);
+    const auto id = member.first;
+    // For the same reason, it is no use to wait for a removal by such a member.
+    if ((condition_of(id) & membership::condition::behind) != 0) return false;
+    return id != self_ && seems_present(id) && could_be_dialled(id);
   });
   const auto blocks_purge = [&](core::NodeId id) {
     return membership::blocks_purge(known,
