@@ -304,6 +304,9 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
       entry_.note_writer(record.head.stamp);  // Also if it has expired with its key.
     }
   });
+  // A host that returns may bring the TTL of a field from below the horizon. Its increments must go
+  // now, because the horizon cannot move until that host and this node agree on them.
+  if (!split.is_share && types::End::of(record.head).is_final(horizon())) follow_base();
   if (split.is_ttl) return;
   if (entry_.stubbed.up_to_ms != 0 && !record.head.tombstone && is_hidden(split, record))
     entry_.stubbed.up_to_ms = 0;

@@ -436,6 +436,41 @@ TEST_CASE("a TTL is refused for increments whose value may still arrive") {
   }
 }
 
+// A returning host brings such records. It refuses the share, so it never catches up with a member
+// that keeps it.
+TEST_CASE("a field's TTL that arrives below the horizon starts the sweep of its increments") {
+  const auto passed = core::Hlc::from_ms(5'000);
+  const auto terms = session_terms(passed, true, false);
+  Bare host{{0}};
+  host.replica.storage.index.finish_loading();
+  host.replica.set_horizon(passed, {});
+  const core::Stamp written{core::Hlc::from_ms(1'000), {2}};
+  const auto field = types::element_key(the_key, core::Kind::field, "f");
+  const auto ttl = core::encode_field_ttl(field, written);
+  const core::Generation of_key{{core::Hlc::from_ms(900), {}}};
+  const auto added = core::Hlc::from_ms(1'500);
+  host.merge_element(core::encode_share(ttl, of_key, {2}, 0),
+                     types::Share::of({types::Decimal::from_integer(5)}, added).encode(), added,
+                     terms);
+  REQUIRE(host.replica.sweeper.pending() == 0);
+
+  ports::KeyedRecord ender;
+  SUBCASE("in its TTL record") {
+    ender = {ttl, {types::ttl_record(2'000, {added, {2}})}};
+    ender.record.head.value_hash = merkle::value_hash("");
+  }
+  SUBCASE("in the field itself") {
+    const auto value = types::element_value(of_key, "f", "1");
+    ender = {
+        field,
+        {{.stamp = written, .value_hash = merkle::value_hash(value), .expiry_ms = 2'000}, value}};
+  }
+  host.replica.merger.merge({ender}, terms, [](Merger::Merged) {});
+  host.turn();
+  REQUIRE(host.store.records.contains(ender.key));
+  CHECK(host.replica.sweeper.pending() == 1);
+}
+
 TEST_CASE("a dropped element invalidates its key metadata before any waiting operation runs") {
   Bare behind{{0}};
   auto& storage = behind.replica.storage;
