@@ -171,6 +171,23 @@ TEST_CASE("a write needs no journal entry if the winner's host held it until an 
   CHECK(found(false) == Names{"no loser in silence"});
 }
 
+TEST_CASE("a write needs no journal entry if a write that had replaced it has one") {
+  const auto found = [](bool is_successor_journaled) {
+    const auto loser = value_at(at(1), 1);
+    const auto successor = value_at(at(2), 2);
+    const auto winner = value_at(at(3, node_b), 4);
+    ConflictBook book;
+    store_in(book, 0, {.key = key, .before = loser.head, .after = successor, .is_ours = true});
+    ports::Batch batch;
+    batch.conflicts = {{key, successor, winner}};
+    if (is_successor_journaled) book.on_batch(0, batch, {});
+    store_in(book, 1, {key, loser.head, winner});  // The successor never reaches this host.
+    return broken(book.violations());
+  };
+  CHECK(found(true).empty());
+  CHECK(found(false) == Names{"no loser in silence"});
+}
+
 TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {
   const auto found = [](bool has_seen_delete) {
     const auto field = core::encode_element(key, core::Kind::field, "f");

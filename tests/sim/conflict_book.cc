@@ -23,10 +23,7 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   std::erase_if(elements_, is_of_host);
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
-  for (const auto& [key, record] : contents) {
-    all.records.add_write(key, {}, record);
-    on_new_disks_.insert({key, record.head.stamp});
-  }
+  for (const auto& [key, record] : contents) all.records.add_write(key, {}, record);
   on_batch(host, without_ruled_keys(std::move(all)), {});
 }
 
@@ -200,8 +197,8 @@ Violations ConflictBook::violations() const {
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);
     };
-    // An old disk can bring back a write whose successor has lost, and is in a journal.
-    if (on_new_disks_.contains(loser) && std::ranges::any_of(journaled_, stands_for_it)) continue;
+    // An old disk, or a host that lags, can hold a write whose successor is in a journal.
+    if (std::ranges::any_of(journaled_, stands_for_it)) continue;
     const auto excuse = excuse_if(stale_.contains(loser), Exemption::deleted_meanwhile);
     violations.push_back(
         {"no loser in silence",

@@ -54,7 +54,6 @@ class ConflictBook {
   std::map<Write, core::Stamp> expected_;                                 // Loser to winner.
   std::set<Write> journaled_;
   std::set<Write> deletes_;
-  std::set<Write> on_new_disks_;
   std::map<Write, core::Stamp> equalled_by_;  // The last equal record that has replaced it.
   // By key and host: the records that lost there to an equal one, or after they had ended.
   std::map<std::pair<core::Bytes, std::size_t>, std::set<core::Stamp>> equalled_on_;

@@ -38,6 +38,9 @@ constexpr Terms all_terms[] = {
      0.1, Basis::writes,
      "records of an absent id that are listed as unsent, if a member had stored them or a later "
      "one"},
+    {Exemption::counter_ttl_listed, "counter_ttl_listed", all_profiles, "Interrupted transfer", 0.1,
+     Basis::typed_commands,
+     "increments that outlast their value, if the copy of its TTL is listed as unsent"},
     {Exemption::power_loss, "power_loss", all_profiles, "Power loss", 0.1, Basis::writes,
      "fast writes in the batches that a power loss took; the next read of a key on that host"},
     {Exemption::lost_disk, "lost_disk", accident_and_overlapping, "Lost disk", 1, Basis::writes,
@@ -147,7 +150,8 @@ constexpr Exemption only_beyond_window[] = {Exemption::rescue_list,
                                             Exemption::extended_ttl,
                                             Exemption::outlives_purged_delete,
                                             Exemption::offline_change_listed,
-                                            Exemption::interrupted_transfer};
+                                            Exemption::interrupted_transfer,
+                                            Exemption::counter_ttl_listed};
 
 struct Sample {
   std::string_view name;

@@ -24,6 +24,7 @@ enum class Exemption {
   outlives_purged_delete,
   offline_change_listed,
   interrupted_transfer,
+  counter_ttl_listed,
   power_loss,
   lost_disk,
   rescue_list,

@@ -254,7 +254,11 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
   const auto& known = newest->second.head;
   const bool is_reinstated = known.is_retired() && has_passed(node.horizon, known) &&
                              head.stamp == known.stamp && head.expiry_ms == known.expiry_ms;
-  if (!is_new && version.rank < newest->second.rank && !follows_purged && !is_reinstated) {
+  // The placeholder of an expired field has no amendment. Both records are dead.
+  const bool is_placeholder =
+      has_passed(node.horizon, known) && types::is_placeholder_for(change.key, head, known);
+  const bool may_be_older = follows_purged || is_reinstated || is_placeholder;
+  if (!is_new && version.rank < newest->second.rank && !may_be_older) {
     const auto& [rank, may_go, later, generation, is_stub] = newest->second;
     Excuse excuse;
     if (has_passed(node.horizon, later)) {

@@ -13,6 +13,7 @@
 #include "sim/checkers.h"
 #include "support/rosters.h"
 #include "types/share.h"
+#include "types/stub.h"
 
 namespace starling::sim::holdings_test {
 namespace {
@@ -422,6 +423,29 @@ TEST_CASE("an older value may follow a purged delete only if an absent host has 
   CHECK(found(true, 0) == "nothing older comes back");
   CHECK(found(true, 6) == "nothing older comes back");
   CHECK(found(false, 4) == "nothing older comes back");
+}
+
+TEST_CASE("a placeholder may drop the amendment of a field only if that has expired for good") {
+  const auto found = [](std::uint64_t expiry_ms, const core::Stamp& of_placeholder) {
+    Pair pair;
+    const auto hold = [&](core::NodeId node, core::Record record) {
+      ports::Batch batch;
+      batch.records.add_write(core::encode_element(key, core::Kind::field, "f"), std::nullopt,
+                              std::move(record));
+      pair.write(node, batch);
+    };
+    auto field = value_at(at(2));
+    field.head.amended = at(3);
+    field.head.expiry_ms = expiry_ms;
+    for (const auto node : {node_a, node_b}) hold(node, field);
+    pair.set(node_a, Meta::completeness, 5);
+    pair.set(node_a, Meta::horizon, 5);
+    hold(node_a, {types::placeholder_for({.stamp = of_placeholder})});
+    return pair.broken();
+  };
+  CHECK(found(4, at(2)) == "");
+  CHECK(found(6, at(2)) == "nothing older comes back");
+  CHECK(found(4, at(1)) == "nothing older comes back");
 }
 
 TEST_CASE("a horizon passes what a joiner had purged in another cluster, and nothing else") {

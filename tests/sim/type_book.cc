@@ -262,6 +262,8 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     if (found == keys_.end()) continue;
     changed.insert(found->first);
     found->second.stamps[host].erase(place);
+    auto& removed = found->second.removed[host][place];
+    removed = std::max(removed, head.stamp);
     for (auto& piece : found->second.pieces) {
       if (has_accidents_ && behind_[host] && piece.place == place) piece.batches.erase(host);
     }
@@ -287,7 +289,10 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     changed.emplace(core::key_for_users(change.key));
     on_record(host, batch, change);
   }
-  for (const auto& [place, record, mark] : changes.rescues) on_set_aside(host, place, record);
+  for (const auto& [place, record, mark] : changes.rescues) {
+    on_set_aside(host, place, record);
+    if (mark == ports::Mark::unsent) note_listed_ttl(place, record.head);
+  }
   for (const auto& conflict : changes.conflicts) {
     on_conflict(conflict);
     note_if_withdrawn(conflict, changes);
@@ -327,6 +332,14 @@ void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
   }
 }
 
+// The first increment copies the TTL of its value into a record with the stamp of that value.
+void TypeBook::note_listed_ttl(const core::Bytes& place, const core::RecordHead& head) {
+  const auto found = keys_.find(core::key_for_users(place));
+  if (found == keys_.end() || !core::is_ttl_record(place)) return;
+  for (auto& entry : found->second.entries)
+    entry.is_ttl_listed |= entry.act == Act::put && entry.stamp == head.stamp;
+}
+
 void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::Write& change) {
   auto& [name, key] = *keys_.find(core::key_for_users(change.key));
   key.stamps[host][change.key] = change.after.head.stamp;
@@ -351,6 +364,8 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::W
   for (auto& entry : key.entries) {
     if (entry.stored_by[host] || !is_in(entry, change.key, change.after)) continue;
     entry.stored_by |= host_bit(host);
+    if (entry.act == Act::put && core::is_element(change.key))
+      entry.outlived = std::max(entry.outlived, key.removed[host][change.key]);
     key.stored[host] |= entry.amount;
     unsynced_[host].emplace_back(batch, &entry);
   }

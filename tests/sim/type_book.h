@@ -90,6 +90,8 @@ class TypeBook {
   void expect_no_accidents() { has_accidents_ = false; }
   // Nothing will be purged before the hosts agree. Exemptions that need a purge are not tried.
   void expect_long_window() { is_within_window_ = true; }
+  // The exemptions that the run allows are tried first. The others only help to explain a failure.
+  void prefer(std::function<bool(Exemption)> is_allowed) { is_allowed_ = std::move(is_allowed); }
 
   // ---- clients: each host has one call at a time ------------------------------------------------
   void begin(std::size_t host, const std::vector<Command>& commands);
@@ -187,9 +189,11 @@ class TypeBook {
     core::Stamp made{};         // Of an increment or a TTL: its own stamp.
     bool is_removed = false;    // From some store.
     bool is_journaled = false;
-    bool is_unsent = false;                  // See note_unsent().
-    bool is_stubbed = false;                 // Some host has stored its element without the value.
-    bool is_voided = false;                  // Some host has stored a tombstone with its stamp.
+    bool is_unsent = false;      // See note_unsent().
+    bool is_stubbed = false;     // Some host has stored its element without the value.
+    bool is_voided = false;      // Some host has stored a tombstone with its stamp.
+    bool is_ttl_listed = false;  // The copy of its TTL is listed as unsent.
+    core::Stamp outlived{};  // A later element that a host had removed when this one first came.
     std::vector<const Piece*> ttl_pieces{};  // Of `expire`.
     Hosts received_by{};
     // The numbers of the `expire` commands that its host had wholly stored; or partly received.
@@ -206,7 +210,8 @@ class TypeBook {
     std::list<Piece> pieces;
     std::map<std::size_t, Writes> stored;  // By host.
     std::map<std::size_t, Writes> received;
-    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> stamps;  // By host and place.
+    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> stamps;   // By host and place.
+    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> removed;  // Likewise: the newest.
     std::map<std::size_t, std::set<core::Bytes>> staying;  // Such members that a host has had.
     // The last read on a host that had all commands, and its time.
     std::optional<std::pair<KeyView, std::uint64_t>> whole_view;
@@ -231,6 +236,7 @@ class TypeBook {
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
+  void note_listed_ttl(const core::Bytes& place, const core::RecordHead& head);
   bool note_dropped_value(Key& key, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
@@ -251,6 +257,7 @@ class TypeBook {
   Hosts lacking_value_;
   std::set<core::NodeId> absent_;
   Hosts returned_;
+  std::function<bool(Exemption)> is_allowed_ = [](Exemption) { return true; };
   bool has_accidents_ = true;
   bool is_within_window_ = false;
   bool are_all_equal_ = false;

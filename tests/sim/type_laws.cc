@@ -17,6 +17,8 @@ using types::Type;
 constexpr std::array typed_exemptions{Exemption::hidden_type,
                                       Exemption::field_stays_expired,
                                       Exemption::offline_change_listed,
+                                      Exemption::counter_ttl_listed,
+                                      Exemption::outlives_purged_delete,
                                       Exemption::corrupt_record,
                                       Exemption::ttl_from_outside,
                                       Exemption::rescue_list,
@@ -278,6 +280,7 @@ class TypeBook::Judge {
         maybe_now_ms_{grants(Exemption::expired_by_wrong_clock) ? std::max(now_ms, latest_ms)
                                                                 : now_ms} {
     const auto is_certain_ttl = [this](const Entry& one) {
+      if (one.is_ttl_listed && one.is_unsent && grants(Exemption::counter_ttl_listed)) return false;
       return is_whole(one) &&
              !((one.is_outside || one.is_set_aside) && grants(Exemption::ttl_from_outside));
     };
@@ -337,8 +340,10 @@ class TypeBook::Judge {
   // Only a TTL can have removed the write, and each such TTL had ended before the write was made.
   bool was_late(const Entry& write) const {
     const auto was_running = [&](const Ttls::End& end) {
-      return end.ms <= maybe_now_ms_ &&
-             (end.ms >= write.now_ms || end.command->made.hlc.ms() >= write.made.hlc.ms());
+      if (end.ms > maybe_now_ms_) return false;
+      // A TTL that an absent host kept to itself has removed nothing on the members.
+      if (end.command->is_unsent && (end.command->stored_by & write.stored_by).none()) return true;
+      return end.ms >= write.now_ms || end.command->made.hlc.ms() >= write.made.hlc.ms();
     };
     return write.is_removed && is_certain(write) && may_have_expired(write) &&
            !any_end(write, was_running) && !may_be_withdrawn(write) &&
@@ -413,8 +418,16 @@ class TypeBook::Judge {
   bool replaces(const Entry& other, const Entry& write) const {
     if (!concerns(other, write) || !is_certain(other)) return false;
     if (other.is_outside && grants(Exemption::removed_outside)) return false;
+    if (grants(Exemption::outlives_purged_delete) && has_outlived(write, other)) return false;
     if (write.act == Act::put) return write.stamp && other.stamp > write.stamp;
     return is_whole(other) && (other.read & write.amount) != 0;
+  }
+
+  // An absent host has brought the element after the members had removed a later one, whose writer
+  // had not seen it. Holdings finds the records that outlive a delete of their key.
+  static bool has_outlived(const Entry& write, const Entry& later) {
+    if (!write.is_unsent || later.replaces_key()) return false;
+    return later.stamp <= write.outlived && (later.heard_of & write.amount) == 0;
   }
 
   bool may_replace(const Entry& other, const Entry& write) const {
@@ -521,7 +534,9 @@ Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
   Violations all;
   auto open = laws(Judge{key, now_ms, latest_ms_, {}});
   std::vector<Exemption> granted;
-  for (const auto exemption : typed_exemptions) {
+  auto in_order = typed_exemptions;
+  std::ranges::stable_partition(in_order, is_allowed_);
+  for (const auto exemption : in_order) {
     if (open.empty()) break;
     if (is_within_window_ && !applies_within_window(exemption)) continue;
     granted.push_back(exemption);

@@ -178,6 +178,44 @@ TEST_CASE("only a host that is returning may extend the TTL of a purged field in
   CHECK(found(true, true, false) == "order of stamps");
 }
 
+TEST_CASE("an offline write may outlive only a purged element whose writer had not seen it") {
+  const auto found = [](bool is_unsent, bool is_purged, bool was_seen) {
+    Story story;
+    const auto offline = story.run(0, {base, Act::put, field, 1});
+    if (was_seen) story.store(1, offline);
+    const auto later = story.run(1, {base, Act::put, field, 2});
+    story.run(1, {base, Act::expire}, hash(2), 5);
+    story.store(2, later);
+    ports::Batch purge;
+    purge.removals.push_back({later.key, later.record.head});
+    if (is_purged) story.book.on_batch(2, story.ms, purge, {});
+    story.store(2, offline);
+    story.book.note_unsent([&](const core::Stamp& one) { return is_unsent && one == stamp_of(1); });
+    return story.judge(hash(1));
+  };
+  CHECK(found(true, true, false) == "outlives_purged_delete");
+  CHECK(found(false, true, false) == "order of stamps");
+  CHECK(found(true, false, false) == "order of stamps");
+  CHECK(found(true, true, true) == "order of stamps");
+}
+
+TEST_CASE("an increment may lose the TTL of its value only if that TTL is listed as unsent") {
+  const auto found = [](bool is_absent, bool is_marked, Writes read) {
+    Story story;
+    const auto value = story.run(0, {base, Act::put, {}, 1}, {}, 5);
+    story.store(1, story.run(0, {base, Act::add, {}, 2}, counter(1, 5)));
+    ports::Batch batch;
+    batch.rescues.push_back({core::encode_key_ttl(base, value.record.head.stamp), value.record});
+    if (is_marked) story.book.on_batch(0, story.ms, batch, {});
+    story.book.note_unsent([&](const core::Stamp&) { return is_absent; });
+    return story.judge(counter(read));
+  };
+  CHECK(found(true, true, 2) == "counter_ttl_listed");
+  CHECK(found(false, true, 2) == miscounted);
+  CHECK(found(true, false, 2) == miscounted);
+  CHECK(found(true, true, 1 + 2) == "order of stamps");
+}
+
 TEST_CASE("a TTL that overtakes the delete of a value is unknown until that delete arrives") {
   Story story;
   story.store(1, story.run(0, {base, Act::put, {}, 1}));
@@ -213,6 +251,25 @@ TEST_CASE("a write after an end that its host had not heard of must be in a jour
   batch.conflicts = {{late.key, late.record, ttl.record}};
   story.book.on_batch(0, 20, batch, {});
   CHECK(story.book.check_journals(base, {}, 100).empty());
+}
+
+TEST_CASE("a TTL that an absent host has kept to itself makes no write late") {
+  const auto found = [](bool is_absent, bool has_arrived) {
+    Story story;
+    story.store(1, story.run(0, {base, Act::add, {}, 1}));
+    const auto ttl = story.run(0, {base, Act::expire}, counter(1), 5);
+    story.ms = 10;
+    const auto write = story.run(1, {base, Act::add, {}, 2}, counter(1));
+    if (has_arrived) story.store(1, ttl);
+    ports::Batch batch;
+    batch.removals = {{write.key, write.record.head}};
+    story.book.on_batch(1, 20, batch, {});
+    story.book.note_unsent([&](const core::Stamp& one) { return is_absent && one == stamp_of(2); });
+    return first_of(story.book.check_journals(base, {}, 100));
+  };
+  CHECK(found(true, false) == "");
+  CHECK(found(true, true) == "no loser in silence");
+  CHECK(found(false, false) == "no loser in silence");
 }
 
 TEST_CASE("reads are judged during a run") {

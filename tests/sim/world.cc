@@ -121,6 +121,10 @@ Outcome World::run() {
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
   if (!may_change_ids() && !plan_.has(FaultKind::closure)) typed_.book().expect_no_accidents();
   if (plan_.is_within_window()) typed_.book().expect_long_window();
+  // After an absence, a write on a rescue list may have an excuse: see excuse_after_absence().
+  typed_.book().prefer([this](Exemption exemption) {
+    return allows(exemption) || exemption == Exemption::rescue_list;
+  });
   typed_.start();
   look_at_directories();
   keep_rules();
@@ -173,9 +177,9 @@ Outcome World::run() {
 void World::run_calm() {
   timeline_.run_until(began_ + plan_.settled_after());
   // The first key rotation can cut the links of a first sync, which then gets its time again.
-  // Among many new hosts, repairs start over whenever one of their two hosts becomes current.
-  if (is_large() ||
-      (plan_.changes_keys && !std::ranges::all_of(statuses(), &node::Status::is_ready)))
+  // Among several new hosts, repairs start over whenever one of their two hosts becomes current.
+  const bool may_start_over = plan_.changes_keys || plan_.hosts > 2;
+  if (is_large() || (may_start_over && !std::ranges::all_of(statuses(), &node::Status::is_ready)))
     timeline_.run_until(began_ + std::min(plan_.fault_period, keys_last + plan_.settled_after()));
   const auto settled = statuses();
   const auto refused = clients_.refused() + typed_.refused();
