@@ -10,6 +10,7 @@
 #include "sim/sibling_book.h"
 #include "sim/stamp_book.h"
 #include "support/writes.h"
+#include "types/element.h"
 
 namespace starling::sim::checkers_test {
 namespace {
@@ -186,6 +187,28 @@ TEST_CASE("a write needs no journal entry if a write that had replaced it has on
   };
   CHECK(found(true).empty());
   CHECK(found(false) == Names{"no loser in silence"});
+}
+
+TEST_CASE("below the horizon, an element that had expired elsewhere may lack a journal entry") {
+  const auto found = [](std::uint64_t expiry_ms, std::uint64_t horizon_ms) {
+    const auto field = core::encode_element(key, core::Kind::field, "f");
+    const core::Generation generation{at(1, {})};
+    const core::Record loser{{at(2), 1}, types::element_value(generation, "f", "old")};
+    const core::Record winner{{at(9, node_b), 2}, types::element_value(generation, "f", "new")};
+    ConflictBook book;
+    store_in(book, 0, {field, {}, loser});
+    store_in(
+        book, 0,
+        {core::encode_key_ttl(key, generation.id), {}, {{.stamp = at(3), .expiry_ms = expiry_ms}}});
+    store_in(book, 0, {field, loser.head, winner});
+    ports::Batch batch;
+    testing::add_write(batch.records, {field, loser.head, winner});
+    book.on_batch(1, batch, {}, core::Hlc::from_ms(horizon_ms));
+    return broken(book.violations());
+  };
+  CHECK(found(4, 5) == Names{"deleted_meanwhile"});
+  CHECK(found(4, 1) == Names{"no loser in silence"});
+  CHECK(found(60'000, 5) == Names{"no loser in silence"});
 }
 
 TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {

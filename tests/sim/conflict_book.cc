@@ -81,6 +81,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     const bool is_equal =
         before->value_hash == head.value_hash && before->tombstone == head.tombstone;
     if (is_equal || is_harmless) equalled_on_[{key, host}].insert(before->stamp);
+    if (is_harmless) ended_.insert({key, before->stamp});
     if (is_harmless || (before->tombstone && has_seen_effect({key, head.stamp}, before->stamp)))
       continue;
     if (is_equal)

@@ -535,7 +535,9 @@ Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
   auto open = laws(Judge{key, now_ms, latest_ms_, {}});
   std::vector<Exemption> granted;
   auto in_order = typed_exemptions;
-  std::ranges::stable_partition(in_order, is_allowed_);
+  const auto forbidden = std::ranges::stable_partition(in_order, is_allowed_);
+  // A listed write may still have an excuse: see World::excuse_after_absence().
+  std::ranges::stable_partition(forbidden, [](auto one) { return one == Exemption::rescue_list; });
   for (const auto exemption : in_order) {
     if (open.empty()) break;
     if (is_within_window_ && !applies_within_window(exemption)) continue;

@@ -121,10 +121,7 @@ Outcome World::run() {
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
   if (!may_change_ids() && !plan_.has(FaultKind::closure)) typed_.book().expect_no_accidents();
   if (plan_.is_within_window()) typed_.book().expect_long_window();
-  // After an absence, a write on a rescue list may have an excuse: see excuse_after_absence().
-  typed_.book().prefer([this](Exemption exemption) {
-    return allows(exemption) || exemption == Exemption::rescue_list;
-  });
+  typed_.book().prefer([this](Exemption exemption) { return allows(exemption); });
   typed_.start();
   look_at_directories();
   keep_rules();
