@@ -403,7 +403,8 @@ core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return {};  // The peer was removed from the roster meanwhile.
   auto& peer = found->second;
-  if (ack.through >= peer.told) {
+  // The message from hurry() also passes over records that the log has dropped before sending them.
+  if (ack.through >= std::max(peer.told, peer.next)) {
     return core::fail(core::Errc::unexpected, "the peer acknowledged rumours that were never sent");
   }
   peer.has_acknowledged = true;

@@ -436,6 +436,19 @@ TEST_CASE("a peer that acknowledges nothing for too long is reported") {
   CHECK_FALSE(story.log.is_silent_since(near, noon + 1h));
 }
 
+TEST_CASE("a peer may acknowledge a request to hurry that skips dropped records") {
+  Story story;
+  story.write();
+  REQUIRE(story.take());
+  story.write();
+  story.log.drop_before({~std::uint64_t{0}});
+  const auto hurry = story.log.hurry(near);
+  REQUIRE(hurry);
+  CHECK_FALSE(story.log.on_ack(near, {hurry->through() + 1, 1}));
+  CHECK(story.log.on_ack(near, {hurry->through(), 1}));
+  CHECK(story.log.has_gap(near));
+}
+
 TEST_CASE("after a pause of the link nothing is sent again, and new records follow") {
   Story story;
   story.write();
