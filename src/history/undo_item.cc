@@ -131,9 +131,7 @@ class ItemPlanner {
   Outcome compare(const std::optional<Value>& wanted) const {
     if (string_.is_damaged || item_.is_damaged) return Outcome::not_kept;
     // A stub reads as absent both then and now, which must not pass for "unchanged".
-    if (write_ != nullptr && write_->is_stub && !item_.is_string() &&
-        read_item(string_, item_, {terms_.since(), now_.time_ms}, node_).is_unknown)
-      return Outcome::not_kept;
+    if (is_dropped_by_selection()) return Outcome::not_kept;
     if (!is_replaced_ && !has_wrong_increments_ && !has_wrong_ttl_) {
       const auto then = read_item(string_, item_, {terms_.since(), now_.time_ms}, node_);
       return then.value == present_.value ? Outcome::unchanged : Outcome::changed_since;
@@ -151,6 +149,16 @@ class ItemPlanner {
         has_wrong_ttl_ || wanted->expiry_ms != present_.value->expiry_ms ||
         (!item_.is_string() && plan_.key_expiries.of_all != present_.last_end_ms);
     return has_other_ttl ? Outcome::ttl_changed : Outcome::unchanged;
+  }
+
+  // Whether the element has become a stub, although it would still be live without the selection.
+  bool is_dropped_by_selection() const {
+    if (write_ == nullptr || !write_->is_stub || item_.is_string()) return false;
+    if (write_->head.is_expired(now_.time_ms)) return false;
+    const auto key = core::split_element(item_.value.key);
+    const auto generation = types::split_value(key, write_->value).generation;
+    const auto of_key = ttl_of(string_, generation.id, written_.hlc);
+    return !is_over(types::earlier_end(of_key.wanted_ms, generation.deadline_ms));
   }
 
   // Sums of doubles depend on their order.

@@ -216,19 +216,21 @@ TEST_CASE("undo reports a field that has lost its value to a mistaken TTL") {
   Strings strings;
   const core::Stamp generation{strings.now, {}};
   const auto key = core::encode_element(core::encode_key("k"), core::Kind::field, "f");
+  SUBCASE("it was there before") {}
+  SUBCASE("another member has written it since") { strings.go_to(2); }
   ++strings.now.value;
-  core::Record field{{.stamp = {strings.now, here}}};
+  core::Record field{{.stamp = {strings.now, other}}};
   core::append_generation(field.value, {generation});
   field.value += core::Bytes(200, 'v');
   field.head.value_hash = merkle::value_hash(field.value);
   strings.write(key, field);
-  strings.go_to(2);
+  strings.go_to(3);
   const auto end_ms = strings.now.ms() + 5;
   strings.set_ttl(generation, end_ms);
   strings.go_to(4000);
   strings.store.records.at(key).value =
       types::stub_of_element(key, field.head, field.value, end_ms, strings.now.ms()).value();
-  CHECK(strings.undo_since(1).plans.at(0).outcome == Outcome::not_kept);
+  CHECK(strings.undo_since(1, {here}).plans.at(0).outcome == Outcome::not_kept);
 }
 
 TEST_CASE("undo does not restore a number that a later TTL has ended after it was replaced") {
