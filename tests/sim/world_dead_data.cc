@@ -247,6 +247,9 @@ Excuse World::excuse_after_absence(const Violation& violation) {
     return Exemption::offline_change_listed;
   if (excuse == Exemption::rescue_list && is_listed_after_transfer(key, stamp))
     return Exemption::interrupted_transfer;
+  // While that write is on the list, the one that it has replaced is read again.
+  if (excuse == Exemption::rescue_list && is_typed(key) && is_listed_after_transfer(key, other))
+    return Exemption::interrupted_transfer;
   const auto explains = [&](const auto& entry) {
     const auto& [place, survivor] = entry;
     if (core::key_for_users(place) != core::key_for_users(key)) return false;
