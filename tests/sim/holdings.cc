@@ -220,7 +220,8 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
         floor->second.head.stamp.hlc > theirs.horizon)
       return true;
     const auto found = theirs.newest.find(removal.key);
-    if (found == theirs.newest.end() || found->second.rank == Rank{removal.before}) return false;
+    // Two versions of a share may have the same stamps, if one has been joined with an increment.
+    if (found == theirs.newest.end() || found->second.head == removal.before) return false;
     const auto& may_go = found->second.may_go;
     return !may_go || *may_go > theirs.horizon;
   });
