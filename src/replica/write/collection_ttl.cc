@@ -8,6 +8,7 @@
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 
@@ -106,7 +107,9 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
   if (!before.has_come(now_ms_, horizon())) return;
   if (entry_.has_elements || entry_.has_element_shares || !entry_.sweep.has_exact_counts()) {
     entry_.sweep.request_recount();
-    is_revived_ = true;
+    // Busy keys are revived all the time, but have no stubs. A peer may have sent one by its own
+    // clock, which can be some minutes ahead.
+    is_revived_ |= before.ms + types::element_stub_delay_ms / 2 <= now_ms_;
     return;
   }
   // The shares of a counter lie together, so the other generations need no count.
