@@ -96,6 +96,14 @@ struct Shop {
     REQUIRE(fleet.run_until([&] { return fleet.host(shop).id() != former; }, 2min));
     wait_until_in_sync();
   }
+  void apply_rescue_list() {
+    fleet.deliver(shop, node::LocalRescue{.reply_to = fleet.reply_to(shop),
+                                          .act = node::LocalRescue::Act::apply,
+                                          .range = ports::rescue_places(core::all_keys()),
+                                          .scope = node::LocalRescue::Scope::unsent});
+    fleet.run_for(5s);
+    wait_until_in_sync();
+  }
   void check_all_read(const Fields& fields) {
     for (std::size_t host = 0; host < fleet.size(); ++host) {
       CAPTURE(host);
@@ -122,6 +130,36 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return if the members have 
   REQUIRE(hgetall(shop).empty());
   reconnect();
   check_all_read({{"a", "new"}, {"b", "added"}});
+}
+
+// Only the members' copy of a field that the shop has, too, shows that the TTL is gone.
+TEST_CASE_FIXTURE(Shop, "a field that was added offline survives a purged PERSIST") {
+  SUBCASE("the office had created the hash") { hset(office, "a", "old"); }
+  SUBCASE("the shop had") { hset(shop, "a", "old"); }
+  wait_until_in_sync();
+  expire(office, 1min);
+  disconnect();
+  hset(shop, "b", "added");
+  expire(office, 0s);
+  stay_away();
+  reconnect();
+  check_all_read({{"a", "old"}, {"b", "added"}});
+}
+
+TEST_CASE_FIXTURE(Shop, "a counter whose TTL was extended offline is rescued with its whole sum") {
+  const auto add = [&](std::int64_t amount, std::chrono::minutes ttl) {
+    call(shop,
+         [&](auto& records) { records.collection(key).add(types::Decimal::from_integer(amount)); });
+    expire(shop, ttl);
+  };
+  add(100, 1min);
+  fleet.run_for(10s);
+  disconnect();
+  add(8, 60min);
+  stay_away();
+  reconnect();
+  apply_rescue_list();
+  CHECK(get(office) == "108");
 }
 
 TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no lost writes") {
@@ -155,13 +193,7 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
   stay_away();
   reconnect();
   CHECK(hgetall(office).empty());  // An expected failure.
-
-  fleet.deliver(shop, node::LocalRescue{.reply_to = fleet.reply_to(shop),
-                                        .act = node::LocalRescue::Act::apply,
-                                        .range = ports::rescue_places(core::all_keys()),
-                                        .scope = node::LocalRescue::Scope::unsent});
-  fleet.run_for(5s);
-  wait_until_in_sync();
+  apply_rescue_list();
   CHECK((hgetall(office) == Fields{{"b", large}}));
 }
 

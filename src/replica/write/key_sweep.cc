@@ -82,7 +82,7 @@ bool KeySweep::step() {
     entry_.begin_count();
   } else if (entry_.sweep.is_removing()) {
     remove_some();
-    return progress_.awaits_ttl;
+    return progress_.awaits_ttl && progress_.removed_to.empty();
   } else if (entry_.indexes.has_obsolete) {
     remove_old_indexes();
   } else if (entry_.sweep.may_release || (entry_.stream.waiting > 0 && !progress_.has_released)) {
@@ -265,6 +265,7 @@ void KeySweep::remove_some() {
     from.clear();
     progress_.dead_weight_before = entry_.dead_weight;
     progress_.dead_weight_left = 0;
+    progress_.awaits_ttl = false;
   }
   if (entry_.indexes.has_marks && !core::is_element(from)) {
     from = remove_marks(from);
@@ -278,13 +279,16 @@ void KeySweep::remove_some() {
       progress_.dead_weight_left += look_at_kept(row);
     }
   });
-  const auto may_run_again = [this](const auto& one) {
-    return collection_.may_have_longer_ttl(one.first);
-  };
-  progress_.awaits_ttl = progress_.may_await_ttl && std::ranges::any_of(dead, may_run_again);
-  if (progress_.awaits_ttl) return;
-  for (const auto& [key, stamp] : dead) remove_dead(key, stamp);
-  if (!from.empty()) return;
+  for (const auto& [key, stamp] : dead) {
+    // Only unsent elements wait. If the members have purged a PERSIST, the next repair then brings
+    // back the others, which shows that the TTL is outdated (Merger::refuse_dead).
+    if (progress_.may_await_ttl && collection_.may_have_longer_ttl(key)) {
+      progress_.awaits_ttl = true;
+    } else {
+      remove_dead(key, stamp);
+    }
+  }
+  if (!from.empty() || progress_.awaits_ttl) return;
   entry_.sweep.finish_removal();
   entry_.dead_weight -= std::min(entry_.dead_weight, progress_.dead_weight_before);
   entry_.dead_weight += progress_.dead_weight_left;

@@ -35,6 +35,14 @@ bool holds_number(core::BytesView key, const core::Record& record) {
   return types::Decimal::parse(types::split_value(element, record.value).payload).has_value();
 }
 
+// Applying a rescued share skips the increments that it says all members have received.
+void forget_heard(const core::ElementKey& key, core::Record& record) {
+  auto share = types::share_in(key, record);
+  if (!share) return;
+  share->heard = share->sent = {};
+  types::set_share(key, record, *share);
+}
+
 }
 
 LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persisted)
@@ -184,9 +192,10 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
     return stability_.is_unseen(ttl.stamp);
   };
   const bool is_unsent_write = is_unsent(key, head);
-  const bool is_marked =
-      is_unsent_write || std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
-  const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
+  const bool has_unsent_ttl = std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
+  const auto mark = is_unsent_write || has_unsent_ttl ? ports::Mark::unsent : ports::Mark::none;
+  // The increments that the members had received are then missing, too.
+  if (has_unsent_ttl && core::is_share(key)) forget_heard(core::split_element(key), record);
   // An unseen change is set aside only if the members have deleted or changed what it applies to.
   // It is not missing then, and must not make STARLING AWAIT fail for all later writes of its host.
   const bool leaves_gap = is_unsent_write && !stability_.is_unseen(head.made());
