@@ -65,9 +65,6 @@ inline constexpr std::size_t key_reports_max = 16;
 inline constexpr std::size_t rescue_chunk_records = 64;
 // Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
 inline constexpr std::size_t rescue_jobs_max = 64;
-// A node evicts unmarked rescue entries after it has lacked disk space for this long, and again at
-// this interval. Until then, a compaction or a purge may still free the space.
-inline constexpr auto rescue_eviction_delay = 2min;
 
 // ---- links ------------------------------------------------------------------------------------
 // A link whose shortest round trip is this long has left the local network. Wi-Fi reaches 2 to 5

@@ -183,7 +183,7 @@ void Node::watch() {
   stuck_watch_.poll();
   send_condition();
   sessions_.watch_obstacles(members_);
-  rescue_.watch_disk(storage_.disk.is_full() || sessions_.lacks_space());
+  rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.lacks_space());
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();

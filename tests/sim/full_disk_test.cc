@@ -234,6 +234,45 @@ TEST_CASE("writes that reached only one member stay marked if that member is rem
   CHECK(disks.status(writer).rescued_records == 5);
 }
 
+// The old catalogue moves to the rescue list, and the disk cannot hold it beside the new one.
+TEST_CASE("a returning host accepts writes while it replaces all its data") {
+  constexpr std::size_t shop = 2;
+  constexpr std::size_t kilobytes = 250;
+  SmallDisks disks{{.hosts = 3, .forget_after = 1min}, {shop}};
+  auto& fleet = disks.fleet;
+  disks.write_live(0, kilobytes);
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
+  fleet.kill(shop);
+  for (std::size_t key = 0; key < disks.next_key; ++key) fleet.erase(0, key);
+  disks.write_live(0, kilobytes);
+  REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
+
+  fleet.start(shop);
+  bool was_full = false;
+  const auto has_caught_up = [&] {
+    was_full |= fleet.host(shop).is_up() && disks.is_full(shop);
+    return fleet.is_equal();
+  };
+  CHECK(fleet.run_until(has_caught_up, 2min));
+  CHECK_FALSE(was_full);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
+TEST_CASE("a full host fails STARLING AWAIT from the moment that it rejoins") {
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
+  auto& fleet = disks.fleet;
+  fleet.kill(2);
+  disks.fill(1, 0, Garbage::tombstones);
+  disks.write_live(0, 100);
+  const auto former = fleet.host(1).id();
+  fleet.start(2);
+  REQUIRE(fleet.run_until([&] { return fleet.host(1).id() != former; }, 30min));
+  fleet.run_for(5s);
+  fleet.deliver(1, node::LocalAwait{fleet.reply_to(1), core::range_of_prefix("unused:"), {}});
+  fleet.run_for(1ms);
+  CHECK(std::get<node::Awaited>(fleet.replies.back()).outcome == node::Awaited::Outcome::stale);
+}
+
 TEST_CASE("both hosts of a pair recover when they are full after a partition") {
   const auto garbage = each_garbage();
   SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {0, 1}};

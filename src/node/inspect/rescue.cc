@@ -430,19 +430,14 @@ void Rescue::drop(const core::Bytes& place) {
 }
 
 void Rescue::watch_disk(bool lacks_space) {
-  const auto now = shared_.clock.instant();
-  if (!lacks_space) {
-    evict_at_.reset();
-  } else if (!evict_at_) {
-    evict_at_ = now + limits::rescue_eviction_delay;
-  }
-  const bool is_due = evict_at_ && now >= *evict_at_;
-  if (is_due && !eviction_ && storage_.records.rescued().unmarked > 0) eviction_ = Eviction{};
+  // The last pass may have left entries that cannot be evicted.
+  const bool has_work = storage_.records.rescued().unmarked > 0 && version() != evicted_version_;
+  if (lacks_space && has_work && !eviction_)
+    eviction_ = Eviction{.set_aside_before = storage_.records.set_aside_ever()};
   if (eviction_ && !eviction_->is_listing) continue_eviction();
 }
 
 void Rescue::continue_eviction() {
-  if (!evict_at_ || eviction_->bytes >= storage_.disk.reserve_bytes()) return end_eviction();
   // Each eviction is a write. watch_disk() tries again.
   if (storage_.lifecycle() != replica::Lifecycle::serving) return;
   if (replica_.must_pause() || storage_.disk.is_out_of_room()) return;
@@ -473,7 +468,7 @@ void Rescue::evict(const KeptListing& listing) {
 
 void Rescue::end_eviction() {
   const auto ended = *std::exchange(eviction_, std::nullopt);
-  if (evict_at_) evict_at_ = shared_.clock.instant() + limits::rescue_eviction_delay;
+  evicted_version_ = ended.set_aside_before + dropped_;
   if (ended.records == 0) return;
   out_.notice(core::Severity::warning, "rescue",
               "discarded " + std::to_string(ended.records) + " unmarked records (" +

@@ -47,7 +47,8 @@ class Rescue {
   void look_for(const core::Bytes& key, std::move_only_function<void(bool)> done);
   // Runs paused calls if the disk has caught up.
   void resume();
-  // Call it regularly. `lacks_space`: the node refuses writes, or cannot store what it has missed.
+  // Call it regularly. `lacks_space`: the disk is almost full, or too full for what the node has
+  // missed.
   void watch_disk(bool lacks_space);
 
  private:
@@ -63,8 +64,9 @@ class Rescue {
     core::Bytes erased_to{};
   };
 
-  // One round of eviction. It ends after one reserve's worth of entries, which may be enough.
+  // One pass over the list.
   struct Eviction {
+    std::uint64_t set_aside_before = 0;   // It may miss the entries that are added later.
     core::Range rest = core::all_keys();  // Of places.
     std::uint64_t records = 0;
     std::uint64_t bytes = 0;
@@ -106,7 +108,7 @@ class Rescue {
   std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
   std::deque<LocalRescue> paused_;
   AppliedDeletes applied_deletes_;
-  std::optional<core::Instant> evict_at_;  // None: the node does not lack space.
+  std::optional<std::uint64_t> evicted_version_;  // The version() that the last pass has left.
   std::optional<Eviction> eviction_;
 };
 

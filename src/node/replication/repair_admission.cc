@@ -47,7 +47,10 @@ std::optional<Sessions::Stall> Sessions::stall() const {
   };
   std::optional<Stall> found;
   for (const auto& [peer, state] : peers_) {
-    if (!state.backoff.is_lasting(clock_.instant())) continue;
+    // A node that has just rejoined may have lacked space for hours under its former id.
+    const bool is_still_full =
+        state.backoff.obstacle() == Obstacle::no_room && !storage_.stability.is_current();
+    if (!is_still_full && !state.backoff.is_lasting(clock_.instant())) continue;
     const auto count = state.record_count;
     const Stall one{peer, state.backoff.obstacle(),
                     count - std::min(count, storage_.index.newest().count)};
@@ -58,6 +61,14 @@ std::optional<Sessions::Stall> Sessions::stall() const {
     if (std::ranges::all_of(shared_.links.up(), is_behind_too)) found = one;
   }
   return found;
+}
+
+bool Sessions::is_stale() const {
+  // After a restart, it takes a repair to find the stall again.
+  if (!storage_.stability.is_current() && storage_.disk.is_tight()) return true;
+  const auto found = stall();
+  // Refused records are their writer's fault.
+  return found && found->reason != Obstacle::refused;
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {

@@ -80,11 +80,8 @@ class Sessions {
     std::uint64_t missing_records;  // A lower bound.
   };
   std::optional<Stall> stall() const;
-  // There is a stall, and its cause is on this node. Refused records are their writer's fault.
-  bool is_stale() const {
-    const auto found = stall();
-    return found && found->reason != Obstacle::refused;
-  }
+  // This node has missed records, and is itself the reason why it does not get them.
+  bool is_stale() const;
   // One of the two nodes backs off, so another root would start no repair.
   bool is_stalled(core::NodeId peer) const {
     return state_of(peer).backoff.is_quiet(changes(peer), clock_.instant());

@@ -164,11 +164,14 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
   if (!stability::is_set_aside(stability_.horizon(), head.stamp.hlc)) return;
-  // The move takes space until the next compaction. It may use the reserve, as a delete does:
-  // otherwise a full node could never catch up.
+  // The move takes space until the next compaction. It may use the reserve, as a delete does, if
+  // the node could not catch up otherwise. But it must not make the node refuse writes while there
+  // are entries to evict.
   const auto bytes = stored.record.value.size();
   if (storage_.is_disk_used_up()) return;
-  const PeerChange change{.bytes = bytes, .is_delete = true};
+  const bool needs_reserve = storage_.disk.is_full() || records_.rescued().unmarked == 0;
+  const PeerChange change{
+      .bytes = bytes, .replaced_bytes = bytes, .is_repair = true, .is_delete = needs_reserve};
   if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;

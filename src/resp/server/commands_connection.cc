@@ -115,7 +115,8 @@ class AwaitOperation final : public AskingOperation {
       case node::Awaited::Outcome::timed_out:
         return fail(reply, "INCOMPLETE " + reason_of(*awaited) + cause());
       case node::Awaited::Outcome::stale:
-        return fail(reply, "INCOMPLETE this node's data is out of date" + cause());
+        return fail(reply, "INCOMPLETE this node's data is out of date" +
+                               cause("; it is behind, and its disk is low on space"));
       case node::Awaited::Outcome::too_many_waits:
         return fail(reply, "ERR too many clients are waiting in STARLING AWAIT; try again");
       case node::Awaited::Outcome::complete:
@@ -134,9 +135,9 @@ class AwaitOperation final : public AskingOperation {
   }
 
   // Empty if waiting longer may help.
-  std::string cause() const {
+  std::string cause(const char* without_stall = "") const {
     const auto stall = service_.world.status().stall_text();
-    return stall.empty() ? "" : "; it " + stall;
+    return stall.empty() ? without_stall : "; it " + stall;
   }
 
   const Session& session_;

@@ -212,7 +212,7 @@ TEST_CASE("an unmarked record is applied only on request") {
   CHECK(answer(host.get("job")) == "2");
 }
 
-TEST_CASE("a disk that stays full evicts unmarked records, and keeps the unsent ones") {
+TEST_CASE("a disk that is almost full evicts unmarked records, and keeps the unsent ones") {
   constexpr std::size_t unmarked = 2 * limits::rescue_chunk_records;
   Persisted persisted;
   persisted.rescued_records = {.unsent = 1, .unmarked = unmarked};
@@ -221,11 +221,11 @@ TEST_CASE("a disk that stays full evicts unmarked records, and keeps the unsent 
   for (std::size_t key = 0; key < unmarked; ++key)
     host.store.rescue(core::encode_key(std::to_string(key)), record(early, "v"), ports::Mark::none);
   host.start();
-  host.pass(2 * limits::rescue_eviction_delay);
-  host.deliver(DiskMeasured{5'000'000, 100'000'000, false});
-  host.pass(limits::rescue_eviction_delay / 2);
+  host.deliver(DiskMeasured{12'000'000, 100'000'000, false});  // The reserve is 8,000,000.
+  host.pass(5min);
   CHECK(host.store.rescued.size() == unmarked + 1);
-  host.pass(limits::rescue_eviction_delay);
+  host.deliver(DiskMeasured{9'000'000, 100'000'000, false});
+  host.pass(5s);
   CHECK(host.store.rescued.size() == 1);
   CHECK(host.node.status(host.now).rescued_records == 1);
   CHECK(host.node.status(host.now).rescued_unmarked == 0);
