@@ -11,6 +11,7 @@
 #include "history/limits.h"
 #include "types/element.h"
 #include "types/generations.h"
+#include "types/stub.h"
 
 namespace starling::history {
 namespace {
@@ -121,6 +122,14 @@ bool is_dropped_early(const Item& string, const Item& item, const Version& versi
       types::split_value(core::split_element(item.value.key), version.value).generation;
   return !types::is_over(
       types::earlier_end(string.end_of(generation.id, moment), generation.deadline_ms), now_ms);
+}
+
+// Whether this node has a placeholder for the write, and has not fetched its value since.
+bool awaits_value(const Place& element, const Version& write) {
+  if (write.has_value()) return false;
+  return std::ranges::any_of(element.versions, [&](const Version& one) {
+    return one.head.stamp == write.head.stamp && types::is_placeholder(element.key, one.head);
+  });
 }
 
 ItemReading read_element(const Item& string, const Item& item, const Moment& moment) {
@@ -257,7 +266,8 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
                       std::ranges::any_of(item.value.versions, made_after(last_write), stamp) ||
                       std::ranges::any_of(string.value.versions, made_after(floor), stamp);
   if (version != nullptr && version->head.stamp == last_write) {
-    if (is_dropped_early(string, item, *version, moment, node.now.ms()))
+    if (awaits_value(item.value, *version) ||
+        is_dropped_early(string, item, *version, moment, node.now.ms()))
       return {.is_unknown = true};
     check_value(*version, moment, node, found);
   }

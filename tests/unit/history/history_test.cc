@@ -233,6 +233,17 @@ TEST_CASE("undo reports a field that has lost its value to a mistaken TTL") {
   CHECK(strings.undo_since(1, {here}).plans.at(0).outcome == Outcome::not_kept);
 }
 
+TEST_CASE("a past read reports a field of which only a placeholder is left") {
+  Strings strings;
+  const auto key = core::encode_element(core::encode_key("k"), core::Kind::field, "f");
+  ++strings.now.value;
+  strings.write(key, {types::placeholder_for({.stamp = {strings.now, other}})});
+  strings.go_to(3);
+  const auto past = strings.state_at(2);
+  REQUIRE(past.keys.size() == 1);
+  CHECK(past.keys[0].not_kept == 1);
+}
+
 TEST_CASE("undo does not restore a number that a later TTL has ended after it was replaced") {
   Strings strings;
   strings.set("k", "10");
