@@ -558,10 +558,14 @@ std::string advice_about_disk(const Status& status) {
            "KEY); drain queues and streams instead of deleting them: see \"The disk is full\" in "
            "the manual";
   }
+  const std::string outlook = status.removes_automatically
+                                  ? "the cluster then frees the space by itself"
+                                  : "the cluster removes no full member by itself while "
+                                    "forget_after is \"off\" or an upgrade is unfinished";
   return "tombstones or expired values are using the space, and can only be purged once every "
          "member is online and has space for the writes it missed: start any offline members "
-         "(starling members); by default the cluster then frees the space by itself, see "
-         "\"Not enough space to purge\" in the manual";
+         "(starling members); " +
+         outlook + ", see \"Not enough space to purge\" in the manual";
 }
 
 // What the store needs decides the level, not the share that is free.

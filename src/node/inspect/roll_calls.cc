@@ -164,6 +164,8 @@ void RollCalls::measure_absences(core::Duration elapsed) {
 void RollCalls::log_removals() {
   const auto before = std::exchange(watched_, joining_.roster());
   if (before.hash() == watched_.hash() || !is_automatic()) return;
+  // A returning node learns of the removals during its own absence, and has measured nothing.
+  if (!shared_.replica.storage.stability.is_current()) return;
   const auto known = facts();
   for (const auto& [id, member] : before.contacts()) {
     const auto& history = watched_.membership_history();

@@ -167,7 +167,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids, Re
 void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   if (rosters_.newest().membership_history().find(id)->is_expelled())
     return reply(reply_to, true, core::to_text(id) + " was expelled earlier; nothing has changed");
-  const auto revoked = revoked_tokens_text(rosters_.newest());
+  const auto revoked = revocations_text(rosters_.newest());
   std::vector ids{id};
   std::string successors;
   for (const auto& member : membership::successors_of(id, rosters_.newest())) {
@@ -245,7 +245,7 @@ void Joining::on_forget(const LocalForget& request) {
         "it anyway and permanently revoke all join tokens, run: starling cluster forget " +
         core::to_text(id) + " --expel");
   }
-  const auto revoked = revoked_tokens_text(rosters_.newest());
+  const auto revoked = revocations_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
   if (auto fine = remove_members({&id, 1}, reason); !fine) return refuse(fine.error().detail);
   auto text =

@@ -133,11 +133,17 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
          "know. ";
 }
 
-std::string revoked_tokens_text(const membership::Roster& before) {
+std::string revocations_text(const membership::Roster& before) {
+  std::string text;
+  if (!before.valid_return_keys().empty()) {
+    text =
+        ". Hosts that were removed automatically can no longer rejoin on their old keys, and "
+        "need an invitation or a new token";
+  }
   std::string ids;
   for (const auto id : before.tokens().valid()) ids += (ids.empty() ? "" : ", ") + core::to_hex(id);
-  if (ids.empty()) return {};
-  return ". All join tokens are revoked, because an expelled host could know them: " + ids +
+  if (ids.empty()) return text;
+  return text + ". All join tokens are revoked, because an expelled host could know them: " + ids +
          ". Members that joined with them remain in the cluster; check them with starling cluster "
          "token list. For new hosts, run starling cluster token create > FILE and starling cluster "
          "token add FILE";

@@ -25,7 +25,8 @@ std::string invitation_text(const membership::Contact& expelled, const membershi
 std::string missed_removals_text(const membership::Roster& ours, const membership::Roster& there,
                                  core::BytesView inviter_key);
 
-// What an expulsion does to the tokens of the roster `before` it. Begins with ". ", or is empty.
-std::string revoked_tokens_text(const membership::Roster& before);
+// What an expulsion does to the tokens and return keys of the roster `before` it. Begins with ". ",
+// or is empty.
+std::string revocations_text(const membership::Roster& before);
 
 }
