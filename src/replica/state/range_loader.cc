@@ -140,6 +140,8 @@ void RangeLoader::start_short(Load load) {
   auto on_listed =
       [this, load = std::move(load), needs_rows = wanted.needs_rows,
        watch = storage_.records.watch_range(wanted.range)](const ports::Listing& listing) mutable {
+        // A sweep needs the heads, which runs lack. This saves a read of the store for each.
+        storage_.records.keep_listed(*watch, listing);
         for (auto& run : storage_.records.fill_range(watch, listing))
           hold_run(*load.held, std::move(run), needs_rows);
         load.done();

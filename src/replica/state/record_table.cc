@@ -519,6 +519,13 @@ std::list<RecordTable::RangeWatch>::iterator RecordTable::watch_range(const core
   return range_watches_.insert(range_watches_.end(), {range, unwritten_in(range)});
 }
 
+void RecordTable::keep_listed(const RangeWatch& watch, const ports::Listing& listing) {
+  for (const auto& [key, record, value_bytes] : listing.records) {
+    if (!core::is_element(key) || watch.changes.contains(key) || find(key) != nullptr) continue;
+    recent_.keep(hashed(key), {ports::Presence::found, record});
+  }
+}
+
 RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
                                          const ports::Listing& listing) {
   // A good copy that is in use hides the corruption from reads of its key. Walks must see the same

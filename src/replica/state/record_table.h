@@ -153,6 +153,8 @@ class RecordTable {
     RangeCache::Changes changes;
   };
   std::list<RangeWatch>::iterator watch_range(const core::Range& range);
+  // Caches the listed elements as single records, too, unless they have changed since.
+  void keep_listed(const RangeWatch& watch, const ports::Listing& listing);
   // Ends the watch, and puts the listing into the cache.
   RangeCache::Runs fill_range(std::list<RangeWatch>::iterator watch, const ports::Listing& listing);
 

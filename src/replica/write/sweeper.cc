@@ -21,6 +21,14 @@ std::optional<core::Stamp> conflict_in(const types::KeyMetadata& entry) {
   return core::Stamp{entry.sweep.journaled_at, entry.of(entry.winning_type()).newest.origin};
 }
 
+// A sweep that walks the elements of a key also needs its TTL records, which sort before them.
+void include_ttl_records(core::BytesView base, std::vector<RangeWanted>& ranges) {
+  if (ranges.size() > 1) return;
+  auto& begin = ranges.front().range.begin;
+  if (begin == core::begin_of_elements(base, core::Kind::field))
+    begin = core::begin_of_elements(base);
+}
+
 }
 
 Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
@@ -156,6 +164,11 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& [base, job] = *at;
   auto& transaction = transaction_;
   transaction.begin(Transaction::Role::upkeep);
+  // Ordinary listings run a few at a time, which leaves most of the CPU to clients. To catch up,
+  // many small keys must be listed in each round trip to the workers.
+  const bool wants_short_listing = (has_backlog_ || is_busy()) && !job.has_listed;
+  // The keys of a backlog are old, so they are rarely in memory.
+  if (wants_short_listing) transaction.skip_listings_in_memory();
   auto progress = job.progress;
   progress.is_awaited = !job.waiting.empty();
   progress.stub_bound_ms = stub_bound_ms_;
@@ -178,10 +191,10 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     // Records from the future cannot be replaced. The next sweep of the key tries again.
     job.progress.has_withdrawn |= lacks.refusal.has_value();
     auto needs = job.working_set.extend(std::move(lacks));
-    // Ordinary listings run a few at a time, which leaves most of the CPU to clients. To catch up,
-    // many small keys must be listed in each round trip to the workers.
-    if (!needs.ranges.empty() && (has_backlog_ || is_busy()))
-      needs.held->wants_short_listing = !std::exchange(job.has_listed, true);
+    if (wants_short_listing && !needs.ranges.empty()) {
+      job.has_listed = needs.held->wants_short_listing = true;
+      include_ttl_records(base, needs.ranges);
+    }
     when_available(std::move(needs), [this, at] { step(at); });
     return rows;
   }

@@ -62,6 +62,8 @@ class Transaction {
   ~Transaction();
 
   void begin(Role role);
+  // This run leaves all listings to workers, without trying the store's memory first.
+  void skip_listings_in_memory() { may_list_in_memory_ = false; }
   // Finishes making changes. Returns false if the run cannot commit; see drop().
   bool finish() {
     if (!collections_.empty()) flush_collections();
@@ -243,6 +245,7 @@ class Transaction {
   std::size_t bytes_ = 0;
   std::uint64_t rows_used_ = 0;
   std::uint64_t work_ = 0;
+  bool may_list_in_memory_ = true;
   std::size_t listed_ = 0;           // See limits::listed_at_once_max.
   std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_at_once_max.
   std::vector<core::Bytes> being_cleared_;
