@@ -128,6 +128,15 @@ inline constexpr std::uint64_t stub_delay_bytes_max = 512 * 1024 * 1024;
 // Elements become stubs in steps of this time, so that a key with many generations is not walked
 // for each of them.
 inline constexpr std::uint64_t element_stub_step_ms = 10 * 60'000;
+// The stubs of a small collection cost twice as much as writing it. So they yield to a heavy load,
+// as long as the free disk space is this many times the dead data.
+inline constexpr std::uint64_t stub_yield_space_factor = 10;
+// Each written record postpones them by this time, so they stop at 5,000 records a second,
+inline constexpr std::chrono::microseconds stub_yield_per_write{200};
+// and resume this long after the load has ended, at the latest.
+inline constexpr auto stub_yield_max = 1s;
+// Their parts are small then, because a sweep that has been queued does not yield.
+inline constexpr std::size_t stub_yield_part_entries = 64;
 // Entries of the purge index for one turn: a few milliseconds.
 inline constexpr std::size_t stub_part_entries = 256;
 // Between two walks over the purge index for values that arrived after they had expired.

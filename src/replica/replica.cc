@@ -149,6 +149,7 @@ void Replica::settle_written() {
     }
     if (!change.is_write() || change.is_stubbing) continue;
     storage.stability.on_stored(change.after.made());
+    stub_job_.on_write();
     if (!change.before && core::is_ttl_record(change.key)) sweeper.on_ttl_added();
     if (core::space_of(change.key) == core::documents) {
       storage.max_ttl.on_document(change.key, change.after);

@@ -273,7 +273,43 @@ TEST_CASE_FIXTURE(OfficeAndShop, "a shop catches up on expired sessions that exc
 
 // Each read waits for the disk, as in a store that is much larger than memory.
 struct LargeStores : OfficeAndShop {
+  static constexpr std::size_t overdue = 4'000;
+  static constexpr std::size_t large = 60;
+
   LargeStores() : OfficeAndShop{1000} {}
+
+  void write_hash(std::size_t host, std::size_t bytes, std::uint64_t ttl_ms) {
+    const auto key = session(written++);
+    fleet.call(host, key, [=](node::RecordAccess& records) {
+      records.collection(key).put(types::Type::hash, {"data", core::Bytes(bytes, 'v')});
+      records.amend(key, records.now_ms() + ttl_ms);
+    });
+  }
+  // Returns a second before the shop may drop the values of `overdue` hashes.
+  void await_overdue_hashes() {
+    constexpr auto step_ms = replica::limits::element_stub_step_ms;
+    for (; written < overdue; fleet.run_for(1ms)) write_hash(office, value_bytes, 60'000);
+    const auto expired_ms = fleet.host(shop).node_time().ms() + 60'000;
+    fleet.run_for(30min);
+    // These exceed the budget, and are too recent to lose their values.
+    for (; written < overdue + large; fleet.run_for(1s)) write_hash(office, 500'000, 60'000);
+    fleet.kill(shop);  // This empties its caches.
+    fleet.start(shop);
+    fleet.run_for(5min);
+    before = status(shop);
+    const auto due_ms = (expired_ms + types::element_stub_delay_ms) / step_ms * step_ms + step_ms;
+    fleet.run_for(std::chrono::milliseconds{due_ms - fleet.host(shop).node_time().ms()} - 1s);
+  }
+  void set_free_space(std::uint64_t bytes) {
+    fleet.deliver(shop, node::DiskMeasured{.free_bytes = bytes, .total_bytes = 2 * bytes});
+  }
+  // Roughly.
+  std::uint64_t stubs() {
+    return (before.dead_bytes - std::min(before.dead_bytes, status(shop).dead_bytes)) / value_bytes;
+  }
+
+  std::size_t written = 0;
+  node::Status before;
 };
 
 // Stubs hash like their values, so the two trees are equal until a sweep has found the stubs.
@@ -319,41 +355,19 @@ TEST_CASE_FIXTURE(LargeStores, "a handover includes the values that its receiver
 }
 
 TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue for their stubs") {
-  constexpr std::size_t overdue = 4'000;
-  constexpr auto step_ms = replica::limits::element_stub_step_ms;
-  constexpr std::size_t large = 60;
   constexpr std::size_t clients = 50;
   auto writer = shop;
   SUBCASE("those of clients") {}
   SUBCASE("those of a peer") { writer = office; }
-  std::size_t written = 0;
-  const auto write_hash = [&](std::size_t host, std::size_t bytes, std::uint64_t ttl_ms) {
-    const auto key = session(written++);
-    fleet.call(host, key, [=](node::RecordAccess& records) {
-      records.collection(key).put(types::Type::hash, {"data", core::Bytes(bytes, 'v')});
-      records.amend(key, records.now_ms() + ttl_ms);
-    });
-  };
-  for (; written < overdue; fleet.run_for(1ms)) write_hash(office, value_bytes, 60'000);
-  const auto expired_ms = fleet.host(shop).node_time().ms() + 60'000;
-  fleet.run_for(30min);
-  // These exceed the budget, and are too recent to lose their values.
-  for (; written < overdue + large; fleet.run_for(1s)) write_hash(office, 500'000, 60'000);
-  fleet.kill(shop);  // This empties its caches.
-  fleet.start(shop);
-  fleet.run_for(5min);
-  const auto before = status(shop);
-  const auto stubs = [&] {
-    return (before.dead_bytes - std::min(before.dead_bytes, status(shop).dead_bytes)) / value_bytes;
-  };
-  const auto due_ms = (expired_ms + types::element_stub_delay_ms) / step_ms * step_ms + step_ms;
-  fleet.run_for(std::chrono::milliseconds{due_ms - fleet.host(shop).node_time().ms()} - 1s);
+  await_overdue_hashes();
+  set_free_space(200'000'000);  // Neither low nor ample.
   fleet.host(shop).slow_down(true);
   for (int poll = 0; poll < 3'000 && status(shop).pending_sweeps == 0; ++poll) fleet.run_for(1ms);
   REQUIRE(status(shop).pending_sweeps > 0);
 
-  // The clients write as fast as they can. They wait for the disk less often than sweeps do.
-  for (const auto deadline = fleet.now() + 1min; stubs() < overdue / 4;) {
+  // The clients write as fast as they can. They wait for the disk less often than sweeps do. Many
+  // hashes may arrive while the next keys are listed, so the sweeps need some time to make up.
+  for (const auto deadline = fleet.now() + 1min; stubs() < overdue * 3 / 5;) {
     REQUIRE(fleet.now() < deadline);
     const auto goal = std::min<std::size_t>(status(writer).metadata_entries + clients, 3 * overdue);
     while (written < goal) write_hash(writer, 10, 3'600'000);
@@ -362,6 +376,24 @@ TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue f
   CHECK(status(shop).metadata_entries - before.metadata_entries < stubs());
   fleet.host(shop).slow_down(false);
   CHECK(fleet.run_until([&] { return status(shop).keys[0] == written - overdue - large; }, 1min));
+}
+
+TEST_CASE_FIXTURE(LargeStores, "stubs yield to a heavy load while the disk has ample space") {
+  await_overdue_hashes();
+  set_free_space(1'000'000'000);
+  const auto write_for = [this](core::Duration duration, int writes_per_ms) {
+    for (const auto end = fleet.now() + duration; fleet.now() < end; fleet.run_for(10ms)) {
+      for (int write = 0; write < 10 * writes_per_ms; ++write) fleet.write(shop, write);
+    }
+  };
+  write_for(3s, 10);
+  CHECK(stubs() == 0);
+  SUBCASE("and catch up under a light one") { write_for(10s, 1); }
+  SUBCASE("and no longer when it has less") {
+    set_free_space(200'000'000);
+    write_for(3s, 10);
+  }
+  CHECK(stubs() > overdue * 3 / 4);
 }
 
 }

@@ -40,9 +40,15 @@ void StubJob::end_turn() {
   if (is_busy_ || must_wait()) return;
   strings_.rewind(clock_.instant());
   if (const auto up_to = string_bound(); strings_.has_work(up_to)) return list(strings_, up_to);
-  if (!storage_.are_all_upgraded) return;
+  if (!storage_.are_all_upgraded || must_yield()) return;
   elements_.rewind(clock_.instant());
   if (const auto up_to = element_bound(); elements_.has_work(up_to)) list(elements_, up_to);
+}
+
+void StubJob::on_write() {
+  const auto now = clock_.instant();
+  yields_until_ = std::max(yields_until_, now) + limits::stub_yield_per_write;
+  yields_until_ = std::min(yields_until_, now + limits::stub_yield_max);
 }
 
 // A listing lacks the changes of the open batch, so candidates count from the next turn on.
@@ -57,6 +63,17 @@ void StubJob::take_candidates() {
 bool StubJob::is_needed() const {
   return storage_.records.dead().bytes().total() > storage_.options.window.bytes_max ||
          storage_.disk.is_tight();
+}
+
+bool StubJob::has_ample_space() const {
+  if (storage_.disk.is_tight()) return false;
+  const auto dead_bytes = storage_.records.dead().bytes().total();
+  return dead_bytes < storage_.disk.free_bytes() / limits::stub_yield_space_factor;
+}
+
+bool StubJob::must_yield() const {
+  if (!has_ample_space()) return false;
+  return clock_.instant() < yields_until_ || sweeper_.pending() >= limits::stub_yield_part_entries;
 }
 
 bool StubJob::must_wait() const {
@@ -94,7 +111,9 @@ core::Hlc StubJob::element_bound() const {
 
 void StubJob::list(Cursor& cursor, core::Hlc up_to) {
   is_busy_ = true;
-  storage_.outbox.before_batch(ListPurgeable{cursor.after, up_to, limits::stub_part_entries,
+  const bool may_yield = &cursor == &elements_ && has_ample_space();
+  const auto entries = may_yield ? limits::stub_yield_part_entries : limits::stub_part_entries;
+  storage_.outbox.before_batch(ListPurgeable{cursor.after, up_to, entries,
                                              [this, &cursor, up_to](ports::PurgeListing listing) {
                                                storage_.shorten_to_fit(listing);
                                                on_listed(cursor, up_to, listing);

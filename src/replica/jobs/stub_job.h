@@ -8,6 +8,9 @@
 // A record with an expiry of its own is replaced here. At a TTL record, the job has the key swept
 // (KeySweep::stub_some). No cursor is persisted: walking over stubs reads only the purge index and
 // key metadata. The job needs no timer, because a node runs at least one turn per second.
+//
+// While the disk has ample space, the stubs of elements yield to a heavy load of writes, and catch
+// up afterwards. Otherwise the writes wait for them: see write/sweeper.h.
 
 #include <cstdint>
 #include <optional>
@@ -31,8 +34,10 @@ class StubJob {
 
   // Starts a listing: see Storage::list.
   void end_turn();
-  // More elements are due to become stubs than one part could handle.
-  bool has_backlog() const { return !elements_.has_caught_up && is_needed(); }
+  // A write of a client or peer has been stored.
+  void on_write();
+  // More elements are due to become stubs than one part could handle, and they cannot wait.
+  bool has_backlog() const { return !elements_.has_caught_up && is_needed() && !has_ample_space(); }
 
  private:
   struct Cursor {
@@ -50,7 +55,9 @@ class StubJob {
 
   void take_candidates();
   bool is_needed() const;
+  bool has_ample_space() const;
   bool must_wait() const;
+  bool must_yield() const;
   std::uint64_t present_ms() const;
   core::Hlc string_bound() const;
   core::Hlc element_bound() const;
@@ -70,6 +77,7 @@ class StubJob {
   Cursor elements_;
   DeadRecords::StubCandidates unwritten_;  // The store may not have these yet.
   bool is_busy_ = false;                   // A part is being listed or read.
+  core::Instant yields_until_{};
 };
 
 }
