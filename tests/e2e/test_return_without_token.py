@@ -93,6 +93,6 @@ with Cluster(count=2, settings={"peers.forget_after": "5s", "keep_deletes": "0s"
         for status in cluster.wait_equal():
             equal(status["rescued_records"], 0)
         equal(sorted(office.redis("KEYS", "*")), [b"shared", b"unshared"])
-        assert "was removed automatically" not in shop.log()
+        assert "it had been offline for" not in shop.log()
 
 checks.end()
