@@ -1,6 +1,7 @@
 """The hosts of the month, with their power, routers and clocks, and the passing of time."""
 import collections
 import contextlib
+import ctypes
 import json
 import re
 import signal
@@ -16,8 +17,12 @@ from shifted_clock import SECOND_NS, Clock
 # Time advances by one tick whenever all daemons have answered, so a busy machine slows it down instead of causing timeouts.
 TICK = 0.1  # Seconds; well below the daemon's shortest timeout.
 TICK_PAUSE = 0.004  # Real seconds, for the kernel and the daemons' worker threads.
+BUSY_SHARE = 0.25  # A daemon that uses this much of a pause has work left, such as a large purge.
 WAIT_MAX = 600
+LEAD_DECAY = 0.001  # Seconds of a lead that wear off in each second.
+SAVES_TIME_EVERY = 10  # An idle daemon saves its time with each heartbeat, every eight cuts, and no later than this.
 CATCH_UP_MAX = 7 * DAY  # A node follows a member's clock this far.
+LIBC = ctypes.CDLL(None)
 LOG_FIELD = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
 
 
@@ -37,7 +42,7 @@ class Machine:
         self.connection = None  # Only while the daemon answers.
         self.is_online = True
         self.conditions = {}
-        self.audited_at = None  # The daemon must remember at least this time across a restart.
+        self.audited_at = None  # The daemon was linked until at least this time.
         self.stopped_at = 0.0
         self.behind = 0.0  # How far the daemon's time can be behind the true time.
 
@@ -53,7 +58,7 @@ class Machine:
         self.clock.set_synchronised(False)
         self.clock.set_ahead(round(clock_error * SECOND_NS))
         if self.audited_at is not None:  # A new host gets the time from its inviter.
-            self.behind = min(max(-clock_error, 0), self.timeline.now() - self.audited_at)
+            self.behind = min(max(-clock_error, 0), self.timeline.now() - self.audited_at + SAVES_TIME_EVERY)
         self.note("apart", self.behind > CATCH_UP_MAX)
         self.node.start()
 
@@ -105,6 +110,13 @@ class Machine:
         self.connection.close()
         self.connection, self.stopped_at = None, self.timeline.now()
         self.note("away", True)
+
+    def cpu_seconds(self):
+        """The processor time that all threads of the daemon have used."""
+        clock = ctypes.c_int()
+        if LIBC.clock_getcpuclockid(self.node.pid(), ctypes.byref(clock)) != 0:
+            return 0.0  # It has just ended, which the next tick reports.
+        return time.clock_gettime(clock.value)
 
     def ask(self, *words):
         """The reply to a subcommand of STARLING."""
@@ -160,11 +172,11 @@ class Fleet:
             machine.read_log()
 
     def skip(self, seconds):
-        """Skips hours or days while the hosts stay on. That is long enough to use up any lead."""
+        """Skips hours or days while the hosts stay on."""
         for machine in self.running():
             machine.read_log()
         self.timeline.skip(seconds)
-        self.ahead = 0
+        self.ahead = max(0, self.ahead - seconds * LEAD_DECAY)
 
     def _tick(self):
         self.timeline.skip(TICK)
@@ -175,7 +187,16 @@ class Fleet:
                 machine.connection.receive()
         except OSError as error:
             self.abort("died", f"{machine.name} does not answer ({error}): {machine.node.log_tail(3)}")
-        time.sleep(TICK_PAUSE)
+        self._let_daemons_work()
+
+    def _let_daemons_work(self):
+        """Gives background work up to a whole tick of real time. Otherwise it would seem to take 25 times as long."""
+        until = time.monotonic() + TICK
+        while time.monotonic() < until:
+            before = [machine.cpu_seconds() for machine in self.running()]
+            time.sleep(TICK_PAUSE)
+            if all(machine.cpu_seconds() - used < BUSY_SHARE * TICK_PAUSE for machine, used in zip(self.running(), before)):
+                return
 
     def wait_for(self, condition, rule, what, interval=1.0, timeout=WAIT_MAX):
         """Passes time until the condition holds. A timeout violates `rule`, and ends the run."""
