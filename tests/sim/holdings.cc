@@ -603,6 +603,12 @@ bool Holdings::has_reached_members(const core::Stamp& made) const {
   return made.hlc <= newest_on_members(made.origin);
 }
 
+bool Holdings::was_stored_by_member(const core::Stamp& made) const {
+  return std::ranges::any_of(nodes_, [&](const auto& entry) {
+    return !absent_.contains(entry.first) && entry.second.ever_stored.contains(made);
+  });
+}
+
 bool Holdings::has_in_roster(core::NodeId id, core::NodeId member) const {
   const auto found = nodes_.find(id);
   return found != nodes_.end() && std::ranges::contains(found->second.roster, member);

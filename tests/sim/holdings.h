@@ -105,6 +105,8 @@ class Holdings {
   // Whether a node that was never removed has stored this change, or a later one of its origin,
   // above its horizon.
   bool has_reached_members(const core::Stamp& made) const;
+  // Whether a node that was never removed has stored this very change, even below its horizon.
+  bool was_stored_by_member(const core::Stamp& made) const;
   const Violations& violations() const { return violations_; }
 
  private:

@@ -380,8 +380,9 @@ class World final : private Receiver, private Surroundings {
   std::set<std::size_t> stopping_;            // Hosts in a graceful stop.
   std::set<std::size_t> closed_;              // Hosts that stay off until their closure ends.
   std::set<std::size_t> were_closed_;
-  std::set<std::size_t> returned_;  // Hosts that have taken a new id after a removal as absent.
-  std::set<std::size_t> doomed_;    // Hosts that lose power with their next reply.
+  // A host is added each time that it takes a new id after a removal as absent.
+  std::multiset<std::size_t> returned_;
+  std::set<std::size_t> doomed_;  // Hosts that lose power with their next reply.
   std::vector<std::vector<core::NodeId>> roster_members_;  // By host: when it went down.
   std::size_t members_;                                    // Expected number at the end.
   Apart apart_;

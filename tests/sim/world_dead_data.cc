@@ -208,7 +208,11 @@ void World::check_rescue_list_after_absence(std::size_t host) {
     const auto& made = head.made();
     const bool is_change =
         head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
-    const bool was_seen = !is_absent(made.origin) || holdings_.has_reached_members(made);
+    // A second removal has interrupted the transfer of its first return.
+    const bool was_pushed_before =
+        returned_.count(host) > 1 && holdings_.was_stored_by_member(made);
+    const bool was_seen =
+        !is_absent(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
     Excuse excuse;
     if (is_change && is_offline(made)) {
       excuse = Exemption::offline_change_listed;
