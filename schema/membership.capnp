@@ -180,11 +180,13 @@ struct MembershipInterval {
   # As for a member.
   received @6 :UInt64;
   # hlc: the members have held all of its writes up to this point, or their successors. This field
-  # and the next two are merged by taking the maximum. They are 0 unless `isUpgraded` is set.
+  # and the next three are merged by taking the maximum. They are 0 unless `isUpgraded` is set.
   newest @7 :UInt64;
   # hlc: no member has ever stored a later write of it. 0: not known.
   returnsAfter @8 :UInt64;
   # hlc: its host may return once the horizon has reached this point.
+  newestAtRemoval @9 :UInt64;
+  # hlc: what `newest` was when the members heard of the removal.
 }
 
 struct ReturnKey {

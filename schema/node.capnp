@@ -419,7 +419,7 @@ struct Hello {
 }
 
 struct Welcome {
-  # At most 14 MiB.
+  # At most 15 MiB.
   refusal @0 :Text;
   # If set, the reason why the invitation was refused. All other fields except tokenProof are empty.
   secret @1 :Data;

@@ -28,6 +28,8 @@ enum class Guard : std::uint8_t {
   publication_spreads,   // After a later publication, purges wait until all members have heard it.
   absent_deletes_count,  // A passed delete of such a host replaces a member's older record.
   unseen_by_value,       // The stamp of the value decides, not that of an amendment.
+  unseen_successor,      // A write is also merged if the members still hold an older version.
+  predecessor_in_time,   // But not if that version may have been brought back itself.
   purged_persist,        // A TTL is not merged if the members hold its generation without one.
   unseen_keeps_ttl,      // Otherwise the TTL of an unseen element is merged, whoever wrote it.
   unseen_element_ends,   // An unseen element that has expired becomes a tombstone.

@@ -117,7 +117,7 @@ inline constexpr std::size_t key_report_elements_max = 100'000;
 // ---- links ------------------------------------------------------------------------------------
 // Read before the peer is admitted. Contains up to four vouchers of 5 kB.
 inline constexpr std::size_t hello_bytes_max = 24 * 1024;
-inline constexpr std::size_t welcome_bytes_max = 14 * 1024 * 1024;  // Contains a whole roster.
+inline constexpr std::size_t welcome_bytes_max = 15 * 1024 * 1024;  // Contains a whole roster.
 // A head office has a link to every member.
 inline constexpr std::size_t links_max = roster_members_max;
 // A connection is closed if its handshake takes longer, so that strangers cannot occupy slots.

@@ -32,7 +32,7 @@ constexpr std::size_t entry_bytes_max =
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
                   forgotten_held_max *
-                      ((9 + limits::replaced_keys_max) * number_bytes + 4 +
+                      ((10 + limits::replaced_keys_max) * number_bytes + 4 +
                        core::limits::key_hash_bytes + core::limits::node_name_bytes_max) +
                   limits::roster_removals_max * 2 * number_bytes +
                   limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 2) +
@@ -148,7 +148,7 @@ bool has_missed_revocation(const TokenTable& tokens, const TokenTable& other) {
 
 // The interval as release 0.4 knows it.
 stability::MembershipInterval without_return_times(stability::MembershipInterval interval) {
-  interval.received = interval.newest = interval.returns_after = {};
+  interval.received = interval.newest = interval.newest_at_removal = interval.returns_after = {};
   return interval;
 }
 
@@ -163,7 +163,8 @@ bool fits_release_0_4(const RosterContents& contents) {
 void append_returns(core::Bytes& bytes, const RosterContents& contents) {
   core::append_little_endian(bytes, contents.is_upgraded ? 1 : 0, 1);
   for (const auto& one : contents.forgotten)
-    append(bytes, {one.received.value, one.newest.value, one.returns_after.value});
+    append(bytes, {one.received.value, one.newest.value, one.newest_at_removal.value,
+                   one.returns_after.value});
   core::append_little_endian(bytes, contents.return_keys.size(), 2);
   for (const auto& [id, key, name, replaced] : contents.return_keys) {
     append(bytes, {id.value});
@@ -179,7 +180,7 @@ void append_returns(core::Bytes& bytes, const RosterContents& contents) {
 void read_returns(Reader& reader, RosterContents& contents) {
   contents.is_upgraded = reader.number(1) != 0;
   for (auto& one : contents.forgotten) {
-    for (auto* time : {&one.received, &one.newest, &one.returns_after})
+    for (auto* time : {&one.received, &one.newest, &one.newest_at_removal, &one.returns_after})
       *time = {reader.number(number_bytes)};
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {

@@ -137,10 +137,10 @@ class Roster {
   // key (32), the length (1) and bytes of its answer key, and its state (1). Last, the number of
   // expulsions (2), and the three numbers of each.
   //
-  // Format 8 continues with is_upgraded() (1), and received, newest and returns_after (8 each) of
-  // each forgotten id. Then the number of return keys (2), and for each its id (8) and the lengths
-  // (1 each) and bytes of its key and name. A roster that needs none of this has format 7, so that
-  // a host of release 0.4 can join during an upgrade.
+  // Format 8 continues with is_upgraded() (1), and received, newest, newest_at_removal and
+  // returns_after (8 each) of each forgotten id. Then the number of return keys (2), and for each
+  // its id (8) and the lengths (1 each) and bytes of its key and name. A roster that needs none of
+  // this has format 7, so that a host of release 0.4 can join during an upgrade.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 

@@ -22,7 +22,8 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
   if (interval.former) hash = core::mix(hash ^ interval.former.value);
   // Release 0.4 does not have these fields, so they must leave the hash alone while they are zero.
   std::uint64_t field = 0;
-  for (const auto time : {interval.received, interval.newest, interval.returns_after}) {
+  for (const auto time :
+       {interval.received, interval.newest, interval.returns_after, interval.newest_at_removal}) {
     ++field;
     if (time != core::Hlc{}) hash = core::mix(core::mix(hash + field) ^ time.value);
   }
@@ -63,6 +64,17 @@ bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
 
 bool MembershipHistory::is_unseen(const core::Stamp& write) const {
   return is_of_absent(write) && write.hlc > find(write.origin)->newest;
+}
+
+bool MembershipHistory::is_unseen_successor(const core::Stamp& write,
+                                            const core::Stamp& held) const {
+  if (held >= write || !is_of_absent(write) || !core::holds(core::Guard::unseen_successor))
+    return false;
+  // A write that a host has brought back may have outlived the delete of its successor.
+  const auto* const writer = find(held.origin);
+  const bool has_come_in_time = writer != nullptr && writer->since < held.hlc &&
+                                held.hlc <= std::max(writer->until, writer->newest_at_removal);
+  return has_come_in_time || !core::holds(core::Guard::predecessor_in_time);
 }
 
 bool MembershipHistory::precedes_return(const core::Stamp& write, core::Hlc horizon) const {

@@ -38,6 +38,9 @@ class MembershipHistory {
   // Whether, in addition, no member has ever stored it. Nobody can have deleted such a write, so it
   // may be merged even below the horizon.
   bool is_unseen(const core::Stamp& write) const;
+  // Whether a write of such a host is newer than `held`, the live record that the members have
+  // under its key. If they had stored the write and deleted it, `held` would have gone, too.
+  bool is_unseen_successor(const core::Stamp& write, const core::Stamp& held) const;
   // Whether a host made this write under the new id with which it returned from an absence, but
   // before it was admitted, and is yet to catch up. Any delete of such a write by a member is later
   // than `since`, so it cannot have been purged. The write counts as unseen.

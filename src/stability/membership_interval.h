@@ -37,6 +37,7 @@ struct MembershipInterval {
   // The remaining fields are zero for a member. See "Hosts that return" in README.md.
   core::Hlc received{};  // The members have held all of its writes up to here, or their successors.
   core::Hlc newest{};    // No member has ever stored a later write of it.
+  core::Hlc newest_at_removal{};  // Only later writes of it can have arrived below the horizon.
   // It was removed to let the members purge, and may return once the horizon has got here.
   core::Hlc returns_after{};
 
@@ -63,6 +64,7 @@ constexpr MembershipInterval common_to(const MembershipInterval& a, const Member
           .former = std::max(a.former, b.former),
           .received = std::max(a.received, b.received),
           .newest = std::max(a.newest, b.newest),
+          .newest_at_removal = std::max(a.newest_at_removal, b.newest_at_removal),
           .returns_after = std::max(a.returns_after, b.returns_after)};
 }
 

@@ -32,6 +32,9 @@ struct RepairTerms {
     return history != nullptr &&
            (history->is_unseen(write) || history->precedes_return(write, horizon));
   }
+  bool is_unseen_successor(const core::Stamp& write, const core::Stamp& held) const {
+    return history != nullptr && history->is_unseen_successor(write, held);
+  }
   bool may_give(const core::RecordHead& head) const {
     return may_move(horizon, head.stamp.hlc, are_we_current);
   }

@@ -103,6 +103,7 @@ void fields(auto& pass, Is<stability::MembershipInterval> auto& interval) {
   pass(FIELD(Received), interval.received);
   pass(FIELD(Newest), interval.newest);
   pass(FIELD(ReturnsAfter), interval.returns_after);
+  pass(FIELD(NewestAtRemoval), interval.newest_at_removal);
 }
 
 void fields(auto& pass, Is<membership::ReturnKey> auto& entry) {

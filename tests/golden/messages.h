@@ -197,6 +197,7 @@ inline std::vector<NamedFrame> frames() {
                                                          .until = {64},
                                                          .received = {119},
                                                          .newest = {120},
+                                                         .newest_at_removal = {118},
                                                          .returns_after = {121}}},
                                           .return_keys = {{{2}, "key", "edge-b", {122}}}}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});

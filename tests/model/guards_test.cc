@@ -40,7 +40,8 @@ const std::set<Guard> not_told{
     Guard::late_writes_journaled, Guard::no_late_rumours, Guard::increment_copies_ttl,
     Guard::expire_of_number, Guard::merge_reinstates_ttl, Guard::write_reinstates_ttl,
     // returns_test.cc has these.
-    Guard::purged_persist, Guard::unseen_keeps_ttl, Guard::unseen_element_ends,
+    Guard::unseen_successor, Guard::predecessor_in_time, Guard::purged_persist,
+    Guard::unseen_keeps_ttl, Guard::unseen_element_ends,
     // stubs_test.cc has these.
     Guard::stub_has_ended, Guard::revived_stub_goes, Guard::revived_stub_tombstone,
     Guard::late_write_stays_whole, Guard::amended_stays_whole, Guard::stub_keeps_stored_value,

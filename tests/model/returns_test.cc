@@ -357,6 +357,7 @@ class Shops {
     }
     if (has_passed) return roster_.is_of_absent(record.made);
     if (roster_.is_unseen(holds(Guard::unseen_by_value) ? record.stamp : record.made)) return true;
+    if (theirs != nullptr && roster_.is_unseen_successor(record.stamp, theirs->stamp)) return true;
     // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
     const auto is_unseen = [&](const Record& field) { return roster_.is_unseen(field.stamp); };
     return key.kind == Key::ttl && holds(Guard::unseen_keeps_ttl) && host.has_field(is_unseen);
@@ -454,6 +455,8 @@ class Shops {
       if (host.state == Host::current) interval.received = {host.received[interval.id]};
       interval.newest = {std::max(
           {Time{1}, interval.until.value, interval.received.value, host.newest[interval.id]})};
+      if (only)
+        interval.newest_at_removal = {std::max(interval.until.value, host.newest[interval.id])};
       roster_.add(interval);
     }
   }
@@ -663,6 +666,31 @@ TEST_CASE("an offline PERSIST does not bring back a deleted string") {
   using enum Step::Kind;
   check_is_needed(Guard::unseen_by_value, delete_undone,
                   {{set, 0, 60}, {repair, 2}, {remove, 2}, {expire, 2}, {del, 0}, {wait}, {purge}});
+}
+
+// The office has the second of two writes, but still the old value of the first field.
+TEST_CASE(
+    "after an interrupted transfer, a write replaces the older version that the members hold") {
+  using enum Step::Kind;
+  const Steps steps{{hset, 0},      {repair, 2}, {hset, 2}, {hset, 2, 1},
+                    {rumour, 2, 1}, {remove, 2}, {wait},    {purge}};
+  CHECK(Shops{true}.run(steps).empty());
+  check_is_needed(Guard::unseen_successor, needs_rescue_list, steps);
+}
+
+TEST_CASE("a deleted value does not replace an older one that another host has brought back") {
+  using enum Step::Kind;
+  check_is_needed(Guard::predecessor_in_time, delete_undone,
+                  {{remove, 1},
+                   {set, 1},
+                   {set, 2},
+                   {repair, 2},
+                   {remove, 2},
+                   {del, 0},
+                   {wait},
+                   {purge},
+                   {enter, 1},
+                   {repair, 1, 0, 1}});
 }
 
 TEST_CASE("an offline EXPIRE does not end a hash that the members have made persistent since") {

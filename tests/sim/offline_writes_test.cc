@@ -174,6 +174,24 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no l
 }
 
 // Setting the tombstone aside as well would close the gap, but bring back the deleted elements.
+TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a write replaces the members' old value") {
+  set(office, "old");
+  wait_until_in_sync();
+  // The members have no space for the new value, but they store a later write of the shop.
+  for (const std::size_t host : {0U, 1U})
+    fleet.host(host).set_room(fleet.host(host).bytes_used() + 150'000);
+  fleet.run_for(5s);
+  const core::Bytes large(200'000, 'n');
+  set(shop, large);
+  fleet.write(shop, 1);
+  fleet.run_for(5s);
+  fleet.split(shop);
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  stay_away();
+  reconnect();
+  for (std::size_t host = 0; host < fleet.size(); ++host) CHECK((get(host) == large));
+}
+
 TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement leaves a gap") {
   hset(office, "a", "old");
   wait_until_in_sync();

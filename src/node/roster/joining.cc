@@ -627,7 +627,7 @@ void Joining::publish_on_removal(membership::Roster& next) const {
   std::vector<stability::MembershipInterval> removed;
   for (const auto& interval : next.membership_history().intervals()) {
     if (interval.newest != core::Hlc{} && rosters_.newest().contains(interval.id))
-      removed.push_back(with_stored_writes(interval));
+      removed.push_back(at_removal(interval));
   }
   if (removed.empty()) return;
   auto history = next.membership_history();
@@ -706,6 +706,15 @@ stability::MembershipInterval Joining::with_stored_writes(
   removed.newest =
       std::max({removed.newest, removed.received, removed.until, stored, core::Hlc{1}});
   return removed;
+}
+
+stability::MembershipInterval Joining::at_removal(
+    const stability::MembershipInterval& removed) const {
+  auto ours = with_stored_writes(removed);
+  const auto stored = storage_.records.stored_writes().newest(removed.id);
+  // Not `newest` itself, which may already include what the host has brought back.
+  ours.newest_at_removal = std::max({ours.newest_at_removal, ours.until, stored});
+  return ours;
 }
 
 void Joining::publish_stored_writes() {

@@ -179,6 +179,8 @@ class Joining {
   void publish_on_removal(membership::Roster& next) const;
   // The entry of a removed id, with what this node knows of its writes.
   stability::MembershipInterval with_stored_writes(stability::MembershipInterval removed) const;
+  // The same, for an id that this node is just removing from its roster.
+  stability::MembershipInterval at_removal(const stability::MembershipInterval& removed) const;
   void expel_forgotten(core::NodeId id, const ReplyTo& reply_to);
   // Whether every other member has shown a roster that equals ours. Asks those that have not.
   bool confirm_roster();

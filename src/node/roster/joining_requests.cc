@@ -132,7 +132,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids, Re
     if (!is_member || !storage_.are_all_upgraded) continue;
     auto removed = *history.find(id);
     removed.received = storage_.stability.proven_completeness();
-    history.add(with_stored_writes(removed));
+    history.add(at_removal(removed));
   }
   for (const auto id : deferred) history.add({.id = id, .returns_after = clock_.hlc()});
   if (members > 0 && before.forgotten_count() + members > membership::forgotten_max_for(reason)) {

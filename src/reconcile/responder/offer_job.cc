@@ -159,6 +159,9 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
     // Neither a dead record nor an amendment of our version can bring back a deleted value.
     const bool revives_nothing = index_.has_passed(key, theirs) || ours.stamp == theirs.stamp;
     if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[place] = Decision::send;
+    if (decisions_[place] == Decision::leave &&
+        terms_.is_unseen_successor(theirs.stamp, ours.stamp))
+      decisions_[place] = Decision::send;
   }
 }
 

@@ -797,7 +797,12 @@ bool Merger::is_requested(const stability::RepairTerms& terms, const ports::Keye
   if (!terms.are_we_current || terms.horizon != stability.horizon()) return false;
   const auto& head = incoming.record.head;
   if (stability.is_unseen(stability::stamp_to_judge(head))) return true;
-  if (types::is_placeholder_for(incoming.key, stored.record.head, head)) return true;
+  const auto& ours = stored.record.head;
+  if (types::is_placeholder_for(incoming.key, ours, head)) return true;
+  const bool holds_version =
+      stored.presence == ports::Presence::found && !storage_.index.has_passed(incoming.key, ours);
+  if (holds_version && stability.membership_history().is_unseen_successor(head.stamp, ours.stamp))
+    return true;
   if (storage_.index.has_passed(incoming.key, head)) return stability.is_of_absent(head.made());
   return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
 }
