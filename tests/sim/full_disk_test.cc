@@ -190,6 +190,19 @@ TEST_CASE("the only office recovers when it is full, and passes on the changes o
   disks.check_recovery_with_ki_335();
 }
 
+TEST_CASE("the shops of a full office are removed only once, whoever concludes the roll call") {
+  for (std::uint64_t seed = 1; seed <= 2; ++seed) {
+    CAPTURE(seed);
+    SmallDisks disks{{.hosts = 7, .seed = seed, .offices = 1, .keep_deletes = 24h}, {0}};
+    disks.fleet.kill(6);
+    disks.fill(0, 1, Garbage::tombstones);
+    for (std::size_t shop = 1; shop < 6; ++shop) disks.write_live(shop, 40);
+    disks.fleet.start(6);
+    disks.wait_for_recovery(30min);
+    CHECK(disks.fleet.host(0).node().roster().forgotten_count() <= 6);
+  }
+}
+
 TEST_CASE("the only office keeps its shops if another program has filled its disk") {
   SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
   auto& fleet = disks.fleet;

@@ -344,13 +344,16 @@ void RollCalls::conclude(const SurveyReply& answers) {
     }
   }
   const auto changes = changes_after(roll);
-  // Another caller may have marked them. Without a stuck member, they were absent and have
-  // returned.
+  // Any member may have marked them, not only this one. Without a stuck member, they were absent
+  // and have returned.
+  const auto markers = facts().conditions;
   std::vector<core::NodeId> deferred;
   for (const auto& entry : roll) {
     if (entry.presence != Presence::present || !entry.standing.is_expired()) continue;
-    if (is_automatic() && membership::accepts_removal(condition_of(self_), condition_of(entry.id)))
-      deferred.push_back(entry.id);
+    const auto had_cause = [&](membership::Condition marker) {
+      return membership::accepts_removal(marker, condition_of(entry.id));
+    };
+    if (is_automatic() && std::ranges::any_of(markers, had_cause)) deferred.push_back(entry.id);
   }
   if (!changes.removals.empty() &&
       !joining_.remove_members(changes.removals, stability::RemovalReason::absent, deferred))
