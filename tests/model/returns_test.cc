@@ -249,7 +249,8 @@ class Shops {
       end = its_end;
       generation = record.generation;
     }
-    if (end != 0 && end != never) written_with_ttl_.insert(time_);
+    // The TTL of a host that is catching up may be one whose successor the members have purged.
+    if (end != 0 && end != never && host.state != Host::behind) written_with_ttl_.insert(time_);
     write(host, field, {.generation = generation});
   }
 
@@ -595,8 +596,8 @@ class Shops {
   Effects effects_;
 };
 
-// The hosts share some data, work apart, and meet again.
-Steps random_history(std::uint64_t seed) {
+// After `steps`, the hosts share some data, work apart, and meet again.
+Steps random_history(std::uint64_t seed, Steps steps = {}) {
   using Weights = std::vector<std::pair<Step::Kind, std::size_t>>;
   core::Prng prng{seed};
   const auto one_of = [&](std::initializer_list<Time> numbers) {
@@ -605,7 +606,6 @@ Steps random_history(std::uint64_t seed) {
   const auto commands =
       seed % 2 == 0 ? Weights{{Step::set, 5}, {Step::expire, 4}, {Step::del, 2}}
                     : Weights{{Step::hset, 6}, {Step::expire, 5}, {Step::hdel, 2}, {Step::del, 1}};
-  Steps steps;
   const auto add_phase = [&](std::uint64_t length_max, Weights weights) {
     weights.insert(weights.end(), commands.begin(), commands.end());
     std::vector<Step::Kind> kinds;
@@ -676,6 +676,17 @@ TEST_CASE(
                     {rumour, 2, 1}, {remove, 2}, {wait},    {purge}};
   CHECK(Shops{true}.run(steps).empty());
   check_is_needed(Guard::unseen_successor, needs_rescue_list, steps);
+}
+
+// Few of the other random histories leave the members with an older version of a record.
+TEST_CASE("random histories that begin with an interrupted transfer") {
+  using enum Step::Kind;
+  const Steps interrupted{{hset, 0}, {repair, 1},  {repair, 2},
+                          {hset, 2}, {hset, 2, 1}, {rumour, 2, 1}};
+  for (const auto seed : seeds_of_walks(1'000)) {
+    const auto steps = random_history(2 * seed + 1, interrupted);
+    if (has_error(Shops{true}.run(steps))) FAIL(text_of(shortened(steps)));
+  }
 }
 
 TEST_CASE("a deleted value does not replace an older one that another host has brought back") {
