@@ -322,12 +322,13 @@ void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
   const auto found = keys_.find(core::key_for_users(place));
   if (found == keys_.end()) return;
   for (auto& entry : found->second.entries) {
-    // The record also stands for what it had replaced on this host before any other got that.
+    // The record also stands for what it had replaced on this host before any member got that.
     const bool is_there = entry.is_replacement()
                               ? entry.place == place
                               : std::ranges::contains(entry.ttl_pieces, place, &Piece::place);
-    const bool was_replaced =
-        is_there && entry.stored_by == host_bit(host) && entry.stamp < record.head.made();
+    const bool is_only_outside =
+        entry.stored_by[host] && (entry.stored_by & ~returned_ & ~host_bit(host)).none();
+    const bool was_replaced = is_there && is_only_outside && entry.stamp < record.head.made();
     entry.is_set_aside |= was_replaced || is_in(entry, place, record);
   }
 }
