@@ -123,7 +123,13 @@ void OfferJob::take_answers(core::Instant) {
 void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     note_placeholder(key, record.head);
-    if (index_.has_passed(key, record.head)) continue;
+    if (index_.has_passed(key, record.head)) {
+      // Another returning host may have just brought this very delete.
+      for (const auto place : offered_at(key)) {
+        if (offer_.heads[place].head == record.head) decisions_[place] = Decision::keep;
+      }
+      continue;
+    }
     on_held(key, record.head);
     if (core::is_element(key)) continue;
     const auto offered = removable_.find(core::key_for_users(key));

@@ -120,6 +120,14 @@ TEST_CASE_FIXTURE(Return,
   CHECK(answer({ttl}).leave == Indexes{0});
 }
 
+TEST_CASE_FIXTURE(Return, "a delete stays if another returning host has just brought it") {
+  REQUIRE(ours.side.index.prepare_passing(newest));
+  ours.side.index.pass(core::PurgePoint::end_of(newest), {});
+  const merkle::KeyHead deleted{base, {.stamp = seen, .tombstone = true}};
+  ours.side.store[base].head = deleted.head;
+  CHECK(answer({deleted}).leave.empty());
+}
+
 TEST_CASE_FIXTURE(Return, "an unseen element is requested with a member's TTL record") {
   const merkle::KeyHead ttl{core::encode_key_ttl(base, {{500}, {}}),
                             {.stamp = {{900}, {1}}, .expiry_ms = far_ms}};
