@@ -26,6 +26,8 @@ struct DiskUse {
   std::uint64_t needed_bytes = 0;
   bool is_short = false;    // So little is free that RocksStore::free_space() must be called.
   std::uint64_t stale = 0;  // Records deleted or replaced since it last gave their space back.
+  // Used by running flushes and compactions (reclaim.h). Only measured while `is_short`.
+  std::uint64_t transient_bytes = 0;
   ports::HistoryUsage history{};
 };
 

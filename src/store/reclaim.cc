@@ -3,11 +3,14 @@
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
+#include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <limits>
 #include <optional>
 #include <ranges>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -95,6 +98,31 @@ bool is_taken(const rocksdb::Status& status) {
   return status.IsAborted() || status.IsInvalidArgument() || status.IsIncomplete();
 }
 
+}
+
+std::uint64_t transient_bytes(rocksdb::DB& db) {
+  namespace fs = std::filesystem;
+  std::vector<rocksdb::ColumnFamilyMetaData> families;
+  db.GetAllColumnFamilyMetaData(&families);
+  std::set<fs::path> live;
+  for (const auto& family : families) {
+    for (const auto& level : family.levels) {
+      for (const auto& file : level.files) live.insert(file.relative_filename);
+    }
+    for (const auto& file : family.blob_files)
+      live.insert(fs::path{file.blob_file_name}.filename());
+  }
+  std::vector<std::string> names;
+  if (!db.GetEnv()->GetChildren(db.GetName(), &names).ok()) return 0;
+  std::uint64_t bytes = 0;
+  for (const auto& name : names) {
+    if ((!name.ends_with(".sst") && !name.ends_with(".blob")) || live.contains(name)) continue;
+    // RocksDB allocates a file's blocks before it writes them, so its size would be too low.
+    struct stat file{};
+    if (::stat((fs::path{db.GetName()} / name).c_str(), &file) == 0)
+      bytes += static_cast<std::uint64_t>(file.st_blocks) * S_BLKSIZE;
+  }
+  return bytes;
 }
 
 struct Reclaimer::Compaction {

@@ -21,6 +21,10 @@ class Status;
 
 namespace starling::store {
 
+// Blocks. The disk space of the files that flushes and compactions are still writing, or have
+// replaced and not deleted yet. About as much will be free again when they are done.
+std::uint64_t transient_bytes(rocksdb::DB& db);
+
 class Reclaimer {
  public:
   struct Options {

@@ -680,6 +680,11 @@ DiskUse RocksStore::measure_disk() {
   use.needed_bytes = impl_->needed_bytes();
   impl_->update_compaction_mode(use);
   use.is_short = impl_->is_short;
+  if (use.is_short) {
+    use.transient_bytes = transient_bytes(*impl_->db);
+    // Some of these files may have been deleted since the disk was measured.
+    use.free_bytes = std::max(use.free_bytes, impl_->ballast.measure().free_bytes);
+  }
   use.history = impl_->history->usage();
   use.stale = impl_->stale_values + impl_->stale_records;
   if (!use.is_out_of_room) impl_->ballast.take();

@@ -68,7 +68,8 @@ void DiskMonitor::probe() {
 
 void DiskMonitor::report(const store::DiskUse& disk) {
   parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_room,
-                                           disk.needed_bytes, times_freed_, disk.history});
+                                           disk.needed_bytes, times_freed_, disk.history,
+                                           disk.transient_bytes});
 }
 
 void DiskMonitor::trim_history() {

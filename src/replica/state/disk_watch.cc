@@ -30,7 +30,9 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
   };
   auto state = State::roomy;
   if (is_below(free_, bounds.tight, is_tight())) state = State::tight;
-  if (measured.is_out_of_room || is_below(free_ + lent_, bounds.full, is_full()))
+  // The reserve is there for compactions, so one that uses it must not make the node refuse writes.
+  const auto borrowed = lent_ + (is_full() ? 0 : measured.transient_bytes);
+  if (measured.is_out_of_room || is_below(free_ + borrowed, bounds.full, is_full()))
     state = State::full;
   reserve_ = bounds.full;
   is_out_of_room_ = measured.is_out_of_room;

@@ -121,6 +121,8 @@ struct DiskMeasured {
   std::uint64_t needed_bytes = ~std::uint64_t{0};
   std::uint64_t times_freed = 0;  // How often the store has tried to free space.
   ports::HistoryUsage history{};
+  // Not free now, but again as soon as the running flushes and compactions are done.
+  std::uint64_t transient_bytes = 0;
 };
 
 }

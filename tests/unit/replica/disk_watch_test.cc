@@ -17,6 +17,21 @@ TEST_CASE("a disk that was never measured counts as roomy") {
   CHECK(DiskWatch{}.used_percent() == 0);
 }
 
+TEST_CASE("a compaction that uses the reserve does not make a disk full, or end that state") {
+  DiskWatch watch;
+  const auto measure = [&](std::uint64_t free_mib, std::uint64_t transient_mib) {
+    watch.on_measured({.free_bytes = free_mib * mebibyte,
+                       .total_bytes = 100 * mebibyte,
+                       .transient_bytes = transient_mib * mebibyte});
+    return watch.state();
+  };
+  CHECK(measure(5, 6) == State::tight);
+  CHECK(watch.free_bytes() == 5 * mebibyte);  // Repair must not count on that space.
+  CHECK(measure(1, 6) == State::full);
+  CHECK(measure(5, 6) == State::full);
+  CHECK(measure(11, 0) == State::tight);
+}
+
 TEST_CASE("a small disk is tight or full by the percentage that is free") {
   DiskWatch watch;
   CHECK_FALSE(watch.on_measured({15 * mebibyte, 100 * mebibyte, false}));

@@ -21,6 +21,7 @@
 #include <utility>
 
 #include "contract/store_homes.h"
+#include "store/reclaim.h"
 #include "support/writes.h"
 
 namespace starling::store::rocks_store_test {
@@ -212,6 +213,20 @@ TEST_CASE("deleted records give their space back, whatever their size") {
       CHECK(found->record.value == changes[i].after.value);
     }
   }
+}
+
+TEST_CASE("only the table and blob files that the store does not use count as transient") {
+  RocksHome home;
+  const auto change = make_change("large", make_value(1, make_noise(100'000, 1)));
+  REQUIRE(home.rocks().write_blocking(batch_of({change})).has_value());
+  home.chill();
+  home.close();
+  RawStore raw{home.path()};
+  CHECK(transient_bytes(raw.db()) == 0);
+  for (const auto* name : {"999998.sst", "999999.blob", "other"})
+    std::ofstream{fs::path{home.path()} / name} << make_noise(100'000, 2);
+  CHECK(transient_bytes(raw.db()) >= 200'000);
+  CHECK(transient_bytes(raw.db()) < 300'000);
 }
 
 // This much is always free on it.
