@@ -183,7 +183,7 @@ void Node::watch() {
   stuck_watch_.poll();
   send_condition();
   sessions_.watch_obstacles(members_);
-  rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.lacks_space());
+  rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.needs_space());
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();
@@ -404,22 +404,9 @@ core::Result<void> Node::on_body(core::NodeId peer, diff::Message&& message) {
 
 void Node::on(DiskMeasured&& event) {
   past_.on_measured(event.history);
-  if (!storage_.on_disk_measured(event)) return;
-  const auto& disk = storage_.disk;
-  const auto used = "the disk is " + std::to_string(disk.used_percent()) + " % full: ";
   // Not after_written: a full disk may not take the current batch.
-  switch (disk.state()) {
-    case replica::DiskWatch::State::roomy:
-      return out_.at_once(
-          core::Notice{core::Severity::info, "disk", used + "all data is accepted again"});
-    case replica::DiskWatch::State::tight:
-      return out_.at_once(core::Notice{core::Severity::warning, "disk",
-                                       used + "repair fetches only the records that fit"});
-    case replica::DiskWatch::State::full:
-      return out_.at_once(core::Notice{
-          core::Severity::alarm, "disk",
-          used + "writes are refused until space is freed; reads and deletes still work"});
-  }
+  if (storage_.on_disk_measured(event)) out_.at_once(storage_.disk.notice());
+  sessions_.on_disk_measured();
 }
 
 void Node::on(Listen&& event) {

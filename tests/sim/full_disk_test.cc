@@ -248,27 +248,47 @@ TEST_CASE("writes that reached only one member stay marked if that member is rem
 }
 
 // The old catalogue moves to the rescue list, and the disk cannot hold it beside the new one.
+// The disk cannot hold both catalogues. Repair meets the keys in order, so the new catalogue may
+// arrive before anything has left.
 TEST_CASE("a returning host accepts writes while it replaces all its data") {
   constexpr std::size_t shop = 2;
-  constexpr std::size_t kilobytes = 250;
-  SmallDisks disks{{.hosts = 3, .forget_after = 1min}, {shop}};
-  auto& fleet = disks.fleet;
-  disks.write_live(0, kilobytes);
-  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
-  fleet.kill(shop);
-  for (std::size_t key = 0; key < disks.next_key; ++key) fleet.erase(0, key);
-  disks.write_live(0, kilobytes);
-  REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
+  const auto replace = [](std::size_t items, std::string_view new_prefix) {
+    CAPTURE(items);
+    CAPTURE(new_prefix);
+    SmallDisks disks{{.hosts = 3, .forget_after = 1min}, {}};
+    auto& fleet = disks.fleet;
+    const auto for_each_item = [&](std::string_view prefix, auto change) {
+      for (std::size_t item = 0; item < items; ++item) {
+        const auto key = core::encode_key(std::format("{}:{}", prefix, item));
+        fleet.call(0, key, [=](node::RecordAccess& records) { change(records, key); });
+        fleet.run_for(2ms);
+      }
+    };
+    const auto put = [](auto& records, const auto& key) {
+      records.put(key, core::Bytes(1'000, 'v'), 0);
+    };
+    for_each_item("b", put);
+    REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
+    fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 250'000);
+    fleet.kill(shop);
+    for_each_item("b", [](auto& records, const auto& key) { records.erase(key); });
+    for_each_item(new_prefix, put);
+    REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
 
-  fleet.start(shop);
-  bool was_full = false;
-  const auto has_caught_up = [&] {
-    was_full |= fleet.host(shop).is_up() && disks.is_full(shop);
-    return fleet.is_equal();
+    fleet.start(shop);
+    bool was_full = false;
+    const auto has_caught_up = [&] {
+      was_full |= fleet.host(shop).is_up() && disks.is_full(shop);
+      return fleet.is_equal();
+    };
+    CHECK(fleet.run_until(has_caught_up, 1min));
+    CHECK_FALSE(was_full);
+    for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
   };
-  CHECK(fleet.run_until(has_caught_up, 2min));
-  CHECK_FALSE(was_full);
-  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+  for (const std::size_t items : {250U, 4'000U}) {
+    replace(items, "a");
+    replace(items, "c");
+  }
 }
 
 TEST_CASE("a full host fails STARLING AWAIT from the moment that it rejoins") {

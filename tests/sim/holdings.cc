@@ -188,7 +188,7 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
     }
   }
   const bool is_revived = has_revived_stub(removal, changes, node.newest);
-  if (!is_swept && !is_put_aside && !is_revived) {
+  if (!is_swept && !is_put_aside && !is_revived && !may_discard(id, removal)) {
     const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);
     if (has_value(head, now) && !is_damaged) {
       add(always::no_live_record_dropped, id, key, rank);
@@ -618,6 +618,18 @@ bool Holdings::is_behind(core::NodeId id) const {
   const auto found = nodes_.find(id);
   return found == nodes_.end() ||
          found->second.completeness < std::max(found->second.horizon, core::Hlc{1});
+}
+
+bool Holdings::may_discard(core::NodeId id, const ports::Removal& removal) const {
+  if (!nodes_.contains(id) || !is_behind(id) || core::is_share(removal.key)) return false;
+  const auto& ours = nodes_.at(id);
+  if (!ours.may_purge_early || removal.before.stamp.hlc > ours.horizon) return false;
+  return std::ranges::any_of(ours.roster, [&](core::NodeId member) {
+    if (member == id || !nodes_.contains(member)) return false;
+    const auto& theirs = nodes_.at(member);
+    return theirs.ever_stored.contains(removal.before.made()) ||
+           theirs.purged.contains(removal.key);
+  });
 }
 
 core::Hlc Holdings::horizon_of(core::NodeId id) const {

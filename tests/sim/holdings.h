@@ -95,6 +95,9 @@ class Holdings {
   bool has_in_roster(core::NodeId node, core::NodeId member) const;
   // It has yet to show that it holds all up to its horizon, and up to its join.
   bool is_behind(core::NodeId node) const;
+  // Whether the node may discard this record instead of moving it to the rescue list: it is behind
+  // and low on disk space, and another member has held the record or has purged its key.
+  bool may_discard(core::NodeId node, const ports::Removal& removal) const;
   core::Hlc horizon_of(core::NodeId node) const;
   // Records of absent ids that have arrived after a later delete or TTL was purged, by their keys.
   struct Survivor {

@@ -284,6 +284,17 @@ TEST_CASE("a value may be removed only if it goes on a rescue list") {
     pair.remove(node_a, value_at(at(1)));
     CHECK(pair.broken() == always::no_live_record_dropped);
   }
+  SUBCASE("by a node that is behind and low on disk space") {
+    bool is_lost = false;
+    SUBCASE("a member has held it") { pair.hold(node_b, value_at(at(1))); }
+    SUBCASE("no member has") { is_lost = true; }
+    pair.set(node_b, Meta::completeness, 5);
+    pair.holdings.on_low_disk(node_a);
+    pair.set(node_a, Meta::horizon, 5);
+    pair.remove(node_a, value_at(at(1)));
+    const auto& found = pair.holdings.violations();
+    CHECK((!found.empty() && found.back().name() == always::no_live_record_dropped) == is_lost);
+  }
   SUBCASE("at a start") {
     CHECK(check_kept({{key, value_at(at(1))}}, {}, {}, {}).size() == 1);
     CHECK(check_kept({{key, value_at(at(1))}}, {}, {{key, at(1)}}, {}).empty());

@@ -1109,6 +1109,10 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
+  for (const auto& removal : changes.removals) {
+    if (!has_passed(horizon, removal.before) && holdings_.may_discard(book_of(host), removal))
+      typed_.book().on_set_aside(host, removal.key, {removal.before});
+  }
   holdings_.on_batch(book_of(host), next_batch_[host], changes, now);
   if (const auto next = holdings_.horizon_of(book_of(host)); next > horizon)
     check_window(host, next);

@@ -10,6 +10,7 @@
 // the counter. Applying a collection's delete keeps any elements newer than that delete.
 //
 // A node that lacks disk space evicts unmarked entries, which the members have probably deleted.
+// It adds no new ones either (LocalWriter::set_aside).
 
 #include <cstdint>
 #include <deque>

@@ -41,6 +41,10 @@ bool Sessions::lacks_space() const {
   });
 }
 
+bool Sessions::needs_space() const {
+  return lacks_space() || (!storage_.stability.is_current() && storage_.disk.is_tight());
+}
+
 std::optional<Sessions::Stall> Sessions::stall() const {
   const auto is_behind_too = [this](core::NodeId peer) {
     return obstacle_of(peer) == Obstacle::both_behind;

@@ -541,7 +541,8 @@ void Sessions::perform(reconcile::Merge&& merge) {
           backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
         }
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
-        if (merged.lacks_space || causes.space) note_lack_of_space(peer);
+        // Space that is freed after the last refusal must count as a gain: see has_one_ended().
+        if (merged.lacks_space || space_for_backlog() < causes.space) note_lack_of_space(peer);
         causes.has_made_room |= merged.has_made_room;
         causes.too_early = std::max(causes.too_early, merged.too_early);
         causes.is_locked_out |= merged.is_locked_out;
@@ -564,6 +565,9 @@ void Sessions::perform(reconcile::SetAside&& leave) {
     out_.after_written([this, leave = std::move(leave)]() mutable { perform(std::move(leave)); });
     return;
   }
+  // Records that were skipped would keep their space until another repair, which may be hours away
+  // if this one runs out of space.
+  if (storage_.is_disk_used_up()) return awaiting_disk_.push_back(std::move(leave));
   constexpr std::size_t part_max = 16;
   std::vector<merkle::KeyHead> part;
   std::vector<core::Bytes> keys;
@@ -595,6 +599,10 @@ void Sessions::perform(reconcile::SetAside&& leave) {
     storage_.when_readable(std::move(all), ports::Want::values, bytes, std::move(drop));
   };
   storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(read_others));
+}
+
+void Sessions::on_disk_measured() {
+  for (auto& leave : std::exchange(awaiting_disk_, {})) perform(std::move(leave));
 }
 
 void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }
@@ -637,6 +645,12 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool has_moved = stats.records_sent + stats.records_received > 0;
   const bool is_warning = !is_done && !ended.failure.empty() && keeps_failing(ended.peer);
   if (has_moved || is_warning) log_repair(ended, is_warning);
+  if (const auto discarded = replica_.writer.take_discarded(); discarded > 0) {
+    out_.notice(core::Severity::warning, "rescue",
+                "discarded " + std::to_string(discarded) +
+                    " records instead of moving them to the rescue list, because the disk is low "
+                    "on space; the members had probably deleted them. Unsent records are kept");
+  }
 }
 
 // In a healthy cluster single repairs end early, too: each step of the horizon ends them.

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "gossip/heartbeats.h"
 #include "node/api/event.h"
@@ -55,6 +56,7 @@ class Sessions {
     return is_slow_ ? core::limits::repair_rate_slow : rate_.per_second();
   }
   void on_load(const LoadMeasured& load);
+  void on_disk_measured();
   // Holds repairs at the lowest rate, to leave the link and the disk to applications.
   void slow_down(bool is_slow);
   // Does nothing if a repair with this peer is running, or none may run now.
@@ -73,6 +75,8 @@ class Sessions {
   Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
   // This node cannot store all records of some peer.
   bool lacks_space() const;
+  // It lacks space, or may soon, because it is behind and its disk is low on space.
+  bool needs_space() const;
   // A lasting reason why this node does not get the records of a linked peer.
   struct Stall {
     core::NodeId peer;
@@ -156,6 +160,7 @@ class Sessions {
   core::NodeId asked_if_current_;  // The last peer, so that all are asked in turn.
   reconcile::Reconcile reconcile_;
   std::map<core::NodeId, PeerRepair> peers_;
+  std::vector<reconcile::SetAside> awaiting_disk_;  // Until its next measurement.
   core::BySpace max_ttls_{};  // MaxTtl::versions() at the last watch_obstacles().
   std::optional<core::Instant> logged_backoff_at_;
   EarlyPurge early_purge_;

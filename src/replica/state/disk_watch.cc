@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <string>
 #include <utility>
 
 #include "replica/limits.h"
@@ -55,6 +56,17 @@ std::uint64_t DiskWatch::allowance() const {
 // Rounded up, but a disk with at least 1 % free is never at 100.
 std::uint64_t DiskWatch::used_percent() const {
   return total_ < 100 ? 0 : 100 - std::min<std::uint64_t>(free_ / (total_ / 100), 100);
+}
+
+core::Notice DiskWatch::notice() const {
+  const auto used = "the disk is " + std::to_string(used_percent()) + " % full: ";
+  if (is_full()) {
+    return {core::Severity::alarm, "disk",
+            used + "writes are refused until space is freed; reads and deletes still work"};
+  }
+  if (is_tight())
+    return {core::Severity::warning, "disk", used + "repair fetches only the records that fit"};
+  return {core::Severity::info, "disk", used + "all data is accepted again"};
 }
 
 }

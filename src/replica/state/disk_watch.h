@@ -10,6 +10,7 @@
 
 #include <cstdint>
 
+#include "core/notice.h"
 #include "replica/state/request.h"
 
 namespace starling::replica {
@@ -59,6 +60,8 @@ class DiskWatch {
   std::uint64_t margin_end_bytes() const { return reserve_ / 4 * 5; }
   std::uint64_t total_bytes() const { return total_; }
   std::uint64_t used_percent() const;
+  // For the log, when the state has changed.
+  core::Notice notice() const;
 
  private:
   Bounds bounds_for(const DiskMeasured& measured) const;

@@ -154,6 +154,21 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
   return stability::is_unsent(made, is_covered, {stability_.acknowledged(), former_id_});
 }
 
+// The members may have let this record expire because they missed a change of its TTL. A PERSIST
+// is a tombstone, and an unseen TTL is merged, so neither reaches the list. The data carries the
+// mark instead. Repair pins the TTL records before it calls set_aside().
+bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& record) const {
+  return std::ranges::any_of(types::ttl_keys_of(key, record), [&](const core::Bytes& ttl_key) {
+    if (!records_.is_pinned(ttl_key)) return false;
+    const auto& found = records_.pinned(ttl_key);
+    const auto& ttl = found.record.head;
+    if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
+      return false;
+    if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
+    return stability_.is_unseen(ttl.stamp);
+  });
+}
+
 void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head,
                             core::Hlc horizon) {
   const bool is_same = horizon == stability_.horizon() && !stability_.is_current();
@@ -164,14 +179,17 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
   if (!stability::is_set_aside(stability_.horizon(), head.stamp.hlc)) return;
-  // The move takes space until the next compaction. It may use the reserve, as a delete does, if
-  // the node could not catch up otherwise. But it must not make the node refuse writes while there
-  // are entries to evict.
+  const bool is_unsent_write = is_unsent(key, head);
+  const bool is_ttl_unsent = has_unsent_ttl(key, stored.record);
+  const auto mark = is_unsent_write || is_ttl_unsent ? ports::Mark::unsent : ports::Mark::none;
+  // The members have probably deleted an unmarked record, so it is not worth a copy on a disk that
+  // is low on space. But the versions of a share are applied together, and another may be unsent.
+  const bool is_discarded =
+      mark == ports::Mark::none && storage_.disk.is_tight() && !core::is_share(key);
+  // The copy takes space until the next compaction. It may use the reserve, as a delete does,
+  // because the node could not catch up otherwise.
   const auto bytes = stored.record.value.size();
-  if (storage_.is_disk_used_up()) return;
-  const bool needs_reserve = storage_.disk.is_full() || records_.rescued().unmarked == 0;
-  const PeerChange change{
-      .bytes = bytes, .replaced_bytes = bytes, .is_repair = true, .is_delete = needs_reserve};
+  const PeerChange change{.bytes = is_discarded ? key.size() : bytes, .is_delete = true};
   if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;
@@ -182,23 +200,8 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
-  // The members may have let this record expire because they missed a change of its TTL. A PERSIST
-  // is a tombstone, and an unseen TTL is merged, so neither reaches the list. The data carries the
-  // mark instead. Repair pins the TTL records before it calls this function.
-  const auto is_unsent_ttl = [&](const core::Bytes& ttl_key) {
-    if (!records_.is_pinned(ttl_key)) return false;
-    const auto& found = records_.pinned(ttl_key);
-    const auto& ttl = found.record.head;
-    if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
-      return false;
-    if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
-    return stability_.is_unseen(ttl.stamp);
-  };
-  const bool is_unsent_write = is_unsent(key, head);
-  const bool has_unsent_ttl = std::ranges::any_of(types::ttl_keys_of(key, record), is_unsent_ttl);
-  const auto mark = is_unsent_write || has_unsent_ttl ? ports::Mark::unsent : ports::Mark::none;
   // The increments that the members had received are then missing, too.
-  if (has_unsent_ttl && core::is_share(key)) forget_heard(core::split_element(key), record);
+  if (is_ttl_unsent && core::is_share(key)) forget_heard(core::split_element(key), record);
   // An unseen change is set aside only if the members have deleted or changed what it applies to.
   // It is not missing then, and must not make STARLING AWAIT fail for all later writes of its host.
   const bool leaves_gap = is_unsent_write && !stability_.is_unseen(head.made());
@@ -208,10 +211,13 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
     }
   }
   const core::Bytes base{core::key_for_users(key)};
-  if (core::space_of(key) != core::siblings) {
-    storage_.request_recount(base);
-    return records_.rescue({key, std::move(record), mark});
+  const bool is_sibling = core::space_of(key) == core::siblings;
+  if (!is_sibling) storage_.request_recount(base);
+  if (is_discarded) {
+    ++discarded_;
+    return;
   }
+  if (!is_sibling) return records_.rescue({key, std::move(record), mark});
   // A sibling has lost to a newer write. While that exists, only the journal can restore it.
   if (mark == ports::Mark::unsent)
     records_.journal({base, record, {head, {}, true}, clock_.hlc(), bytes});

@@ -53,9 +53,12 @@ class LocalWriter {
   }
   const Runs& runs() const { return runs_; }
   // This node is behind, and a current member lacks this record. Moves the record to the rescue
-  // list. Does nothing if the record has changed, `horizon` is no longer in force, or the disk has
-  // no room now; a later session asks again. Requires that the key is pinned.
+  // list, or discards it if it is unmarked and the disk is low on space. Does nothing if the record
+  // has changed, `horizon` is no longer in force, or the disk has no room now; a later session asks
+  // again. Requires that the key is pinned.
   void set_aside(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
+  // How many records set_aside() has discarded since the last call.
+  std::uint64_t take_discarded() { return std::exchange(discarded_, 0); }
 
   // ---- what this node has seen ------------------------------------------------------------------
   HeardWrites& heard() { return heard_; }
@@ -133,6 +136,7 @@ class LocalWriter {
   void add_dots(core::Context& context, core::BytesView key,
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
+  bool has_unsent_ttl(const core::Bytes& key, const core::Record& record) const;
   void note_unsent(const RecordTable::Pin& pin, const core::Record& record);
   void renew_lease();
   void save_last_write();
@@ -150,6 +154,7 @@ class LocalWriter {
   core::Hlc delivered_;
   bool has_incremented_ = false;
   bool is_refused_by_rules_ = false;
+  std::uint64_t discarded_ = 0;
 
   std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
   HeardWrites heard_;

@@ -392,9 +392,20 @@ TEST_CASE(
       measured.free_bytes = free_bytes;
       full.replica.storage.disk.on_measured(measured);
       REQUIRE(full.replica.storage.disk.is_full());
-      full.set_aside({2}, horizon);
+      full.set_aside(stranger, horizon);
       CHECK(full.store.records.empty() == (free_bytes > 0));
       CHECK(full.store.records.size() + full.store.rescued.size() == 1);
+    }
+  }
+  SUBCASE("on a disk that is low on space, only if it is marked") {
+    for (const bool is_marked : {false, true}) {
+      Bare low{{0}};
+      low.replica.storage.disk.on_measured({.free_bytes = 100 << 20, .total_bytes = 1 << 30});
+      REQUIRE(low.replica.storage.disk.state() == DiskWatch::State::tight);
+      low.set_aside(is_marked ? stranger : core::NodeId{2}, horizon);
+      CHECK(low.store.records.empty());
+      CHECK(low.store.rescued.size() == (is_marked ? 1 : 0));
+      CHECK(low.replica.writer.take_discarded() == (is_marked ? 0 : 1));
     }
   }
   SUBCASE("another record by now") {
