@@ -173,7 +173,28 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no l
   check_all_read({});
 }
 
-// Setting the tombstone aside as well would close the gap, but bring back the deleted elements.
+TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a hash with an extended TTL is rescued") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  fleet.write(shop, 1);
+  fleet.run_for(10s);
+  wait_until_in_sync();
+  // The members have no space for the new TTL, but they store a later delete of the shop.
+  for (const std::size_t host : {0U, 1U})
+    fleet.host(host).set_room(fleet.host(host).bytes_used() + 40'000);
+  fleet.run_for(5s);
+  expire(shop, 1h);
+  fleet.erase(shop, 1);
+  fleet.run_for(5s);
+  fleet.split(shop);
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  stay_away();
+  REQUIRE(hgetall(office).empty());
+  reconnect();
+  apply_rescue_list();
+  CHECK((hgetall(office) == Fields{{"a", "old"}}));
+}
+
 TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a write replaces the members' old value") {
   set(office, "old");
   wait_until_in_sync();
@@ -192,6 +213,7 @@ TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a write replaces the mem
   for (std::size_t host = 0; host < fleet.size(); ++host) CHECK((get(host) == large));
 }
 
+// Setting the tombstone aside as well would close the gap, but bring back the deleted elements.
 TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement leaves a gap") {
   hset(office, "a", "old");
   wait_until_in_sync();

@@ -155,8 +155,8 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
 }
 
 // The members may have let this record expire because they missed a change of its TTL. A PERSIST
-// is a tombstone, and an unseen TTL is merged, so neither reaches the list. The data carries the
-// mark instead. Repair pins the TTL records before it calls set_aside().
+// is a tombstone, and the TTL of an absent host is merged, so neither reaches the list. The data
+// carries the mark instead. Repair pins the TTL records before it calls set_aside().
 bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& record) const {
   return std::ranges::any_of(types::ttl_keys_of(key, record), [&](const core::Bytes& ttl_key) {
     if (!records_.is_pinned(ttl_key)) return false;
@@ -165,7 +165,10 @@ bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& rec
     if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
       return false;
     if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
-    return stability_.is_unseen(ttl.stamp);
+    if (stability_.is_unseen(ttl.stamp)) return true;
+    // After an interrupted transfer, a running TTL is merged even if it is not unseen.
+    return stability_.is_of_absent(ttl.stamp) &&
+           !stability_.membership_history().was_received(ttl.stamp);
   });
 }
 
