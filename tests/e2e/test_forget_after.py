@@ -45,7 +45,7 @@ def partition(cluster):
         d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
         old = c.status()["id"]
         wait_for_members(a, 2)
-        contains(a.log(), "offline for longer than forget_after")
+        contains(a.log(), "had been offline for too long")
         wait_until(lambda: "forget_after cannot remove edge-a, edge-b" in c.cli("doctor").stdout, 60, "doctor's warning", 0.5)
         equal(c.status()["roster_members"], 4)
 

@@ -44,11 +44,12 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
     case absent:
       if (removed.returns_after != core::Hlc{}) {
         return who + " has forgotten " + whom +
-               " for a while, because a lack of disk space kept it out of sync, which blocked the "
-               "purge of deleted and expired data. It will rejoin by itself after the purge";
+               " for a while, because it or another member had no disk space to catch up, which "
+               "blocked the purge of deleted and expired data. It will rejoin by itself after the "
+               "purge";
       }
       return who + " has forgotten " + whom +
-             ", which was offline for longer than forget_after allows";
+             ", which had been offline for too long (see forget_after)";
     case left:
       return whom + " has left the cluster";
     case forgotten:

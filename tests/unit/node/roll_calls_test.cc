@@ -123,7 +123,7 @@ TEST_CASE_FIXTURE(Cluster,
   REQUIRE(returns_after != core::Hlc{});
   pass(3min, 1s);
   for (auto* const host : {&a, &b}) {
-    CHECK(host->has_noticed("a lack of disk space kept it out of sync"));
+    CHECK(host->has_noticed("it or another member had no disk space to catch up"));
     CHECK(host->node.status(host->now).horizon >= returns_after);
   }
 }
