@@ -272,6 +272,13 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       // that value. The record is dead, so it is no survivor either.
       if (!excuse && has_passed(node.horizon, head) && absent_.contains(head.amended.origin))
         excuse = Exemption::outlives_purged_delete;
+      // A second returning host ends a survivor of the first with an older delete of the key.
+      const auto is_of_key = [&](const auto& survivor) {
+        return core::key_for_users(survivor.first) == change.key &&
+               survivor.second.made < head.stamp;
+      };
+      if (!excuse && head.tombstone && std::ranges::any_of(survivors_, is_of_key))
+        excuse = Exemption::outlives_purged_delete;
     }
     add("nothing older comes back", id, change.key, rank,
         " is followed by " + rank_text(version.rank), excuse);
