@@ -190,6 +190,26 @@ TEST_CASE("the only office recovers when it is full, and passes on the changes o
   disks.check_recovery_with_ki_335();
 }
 
+// The shops get each other's writes through the office's relay, and are removed one at a time.
+TEST_CASE("writes that a full office has never stored are merged when its shops rejoin") {
+  SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
+  auto& fleet = disks.fleet;
+  fleet.kill(3);
+  disks.fill(0, 1, Garbage::tombstones);
+  fleet.run_for(30s);
+  fleet.host(0).set_room(fleet.host(0).bytes_used() + 40'000);
+  fleet.run_for(5s);
+  const auto stored = disks.status(0).live_records[0];
+  disks.write_live(1, 30);
+  disks.write_live(2, 30);
+  fleet.run_for(1min);
+  REQUIRE(disks.status(0).live_records[0] == stored);
+  REQUIRE(disks.status(1).live_records[0] == stored + 60);
+  fleet.start(3);
+  disks.check_recovery();
+  CHECK(fleet.host(0).node().roster().forgotten_count() >= 2);
+}
+
 TEST_CASE("the shops of a full office are removed only once, whoever concludes the roll call") {
   for (std::uint64_t seed = 1; seed <= 2; ++seed) {
     CAPTURE(seed);

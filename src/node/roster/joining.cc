@@ -714,6 +714,23 @@ stability::MembershipInterval Joining::at_removal(
   const auto stored = storage_.records.stored_writes().newest(removed.id);
   // Not `newest` itself, which may already include what the host has brought back.
   ours.newest_at_removal = std::max({ours.newest_at_removal, ours.until, stored});
+
+  // A stuck hub removes its spokes one at a time, so this node may be next. If it published writes
+  // that only it holds, they would look deleted afterwards. No purge can pass its acknowledgement,
+  // and it publishes the rest before it raises that.
+  const auto is_stuck = [](const auto& member) {
+    return (member.condition & membership::condition::cannot_catch_up) != 0;
+  };
+  const bool may_be_next = !is_stuck(members_.self()) &&
+                           std::ranges::any_of(members_.members().rows(), [&](const auto& member) {
+                             return member.id != removed.id && is_stuck(member);
+                           });
+  if (!may_be_next) return ours;
+  const auto limit =
+      std::max({storage_.stability.acknowledged(), ours.received, ours.until, core::Hlc{1}});
+  ours.newest = std::max(removed.newest, std::min(ours.newest, limit));
+  ours.newest_at_removal =
+      std::max(removed.newest_at_removal, std::min(ours.newest_at_removal, limit));
   return ours;
 }
 
