@@ -39,11 +39,17 @@ struct Datagram {
   # At most 2: an accusation of the receiver, and the claim of the sender.
   heartbeat @9 :Gossip.Heartbeat;
   # Null: none.
-  clockLead @10 :UInt64;
+  wallBehind @10 :UInt64;
+  wallAhead @15 :UInt64;
+  lead @16 :UInt64;
+  vouchedAt @17 :UInt64;
+  epoch @18 :UInt64;
+  hasDate @19 :Bool;
+  hasSource @20 :Bool;
   isClockConfirmed @11 :Bool;
   isClockSynchronised @13 :Bool;
   hasKeptTime @14 :Bool;
-  # All four as in Frame.
+  # All of these as in Frame.
   isUnanswered @12 :Bool;
   # The sender's recent datagrams to the receiver went unanswered. The sender has switched to the
   # link, and the receiver should do the same.
@@ -88,15 +94,26 @@ struct Frame {
     handoverRequest @28 :HandoverRequest;
     handoverReply @29 :HandoverReply;
   }
-  clockLead @11 :UInt64;
-  # In milliseconds: how far `hlc` is ahead of the sender's wall clock.
+  wallBehind @11 :UInt64;
+  wallAhead @31 :UInt64;
+  # In milliseconds: how far the sender's wall clock is behind `hlc`, or ahead of it.
+  lead @32 :UInt64;
+  # In milliseconds: how far `hlc` is ahead of the sender's date. src/stability/clock_rules.h says
+  # when the receiver takes that date, and when it follows `hlc`.
+  vouchedAt @33 :UInt64;
+  epoch @34 :UInt64;
+  # In milliseconds since 1970: when NTP last vouched for that date, and since when it has run without
+  # a jump. An epoch of 0 means that both are omitted, and are as the sender last told them.
+  hasDate @35 :Bool;
+  # False from release 0.4, which sends none of the four fields above.
+  hasSource @36 :Bool;
+  # NTP has vouched for the sender's date within the last hour.
   isClockConfirmed @12 :Bool;
-  # A member has agreed with the sender's time since the sender started and since its wall clock last
-  # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
+  # A member has agreed with the sender's time since its last start or jump, and it has no lead.
   isClockSynchronised @1 :Bool;
-  # The sender's kernel reports its wall clock as synchronised, and `hlc` is within 10 minutes of it.
+  # The sender has a source, and no lead.
   hasKeptTime @30 :Bool;
-  # The sender's time has agreed with the receiver's, and has run without a jump ever since.
+  # Only release 0.4 sends and reads this.
 }
 
 struct LinkUse {

@@ -535,7 +535,9 @@ void Assembly::Impl::write_audit() {
       !node->disk().is_full() || (is_stopping && !disk->is_out_of_room() &&
                                   node->status(loop.now()).disk_free_bytes >= last_audit_bytes_max);
   // No row ages by a clock that may be wrong.
-  const auto trusted_now = node->is_clock_trusted() ? loop.now().wall : core::WallTime{};
+  const auto trusted_now = node->is_clock_trusted()
+                               ? std::min(loop.now().wall, node->time(loop.now()))
+                               : core::WallTime{};
   audit->on_time(loop.now().instant, trusted_now, !has_space);
 }
 

@@ -66,7 +66,7 @@ enum class Guard : std::uint8_t {
   overlap_is_copy,       // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.
-  ahead_alone,           // No node follows an unconfirmed clock that is far ahead.
+  ahead_alone,           // Without a source, no node follows a young date that is far ahead.
   ahead_together,        // No node goes back below a time that a member has confirmed.
   // ---- TTLs and counters
   horizon_settles,       // The horizon waits for writes concurrent with the records that it passes.

@@ -1,8 +1,8 @@
 #pragma once
 // Node time, and the hybrid logical clock on top of it. Stamps, cuts and TTLs all use this clock.
 //
-// Node time follows the wall clock forward, but never back. While it is ahead of the wall clock, it
-// advances with the monotonic clock, 0.1% slow, so that its lead shrinks by 3.6 s per hour.
+// Node time follows the node's date (date.h) forward, but never back. While it is ahead of the
+// date, it advances with the monotonic clock at a quarter of its speed.
 
 #include <cstdint>
 #include <optional>
@@ -21,8 +21,7 @@ class HybridClock {
   // All stamps will be above `resumed`.
   explicit HybridClock(Hlc resumed) : reading_{resumed} {}
 
-  // Advances node time. Returns how many milliseconds the wall clock added beyond the elapsed time.
-  std::uint64_t advance(Now now);
+  void advance(Hlc date, Instant now);
   // Moves node time forward to a peer's reading. `now` must not precede the moment at which the
   // peer took that reading; otherwise two nodes would keep pushing each other ahead.
   void follow(Hlc theirs, Instant now);
@@ -44,7 +43,7 @@ class HybridClock {
   };
 
   Hlc reading_;
-  std::optional<Anchor> anchor_;  // Where the wall clock or a peer last set node time.
+  std::optional<Anchor> anchor_;  // Where the date or a peer last set node time.
 };
 
 }

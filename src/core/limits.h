@@ -34,11 +34,22 @@ inline constexpr std::size_t call_records_max = 32 * 1024;
 inline constexpr std::size_t run_rows = 128;
 
 // ---- clock ------------------------------------------------------------------------------------
-// A node follows any member that is at most this far ahead. That covers months of drift, and bounds
-// how much one step of a wrong clock can shorten the TTLs of the whole cluster.
-inline constexpr std::uint64_t clock_follow_ms_max = 10 * 60'000;
+// Two clocks that NTP has set differ by less, and a message seldom takes longer.
+inline constexpr std::int64_t clock_close_ms = 2'000;
+// Of two dates this near, with equal evidence, the later one wins. That covers months of drift, and
+// bounds how much a wrong time server can shorten the TTLs of the whole cluster.
+inline constexpr std::int64_t clock_near_ms = 10 * 60'000;
+// How long a date counts as right after NTP has vouched for it.
+inline constexpr std::int64_t clock_source_ms = 60 * 60'000;
+// How far a date jumps forward without any source. A host without a real-time clock is behind by
+// however long it was switched off.
+inline constexpr std::int64_t clock_catch_up_ms = 7 * 86'400'000LL;
+// While node time is ahead of the date, it runs this many times slower.
+inline constexpr std::int64_t clock_lead_slowdown = 4;
+// A node waits out a lead of up to a day. A larger one is an accident.
+inline constexpr std::int64_t clock_lead_ms_max = 86'400'000 + clock_near_ms;
 // A clock that moves by more than this has jumped. Routine NTP corrections are smaller.
-inline constexpr std::uint64_t clock_jump_ms = 10'000;
+inline constexpr std::int64_t clock_jump_ms = 10'000;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // A cut is applied this long after its second ended. Rumours of its writes have arrived by then. If

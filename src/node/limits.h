@@ -15,13 +15,16 @@ using namespace std::chrono_literals;
 // After a start, nothing ages for this long unless a member confirms the clock. Links are up by
 // then.
 inline constexpr auto clock_first_reading_timeout = 2s;
-// A member is apart once its readings have been far off for this long: several round trips.
-inline constexpr auto clock_apart_after = 5s;
 // A member's last reading counts for this long: several idle heartbeats.
-inline constexpr auto clock_reading_counts_for = 1min;
+inline constexpr auto clock_reading_counts_for = 90s;
+// A node repeats the evidence for its date this often, so that it stays fresh across a few hops.
+inline constexpr auto clock_evidence_pause = 5min;
+// A node asks a member whose date is far off for further readings: how often, and for how long.
+inline constexpr auto clock_question_pause = 2s;
+inline constexpr auto clock_questions_for = 8s;
 // A node that goes back to a member's time keeps records up to this much later. Members go on
 // writing while it restarts, and their records do not belong on its rescue list.
-inline constexpr std::uint64_t set_aside_margin_ms = 200;
+inline constexpr std::int64_t set_aside_margin_ms = 200;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // The notice that names the member which holds the horizon back is repeated at this interval.

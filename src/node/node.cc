@@ -354,7 +354,7 @@ void Node::on(FrameReceived&& event) {
   if (joining_.is_forgotten(event.peer)) return;  // Its link is about to end.
   clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.clock);
   if (std::holds_alternative<membership::Introduction>(event.frame.body)) {
-    clock_guard_.on_introduced(event.frame.hlc);
+    clock_guard_.on_introduced(event.peer, event.frame.hlc, event.frame.clock);
   }
   paths_.on_heard_by_link(event.peer);
   sessions_.on_heard(event.peer);

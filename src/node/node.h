@@ -159,7 +159,9 @@ class Node {
   void on(LocalConflicts&& event) { local_calls_.on_conflicts(std::move(event)); }
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }
   void on(LocalWait&& event) { rumours_.on_wait(event); }
-  void on(LocalAwait&& event) { bounds_.on_await(std::move(event), sessions_.is_stale()); }
+  void on(LocalAwait&& event) {
+    bounds_.on_await(std::move(event), sessions_.is_stale() || clock_guard_.is_off());
+  }
   void on(LocalWhy&& event) { key_reports_.on_why(std::move(event)); }
   void on(LocalSurvey&& event) { surveys_.on_local(std::move(event)); }
   void on(LocalRescue&& event) { rescue_.on_local(std::move(event)); }

@@ -108,7 +108,7 @@ void Node::add_age(MemberStatus& row, const membership::Member& member, bool tru
 
 Obstacle Node::obstacle_of(const MemberStatus& row) const {
   if (row.state != membership::MemberState::alive) return Obstacle::none;
-  if (row.apart_ms) return Obstacle::other_clock;
+  if (row.clock_gap) return Obstacle::other_clock;
   const auto of_repairs = sessions_.obstacle_of(row.id);
   // Rosters and horizons differ for a moment at each change.
   if (row.unproven_for <= limits::equality_counts_for)

@@ -25,7 +25,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::no_roster:
       return "waiting for the first response from its cluster";
     case Refusal::new_id:
-      return "taking a new id, then restarting";
+      return "restarting, under a new id or at the corrected time";
     case Refusal::disk_full:
       return "its disk is full";
     case Refusal::rules:
@@ -73,6 +73,8 @@ Status Node::status(core::Now now, Members members) {
   status.uptime = clock_.uptime();
   const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
   status.readiness = readiness_.readiness();
+  if (clock_guard_.is_off() && (status.is_ready() || status.is_catching_up()))
+    status.readiness = Readiness::clock_off;
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();
@@ -88,7 +90,9 @@ Status Node::status(core::Now now, Members members) {
   if (const auto stall = sessions_.stall())
     status.stall = {name_of(stall->peer), stall->reason, stall->missing_records};
   status.hlc = clock_.hlc();
-  status.clock_lead_ms = clock_.lead_ms();
+  status.clock_lead_ms = clock_.ahead_of_wall_ms();
+  status.date_lead_ms = clock_.node_time().lead_ms();
+  status.has_time_source = clock_.date().has_source();
   status.is_clock_confirmed = clock_.is_confirmed();
   status.cut = index.newest_cut();
   if (exchange_.may_send_roots()) status.root = index.root(index.newest_cut());
@@ -237,7 +241,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
   row.offset_ms = clock_guard_.wall_offset_ms(id);
-  row.apart_ms = clock_guard_.apart_ms(id);
+  row.clock_gap = clock_guard_.gap_to(id);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;
@@ -425,7 +429,8 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
       sessions_.obstacle_of(member.id) == Obstacle::no_room_there) {
     return PairHindrance::no_room;
   }
-  const bool is_ahead = clock_guard_.apart_ms(member.id).value_or(0) < 0;
+  const auto gap = clock_guard_.gap_to(member.id);
+  const bool is_ahead = gap && gap->ms < 0;
   return is_ahead ? PairHindrance::clock : PairHindrance::none;
 }
 

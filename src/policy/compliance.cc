@@ -47,7 +47,7 @@ Measured staleness_to(const MemberStatus& member, core::WallTime now) {
 
 Measured offset_to(const MemberStatus& member) {
   // Two nodes can be apart although their wall clocks agree.
-  const auto offset_ms = member.apart_ms ? member.apart_ms : member.offset_ms;
+  const auto offset_ms = member.clock_gap ? member.clock_gap->ms : member.offset_ms;
   if (!offset_ms) return {};
   return {std::max(*offset_ms, -*offset_ms), "to " + member.name, member.id};
 }

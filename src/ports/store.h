@@ -78,7 +78,7 @@ enum class Meta : std::uint8_t {
   incarnation,      // 8 bytes: this node's membership incarnation, raised at every start.
   discard_dead_at,  // 8 bytes: the next start discards keys that were dead then: store/discard.h.
   clock_lease,      // 8 bytes: the bound above every stored stamp and every cut sent.
-  clock_confirmed,  // 8 bytes: node time when a member last agreed with it.
+  clock,            // core::SavedClock
   roster,           // membership/roster.h
   horizon,          // 8 bytes.
   completeness,     // 8 bytes.
@@ -88,6 +88,7 @@ enum class Meta : std::uint8_t {
   tree,             // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
   live_records,     // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,    // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
+  rewind_to,        // 8 bytes: the next start resumes at this node time, or at its floor: likewise.
   places_met,       // The address at which each member was last seen.
   role,             // 8 bytes: the membership::Role that tests have found.
   dialled,          // The members that this node has connected to, one id per line.

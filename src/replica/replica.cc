@@ -79,7 +79,7 @@ void Replica::begin_stopping(Outbox::Continuation done) {
     writer.save_delivered();
     writer.save_heard();
     storage.records.stored_writes().on_stopping();
-    writer.request_lease(clock_.hlc());
+    writer.save_time();
     storage.set_lifecycle(Lifecycle::stopping);
   }
   leaf_saver_.finish(std::move(done));

@@ -1,79 +1,83 @@
 #pragma once
-// Rules for handling a difference between this node's time and a member's.
+// What a node does about the clock of a member. The host with the wrong clock pays, and nothing
+// that has left a node is taken back.
 //
-//   the member is            this node
-//   within 10 minutes        follows if it is behind, and is confirmed
-//   further ahead            follows only on evidence, or if it joins: see follows()
-//   further behind           goes back only on evidence: see must_go_back()
-//
-// Otherwise the two clocks stay apart. Both nodes accept writes, but the one that is behind refuses
-// the other's records. Because they have no cut in common, the horizon does not advance.
+// Each node has a date, which may go back (core/date.h), and node time, which only waits for the
+// date (core/hybrid_clock.h). decide_date() says whose date wins. The other functions concern node
+// time. All times are milliseconds.
 
-#include <algorithm>
+#include <cstdint>
 
-#include "core/guards.h"
-#include "core/limits.h"
-#include "core/stamp.h"
-#include "stability/limits.h"
+#include "core/date.h"
 
 namespace starling::stability {
 
 struct OwnClock {
-  core::Hlc reading;
-  core::Hlc wall;
-  core::Hlc confirmed_at{};  // The reading when a member last agreed with it, in any process.
+  std::int64_t time = 0;  // Node time.
+  core::Date date{};
+  std::int64_t wall = 0;
+  std::int64_t floor = 0;         // Node time cannot go back below this without losing something.
+  std::int64_t confirmed_at = 0;  // Members may hold this node's records up to here.
   bool is_confirmed = false;
-  bool has_met_synchronised = false;  // In this process, a synchronised member has confirmed it.
   bool is_joiner = false;
-  bool is_wall_synchronised = false;
-  bool was_wall_set_back = false;  // This process saw the step back that has caused the lead.
+  bool follows_ntp = false;     // The source of the date is on this host.
+  bool expects_source = false;  // See core::DateKeeper.
 
-  // False after a boot with an old date.
-  bool is_wall_credible() const { return is_wall_synchronised || was_wall_set_back; }
+  std::int64_t lead() const { return time - date.ms; }
 };
 
 struct HeardClock {
-  core::Hlc reading;
-  core::Hlc wall;
-  bool is_confirmed = false;
+  std::int64_t time = 0;
+  core::Date date{};
   bool is_inviter = false;
-  bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
-  bool has_kept_time = false;    // It once agreed with this node, and has not jumped since.
+  // A delayed message looks early, but the delays of several messages differ. This is how long the
+  // member's dates have had the same distance from ours.
+  std::int64_t steady_for = 0;
+  std::int64_t apart_for = 0;  // How long its node times have been over a minute from ours.
+
+  std::int64_t lead() const { return time - date.ms; }
 };
 
-inline bool are_near(core::Hlc one, core::Hlc other) {
-  return std::max(one, other).ms() - std::min(one, other).ms() <= core::limits::clock_follow_ms_max;
-}
+// The first row that applies decides. All but `keep` take the member's date.
+enum class DateRule : std::uint8_t {
+  keep,
+  inviter,     // This node is joining, and its inviter is later.
+  pause,       // Both have the same epoch, but the member is far later: this node was paused.
+  source,      // Only the member has a source.
+  fresher,     // Both have one, the dates hardly differ, and NTP has vouched for its date later.
+  nearby,      // It is later, but by little. Otherwise two time servers could split the cluster.
+  catch_up,    // Neither has a source, and it has been far later for a minute.
+  correction,  // Neither has a source, and it agrees with our wall clock, which was set back.
+};
 
-// Whether this node adopts the later of the two times, and counts as confirmed.
-inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
-  if (are_near(ours.reading, theirs.reading)) return true;
-  if (theirs.reading < ours.reading) return false;
-  if (ours.is_joiner && theirs.is_inviter) return true;
-  const bool is_in_range = theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
-  // This node was off or paused. It would have that time if it had kept running.
-  if (theirs.has_kept_time && is_in_range) return true;
-  // NTP outweighs a confirmation, because two hosts with the same wrong date confirm each other. It
-  // does not disprove a lead that remains after a correction, which the whole cluster may share.
-  const bool is_refuted =
-      ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
-  // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
-  const bool is_better = theirs.is_synchronised && !ours.is_wall_credible();
-  // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.
-  // But one member's NTP does not outweigh another's.
-  const bool has_evidence = ours.is_confirmed
-                                ? is_better && (theirs.is_confirmed || !ours.has_met_synchronised)
-                                : is_better || theirs.is_confirmed;
-  if (!core::meets(core::Guard::ahead_alone, has_evidence && !is_refuted)) return false;
-  return ours.is_joiner || is_in_range;
-}
+DateRule decide_date(const OwnClock& ours, const HeardClock& theirs);
 
-// Whether only this node was ahead, in which case it must set aside its future-stamped records. It
-// never goes back below `confirmed_at`, because members may hold its records up to that point.
-inline bool must_go_back(const OwnClock& ours, core::Hlc theirs) {
-  return theirs < ours.reading && !are_near(ours.reading, theirs) && ours.is_wall_credible() &&
-         are_near(ours.wall, theirs) &&
-         core::meets(core::Guard::ahead_together, theirs >= ours.confirmed_at);
-}
+// The clock of a member on release 0.4, which sends only its node time.
+core::Date date_of_release_0_4(const OwnClock& ours, std::int64_t time, bool is_synchronised);
+
+// Whether this node moves its node time forward to the member's.
+bool follows_time(const OwnClock& ours, const HeardClock& theirs);
+
+// Whether the two can exchange records and compare roots, or soon will.
+bool are_in_step(const OwnClock& ours, const HeardClock& theirs);
+// Whether a member that is in step confirms this node's time, which then cannot go back.
+bool may_be_confirmed(const OwnClock& ours);
+
+// Whether the node times of the two differ by more than a delay can explain.
+bool are_apart(const OwnClock& ours, const HeardClock& theirs);
+
+// Which of two nodes that are apart has the wrong time.
+enum class Blame : std::uint8_t {
+  ours,
+  theirs,
+  probably_ours,  // Neither leads nor sources tell, and its epoch is not younger.
+};
+Blame blame(const OwnClock& ours, const HeardClock& theirs);
+
+// After its date has gone back: whether the node restarts at max(date, floor), under the same id.
+bool should_rewind(const OwnClock& ours);
+// Whether it would take too long to wait for the date. The node then sets aside what it has written
+// while ahead, and takes a new id.
+bool must_set_aside(const OwnClock& ours, const HeardClock& theirs);
 
 }

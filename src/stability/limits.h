@@ -23,8 +23,13 @@ inline constexpr std::size_t members_per_horizon_step = 300;
 // A host may have received other members' writes for this long after the last proof of its own.
 inline constexpr std::uint64_t last_contact_margin_ms = 3'600'000;
 
-// How far a newly started node may jump forward to follow a confirmed member. A host without a
-// real-time clock is behind by however long it was switched off.
-inline constexpr std::uint64_t clock_catch_up_ms_max = 7 * 86'400'000;
+// Nodes whose times differ by less are in step. A smaller lead is not worth a restart.
+inline constexpr std::int64_t clock_in_step_ms = 60'000;
+// An offset counts once a member's readings have shown it for this long: several round trips.
+inline constexpr std::int64_t clock_steady_ms = 5'000;
+// How far a node without a source follows one that has. A time server that is further off is wrong.
+inline constexpr std::int64_t clock_source_jump_ms_max = 365 * 86'400'000LL;
+// Without a source, a date that has run this much longer than another outranks it.
+inline constexpr std::int64_t clock_seniority_ms = 86'400'000;
 
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/by_space.h"
+#include "core/date.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/range.h"
@@ -15,6 +16,15 @@ namespace starling::store {
 namespace {
 
 constexpr std::size_t part_records = 4096;
+
+core::Result<core::SavedClock> read_clock(const ports::Store& store) {
+  const auto lease = store.read_meta(ports::Meta::clock_lease);
+  if (!lease) return std::unexpected(lease.error());
+  const auto saved = store.read_meta(ports::Meta::clock);
+  if (!saved) return std::unexpected(saved.error());
+  return core::SavedClock::decode(saved->value_or(core::Bytes{}),
+                                  {core::from_little_endian(lease->value_or(core::Bytes{}))});
+}
 
 class SetAside {
  public:
@@ -39,6 +49,7 @@ class SetAside {
       }
       rest.begin = std::move(part->covered.end);
     }
+    if (auto done = recount_what_is_hidden(); !done) return std::unexpected(done.error());
     if (auto written = write(); !written) return std::unexpected(written.error());
     if (auto done = set_clock_back(); !done) return std::unexpected(done.error());
     return moved_;
@@ -46,15 +57,39 @@ class SetAside {
 
  private:
   core::Result<void> set_clock_back() {
-    const auto stored = store_.read_meta(ports::Meta::acknowledged);
-    if (!stored) return std::unexpected(stored.error());
-    const auto acknowledged = core::from_little_endian(stored->value_or(core::Bytes{}));
+    auto clock = read_clock(store_);
+    if (!clock) return std::unexpected(clock.error());
+    clock->floor = bound_;
+    clock->confirmed_at = std::min(clock->confirmed_at, bound_);
+    clock->date_ms = std::min(clock->date_ms, static_cast<std::int64_t>(bound_.ms()));
     ports::Batch batch;
-    batch.meta = {
-        {ports::Meta::clock_lease, core::little_endian(bound_.value)},
-        {ports::Meta::clock_confirmed, core::little_endian(bound_.value)},
-        {ports::Meta::acknowledged, core::little_endian(std::min(acknowledged, bound_.value))}};
+    batch.meta = {{ports::Meta::clock_lease, core::little_endian(bound_.value)},
+                  {ports::Meta::clock, clock->encode()}};
+    // Node time would resume above these, too.
+    for (const auto name : {ports::Meta::acknowledged, ports::Meta::completeness}) {
+      const auto stored = store_.read_meta(name);
+      if (!stored) return std::unexpected(stored.error());
+      const auto time = core::from_little_endian(stored->value_or(core::Bytes{}));
+      batch.meta.emplace_back(name, core::little_endian(std::min(time, bound_.value)));
+    }
     return store_.write_blocking(batch);
+  }
+
+  // A collection that has expired only by the later time would stay hidden from SCAN.
+  core::Result<void> recount_what_is_hidden() {
+    const auto snapshot = store_.snapshot();
+    for (auto rest = core::metadata_of(core::all_databases()); !rest.is_empty();) {
+      auto part = snapshot->list(
+          rest, {ports::Want::values, part_records, core::limits::listing_bytes_max});
+      if (!part) return std::unexpected(part.error());
+      for (const auto& [key, record, bytes] : part->records) {
+        if (types::KeyMetadata::decode(record.value).hidden_since_ms <= bound_.ms()) continue;
+        if (auto done = doubt_entry_of(core::base_of_derived(key)); !done) return done;
+      }
+      if (auto written = write(); !written) return written;
+      rest.begin = std::move(part->covered.end);
+    }
+    return {};
   }
 
   // The records leave without rows, and rows that end far ahead would never grow old.
@@ -141,6 +176,12 @@ class SetAside {
 
 core::Result<std::uint64_t> set_aside_above(ports::Store& store, core::Hlc bound) {
   return SetAside{store, bound}.run();
+}
+
+core::Result<std::uint64_t> rewind_to(ports::Store& store, core::Hlc bound) {
+  const auto clock = read_clock(store);
+  if (!clock) return std::unexpected(clock.error());
+  return set_aside_above(store, std::max(bound, clock->floor));
 }
 
 }

@@ -15,4 +15,7 @@ namespace starling::store {
 // makes the node's clock resume at `bound`.
 core::Result<std::uint64_t> set_aside_above(ports::Store& store, core::Hlc bound);
 
+// The same, but raises `bound` to the floor of the node's clock, so that no record is above it.
+core::Result<std::uint64_t> rewind_to(ports::Store& store, core::Hlc bound);
+
 }

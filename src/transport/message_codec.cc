@@ -72,8 +72,8 @@ MessageCodec::SharingKey MessageCodec::key_of(const node::Frame& frame) const {
   const auto& rumours = std::get<gossip::Rumours>(body);
   SharingKey key{.records = rumours.records.identity(), .rumours = rumours, .clock = clock};
   key.rumours.records = no_records_;
-  // Like `hlc`, the lead changes with time. A link that is ready later must not need its own copy.
-  key.clock.lead_ms = 0;
+  // Like `hlc`, these change with time. A link that is ready later must not need its own copy.
+  key.clock.wall_behind_ms = key.clock.wall_ahead_ms = key.clock.lead_ms = 0;
   return key;
 }
 

@@ -3,8 +3,8 @@
 // records, and lets links that get the same rumours share one message, however large it is.
 //
 // Sharing never changes what a receiver is told, with one exception: a shared message carries the
-// sender's time (Frame::hlc and ClockState::lead_ms) of its first encoding. That is the same for
-// all receivers, and to a later one the message only seems to have been delayed.
+// sender's time (Frame::hlc and its offsets in ClockState) of its first encoding. That is the same
+// for all receivers, and to a later one the message only seems to have been delayed.
 
 #include <bitset>
 #include <cstddef>

@@ -150,7 +150,7 @@ Number not_compared(const Measurements& from) {
 }
 Number members_apart(const Measurements& from) {
   return number(std::ranges::count_if(
-      from.node.members, [](const auto& member) { return member.apart_ms.has_value(); }));
+      from.node.members, [](const auto& member) { return member.clock_gap.has_value(); }));
 }
 Number clock_offset_max(const Measurements& from) {
   std::int64_t largest_ms = 0;

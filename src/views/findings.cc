@@ -7,8 +7,10 @@
 #include <optional>
 #include <ranges>
 
+#include "core/date.h"
 #include "core/hybrid_clock.h"
 #include "core/key.h"
+#include "core/span_text.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "views/pairs.h"
@@ -34,13 +36,8 @@ std::string plural(std::uint64_t count, std::string_view one, std::string_view m
   return std::to_string(count) + " " + std::string{count == 1 ? one : many};
 }
 
-std::string span_text(std::int64_t ms) {
-  const auto seconds = ms / 1000;
-  if (seconds < 120) return std::to_string(seconds) + " s";
-  if (seconds < 120 * 60) return std::to_string(seconds / 60) + " min";
-  if (seconds < 48 * 3600) return std::to_string(seconds / 3600) + " h";
-  return std::to_string(seconds / 86400) + " days";
-}
+using core::span_text;
+
 std::string span_text(core::Duration duration) {
   return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
 }
@@ -99,6 +96,10 @@ HealthFinding writes(const Status& status) {
             "run starling invite there, and starling join --keep-data INVITATION here; only if "
             "that host should leave instead: starling cluster forget " +
                 name + " --expel"};
+  }
+  if (status.readiness == node::Readiness::clock_off) {
+    return {"node", Level::failure, status.name + " is serving clients, but is not in sync",
+            "see the clock check"};
   }
   if (!status.is_ready() && !status.is_catching_up()) {
     return {"node", Level::failure,
@@ -511,17 +512,51 @@ std::string offset_text(std::int64_t offset_ms) {
          (offset_ms > 0 ? " ahead of" : " behind");
 }
 
+// Prefers a member that shows this node's own time to be wrong. Null if no member is apart.
+const MemberStatus* member_apart(const Status& status) {
+  const MemberStatus* found = nullptr;
+  for (const auto& member : status.members) {
+    if (member.clock_gap && (found == nullptr || member.clock_gap->is_ours)) found = &member;
+  }
+  return found;
+}
+
+// This host's wall clock minus the true time; none without a source.
+std::optional<std::int64_t> wall_error_ms(const Status& status) {
+  if (!status.has_time_source) return std::nullopt;
+  return status.date_lead_ms - status.clock_lead_ms;
+}
+
+std::string wall_error_text(const std::string& host, std::int64_t error_ms) {
+  return "the clock on " + host + " is " + offset_text(error_ms) +
+         " the time that NTP gives the cluster";
+}
+
+std::string lead_text(const Status& status) {
+  return "node time is " + span_text(status.date_lead_ms) +
+         " ahead, because a clock was; it will be right again in " +
+         span_text(core::end_of_lead_ms(status.date_lead_ms));
+}
+
 std::optional<HealthFinding> clock(const Facts& facts) {
   const auto& status = facts.node;
-  for (const auto& member : status.members) {
-    if (!member.apart_ms) continue;
+  if (const auto* const member = member_apart(status)) {
+    const auto& gap = *member->clock_gap;
+    const auto name = called(*member, status);
+    const auto where = gap.is_ours ? "" : " on " + name;
+    if (!gap.ends_by_itself()) {
+      return HealthFinding{"clock", Level::failure, gap.text(name),
+                           "run timedatectl status on both hosts and correct whichever date is "
+                           "wrong; if the times still differ: starling node clock --help"};
+    }
     return HealthFinding{
-        "clock", Level::failure,
-        "the time on " + called(member, status) + " is " + offset_text(*member.apart_ms) +
-            " this node's, so their data cannot converge",
-        "run timedatectl status on both hosts and correct whichever date is wrong; if the "
-        "times still differ: starling node clock --help"};
+        "clock", gap.is_ours ? Level::failure : Level::warning, gap.text(name),
+        "wait; its writes will arrive then. If timedatectl status" + where +
+            " shows \"RTC in local TZ: yes\", run timedatectl set-local-rtc 0 there"};
   }
+  if (status.date_lead_ms > core::limits::clock_jump_ms)
+    return HealthFinding{"clock", Level::warning, lead_text(status),
+                         "wait; TTLs that were set earlier last longer until then"};
   const auto judged = judge(Check::clock, facts);
   if (status.members.size() <= 1)
     return HealthFinding{"clock", Level::ok, "no other clock to compare with"};
@@ -537,6 +572,14 @@ std::optional<HealthFinding> clock(const Facts& facts) {
     if (!is_recent) return std::nullopt;
     return HealthFinding{"clock", Level::ok,
                          "largest offset " + std::to_string(offset) + " ms, to " + name};
+  }
+  if (const auto ours = wall_error_ms(status)) {
+    const auto theirs = offset + *ours;
+    const bool is_ours = std::abs(*ours) > std::abs(theirs);
+    return HealthFinding{
+        "clock", Level::warning,
+        wall_error_text(is_ours ? "this host" : name, is_ours ? *ours : theirs),
+        "run NTP on that host; check it with chronyc tracking or timedatectl status"};
   }
   return HealthFinding{
       "clock", Level::warning,
@@ -938,6 +981,14 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
                         "it: starling history points remove NAME"});
   }
   return findings;
+}
+
+std::string clock_problem_text(const node::Status& status) {
+  if (const auto* const member = member_apart(status)) return member->clock_gap->text(member->name);
+  if (status.date_lead_ms > core::limits::clock_jump_ms) return lead_text(status);
+  const auto error_ms = wall_error_ms(status).value_or(0);
+  return std::abs(error_ms) > core::limits::clock_close_ms ? wall_error_text("this host", error_ms)
+                                                           : "";
 }
 
 }

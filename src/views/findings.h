@@ -25,6 +25,9 @@ struct HealthFinding {
   friend bool operator==(const HealthFinding&, const HealthFinding&) = default;
 };
 
+// A clause about a clock that is wrong, or was until recently; empty if this node knows of none.
+std::string clock_problem_text(const node::Status& status);
+
 // The names of the conditions that a member of a large cluster reports about itself.
 inline constexpr std::pair<membership::Condition, std::string_view> problem_names[] = {
     {membership::condition::refuses_writes, "refuses writes"},

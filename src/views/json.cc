@@ -114,7 +114,7 @@ Json member_json(const node::MemberStatus& member) {
   json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();
   json["equal_at"] = member.equal_at ? Json(member.equal_at->second) : Json();
   json["offset_ms"] = member.offset_ms ? Json(*member.offset_ms) : Json();
-  json["clock_apart_ms"] = member.apart_ms ? Json(*member.apart_ms) : Json();
+  json["clock_apart_ms"] = member.clock_gap ? Json(member.clock_gap->ms) : Json();
   if (!member.version.release.empty()) json["release"] = member.version.release;
   if (member.version.protocol != 0) json["protocol"] = member.version.protocol;
   return json;
@@ -226,6 +226,7 @@ std::string members_json(const Measurements& from) {
   return dump({{"type", "members"},
                {"cut", status.cut.second},
                {"clock_lead_ms", status.clock_lead_ms},
+               {"clock_problem", clock_problem_text(status)},
                {"in_first_sync", status.first_sync.has_value()},
                {"members", std::move(members)},
                {"refused_peers", refused_peers_json(status)}});

@@ -15,6 +15,19 @@ namespace starling::wire {
 struct WithSender {};  // Otherwise a link or a sealed channel knows the sender.
 inline constexpr WithSender with_sender;
 
+// These are fields of Datagram and of Frame.
+void fields(auto& pass, Is<node::ClockState> auto& clock) {
+  pass(FIELD(WallBehind), clock.wall_behind_ms);
+  pass(FIELD(WallAhead), clock.wall_ahead_ms);
+  pass(FIELD(Lead), clock.lead_ms);
+  pass(FIELD(VouchedAt), clock.vouched_ms);
+  pass(FIELD(Epoch), clock.epoch_ms);
+  pass(FIELD(HasDate), clock.has_date);
+  pass(FIELD(HasSource), clock.has_source);
+  pass(FIELD(IsClockConfirmed), clock.is_confirmed);
+  pass(FIELD(IsClockSynchronised), clock.is_synchronised);
+}
+
 void fields(auto& pass, Is<node::Datagram> auto& datagram, WithSender) {
   pass(FIELD(Sender), datagram.sender);
   fields(pass, datagram);
@@ -23,10 +36,7 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram, WithSender) {
 void fields(auto& pass, Is<node::Datagram> auto& datagram) {
   pass(FIELD(Incarnation), datagram.incarnation);
   pass(FIELD(Hlc), datagram.hlc);
-  pass(FIELD(ClockLead), datagram.clock.lead_ms);
-  pass(FIELD(IsClockConfirmed), datagram.clock.is_confirmed);
-  pass(FIELD(IsClockSynchronised), datagram.clock.is_synchronised);
-  pass(FIELD(HasKeptTime), datagram.clock.has_kept_time);
+  fields(pass, datagram.clock);
   pass(FIELD(IsUnanswered), datagram.is_unanswered);
   fields(pass, datagram.membership);
   pass.optional(FIELD(Heartbeat), datagram.heartbeat);
@@ -34,10 +44,7 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram) {
 
 void fields(auto& pass, Is<node::Frame> auto& frame) {
   pass(FIELD(Hlc), frame.hlc);
-  pass(FIELD(ClockLead), frame.clock.lead_ms);
-  pass(FIELD(IsClockConfirmed), frame.clock.is_confirmed);
-  pass(FIELD(IsClockSynchronised), frame.clock.is_synchronised);
-  pass(FIELD(HasKeptTime), frame.clock.has_kept_time);
+  fields(pass, frame.clock);
   pass(FIELD(Body), frame.body);
 }
 

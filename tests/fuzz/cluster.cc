@@ -254,11 +254,11 @@ std::optional<std::string> Cluster::find_damage(bool repairs) {
 
 // After a host was forgotten or has lost its id, an operator may have to act.
 void Cluster::expect_convergence() {
-  std::uint64_t lead_ms = 0;  // Each restart advances node time.
+  std::int64_t lead_ms = 0;  // Each restart advances node time.
   for (const auto& host : hosts_) {
     if (host.process) lead_ms = std::max(lead_ms, host.process->status().clock_lead_ms);
   }
-  const auto last_write = core::cut_of(core::Hlc::from_ms(now_.wall.ms + lead_ms));
+  const auto last_write = core::cut_of(core::hlc_of({now_.wall.ms + lead_ms}));
   for (int ticks = 0; hosts_.size() > 1 && !has_lost_member_; ++ticks) {
     const auto first = hosts_.front().process->status();
     const auto agrees = [&](Host& host) { return host.process->status().root == first.root; };

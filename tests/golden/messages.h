@@ -158,7 +158,14 @@ inline std::vector<NamedDatagram> datagrams() {
                                           .catching_up = true,
                                           .keys_hash = 15,
                                           .unready = true};
-  heartbeat.clock = {90, true};
+  heartbeat.clock = {.wall_behind_ms = 90,
+                     .wall_ahead_ms = 91,
+                     .lead_ms = 92,
+                     .vouched_ms = 93,
+                     .epoch_ms = 94,
+                     .has_date = true,
+                     .has_source = true,
+                     .is_confirmed = true};
   heartbeat.is_unanswered = true;
   auto ping = head;
   ping.membership = {membership::Ping{11, {12}}, {update()}};

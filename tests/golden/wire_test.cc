@@ -108,6 +108,14 @@ TEST_CASE("the introductions of release 0.4, which have fewer fields, keep their
   CHECK(checked == 3);
 }
 
+TEST_CASE("a datagram of release 0.4 has a time and a wall clock, but no date") {
+  const auto sender = datagrams().front().message.sender;
+  const auto bytes = from_lines(lines_of("gossip/heartbeat.sealed.0.4"));
+  const auto decoded = wire::decode_sealed_datagram(bytes, sender, {6});
+  REQUIRE(decoded);
+  CHECK(decoded->clock == node::ClockState{.wall_behind_ms = 90, .is_confirmed = true});
+}
+
 TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
   const auto encoded = wire::encode_hello(hello(), cluster);
   const auto bytes = frozen("node/hello", encoded);

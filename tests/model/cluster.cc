@@ -296,25 +296,31 @@ void Cluster::set_right(Host& host) {
 }
 
 // The host counts as just restarted, which is when it follows most readily. A joiner hears all
-// hosts.
+// hosts. NTP is out of reach, so only its age speaks for a date that is far ahead.
 void Cluster::listen(Host& host) {
-  const auto time = [](bool is_far) { return core::Hlc::from_ms(is_far ? 3'600'000 : 0); };
-  const stability::OwnClock ours{.reading = time(host.is_far()),
-                                 .wall = time(host.is_wrong),
-                                 .confirmed_at = time(host.is_confirmed_far),
-                                 .is_joiner = host.is_joiner,
-                                 .was_wall_set_back = true};
+  constexpr std::int64_t far_ms = 2 * 86'400'000;
+  const auto time = [](bool is_far) { return is_far ? 2 * far_ms : far_ms; };
+  stability::OwnClock ours{.time = time(host.is_far()),
+                           .date = {.ms = time(host.is_far()), .epoch_ms = time(host.is_far())},
+                           .wall = time(host.is_wrong),
+                           .confirmed_at = time(host.is_confirmed_far),
+                           .expects_source = true};
   for (const auto& other : hosts_) {
     const bool is_heard = host.belongs_to_cluster && other.belongs_to_cluster &&
-                          (ours.is_joiner || host.membership_history().contains({other.id}));
+                          (host.is_joiner || host.membership_history().contains({other.id}));
     if (!is_heard || other.is_far() == host.is_far()) continue;
-    if (stability::must_go_back(ours, time(other.is_far()))) return set_aside(host);
-    if (stability::follows(ours,
-                           {time(other.is_far()), time(other.is_wrong), other.is_confirmed_far})) {
-      host.clock += far_ahead;
-      host.is_confirmed_far = true;
-      return;
-    }
+    const auto its_time = time(other.is_far());
+    const stability::HeardClock theirs{
+        .time = its_time,
+        .date = {.ms = its_time, .epoch_ms = other.is_confirmed_far ? 0 : its_time},
+        .steady_for = far_ms,
+        .apart_for = far_ms};
+    if (stability::decide_date(ours, theirs) == stability::DateRule::keep) continue;
+    ours.date = theirs.date;
+    if (stability::must_set_aside(ours, theirs)) return set_aside(host);
+    host.clock += far_ahead;
+    host.is_confirmed_far = true;
+    return;
   }
 }
 

@@ -50,7 +50,8 @@ TEST_CASE("no stamp is issued twice, and no node gets ahead of the fastest wall 
           const auto stamp = user.clock.issue_above({}).value();
           user.clock.renew_lease();
           RC_ASSERT(stamp > user.issued);
-          RC_ASSERT(stamp < user.clock.lease());
+          RC_ASSERT(stamp < user.clock.floor());
+          RC_ASSERT(user.clock.floor() <= user.clock.lease());
           user.issued = stamp;
           break;
         }
@@ -66,6 +67,7 @@ TEST_CASE("no stamp is issued twice, and no node gets ahead of the fastest wall 
           break;
         case Act::sync:
           user.disk.clock_lease = user.clock.lease();
+          user.disk.clock = user.clock.saved().encode();
           user.left = user.issued;
           break;
         case Act::crash:

@@ -128,12 +128,16 @@ void Fleet::on_down(std::size_t host, bool is_noticed) {
 }
 
 void Fleet::on_restart_process(std::size_t host, const std::string& reason) {
-  if (rejoining_.erase(host) == 0)
-    return broken_.push_back(std::format("host {} restarts: {}", host, reason));
   // Not within the host's own turn.
-  timeline_.after(0s, [this, host] {
+  timeline_.after(0s, [this, host, reason, may_change_id = rejoining_.erase(host) > 0] {
+    const auto id = hosts_[host]->id();
     kill(host);
     start(host);
+    if (hosts_[host]->id() == id) {
+      ++rewinds;
+    } else if (!may_change_id) {
+      broken_.push_back(std::format("host {} takes a new id: {}", host, reason));
+    }
   });
 }
 

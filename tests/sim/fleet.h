@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "core/id_map.h"
+#include "core/key.h"
 #include "sim/host.h"
 #include "sim/network.h"
 #include "sim/trace.h"
@@ -63,6 +64,10 @@ class Fleet final : private Receiver, private Surroundings {
   // Any other call. A refusal counts as a broken promise.
   void call(std::size_t host, const core::Bytes& key,
             std::function<void(node::RecordAccess&)> body);
+  // The audit no longer expects the elements of this collection, which has expired.
+  void forget_key(core::BytesView key) {
+    std::erase_if(book_, [&](const auto& one) { return core::key_for_users(one.first) == key; });
+  }
   // Of the database that these keys are in.
   void set_max_ttl(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from reply_to(), are added to `replies`.
@@ -115,6 +120,7 @@ class Fleet final : private Receiver, private Surroundings {
   // Claims about hosts that have never been down, each incarnation once.
   std::set<std::pair<core::NodeId, std::uint64_t>> false_suspicions, false_deaths;
   std::vector<node::LocalReply> replies;
+  std::size_t rewinds = 0;  // Restarts that nodes have asked for, under the same id.
   std::vector<std::pair<std::size_t, core::Bytes>> published;  // By the host that heard it.
 
  private:

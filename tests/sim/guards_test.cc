@@ -280,7 +280,7 @@ constexpr std::int64_t hour_ms = 3'600'000;
 
 // clocks_test.cc has the other guards of clocks.
 TEST_CASE("if a host that was ahead alone keeps its future records, it cannot go back") {
-  const auto plan = quiet_but(1, {{FaultKind::clocks_ahead, 8s, 8s, {2}, hour_ms}});
+  const auto plan = quiet_but(1, {{FaultKind::clocks_ahead, 8s, 8s, {2}, 72 * hour_ms}});
   const auto goes_back = [&] {
     const auto outcome = World{plan, false}.run();
     return outcome.violations.empty() && outcome.stats.clock_commands == 0 &&

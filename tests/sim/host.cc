@@ -87,6 +87,16 @@ void Host::step_clock(std::int64_t ms) {
   report_wall_clock();
 }
 
+void Host::step_time_server(std::int64_t ms) {
+  server_error_ms_ += ms;
+  step_clock(ms);
+}
+
+void Host::set_has_ntp(bool has_ntp) {
+  has_ntp_ = has_ntp;
+  report_wall_clock();
+}
+
 void Host::set_drift(std::int64_t ppm) {
   drift_ppm_ = ppm;
   drifts_since_ = instant();
@@ -94,7 +104,8 @@ void Host::set_drift(std::int64_t ppm) {
 }
 
 void Host::report_wall_clock() {
-  deliver(node::WallClockChecked{drift_ppm_ == 0 && std::abs(skew_ms_) < 1'000});
+  const bool agrees_with_server = drift_ppm_ == 0 && std::abs(skew_ms_ - server_error_ms_) < 1'000;
+  deliver(node::WallClockChecked{has_ntp_ && agrees_with_server});
 }
 
 void Host::skip(core::Duration time) {
@@ -242,6 +253,7 @@ void Host::calm_down() {
   knobs_.misses_per_1000 = 0;
   knobs_.refusals_per_1000 = 0;
   knobs_.work_spread = std::min<core::Duration>(knobs_.work_spread, 10ms);
+  server_error_ms_ = 0;
   step_clock(-skew_ms_);
   slow_down(false);
 }

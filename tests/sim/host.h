@@ -127,6 +127,9 @@ class Host {
   void set_connected(bool is_connected) { is_connected_ = is_connected; }
   void pause(core::Duration how_long);
   void step_clock(std::int64_t ms);
+  // The same, but NTP vouches for the new date.
+  void step_time_server(std::int64_t ms);
+  void set_has_ntp(bool has_ntp);
   // The wall clock gains this much from now on. The error of an earlier drift is corrected.
   void set_drift(std::int64_t ppm);
   // This much time passes at once, as in a suspend.
@@ -308,6 +311,8 @@ class Host {
   store::Disk disk_;
   VersionLog versions_;
   std::int64_t skew_ms_;
+  std::int64_t server_error_ms_ = 0;  // The part of the skew that its time server has, too.
+  bool has_ntp_ = true;
   core::Duration skipped_{};
   std::int64_t drift_ppm_ = 0;
   core::Instant drifts_since_;

@@ -19,9 +19,11 @@ using namespace std::chrono_literals;
 // clients of a large cluster together make as many calls as those of so many hosts: some 50 a
 // second.
 constexpr std::int64_t busy_hosts = 6;
-// A clock that is further ahead than this is an accident.
+// The clock of a running host is set ahead by at most this. Only a wrong time server, which is an
+// accident, moves it further.
 constexpr std::int64_t ordinary_lead_ms_max = 300'000;
 constexpr std::int64_t far_ahead_ms = 3'600'000;
+constexpr std::int64_t day_ms = 86'400'000;
 
 // In a short plan, `high` can lie below `low`. It then wins.
 core::Duration between(core::Prng& prng, core::Duration low, core::Duration high) {
@@ -246,7 +248,7 @@ void add_old_date(core::Prng& prng, std::size_t host, const Fault& night, core::
   if (prng.chance(2, 3))
     plan.faults.push_back({FaultKind::isolation, boot, between(prng, 1s, until_ntp), {host}});
   plan.faults.push_back(
-      {FaultKind::old_date, boot, until_ntp, {host}, -lags_ms[prng.below(std::size(lags_ms))]});
+      {FaultKind::wrong_date, boot, until_ntp, {host}, -lags_ms[prng.below(std::size(lags_ms))]});
 }
 
 // Divides the run into two to five days.
@@ -269,6 +271,22 @@ void add_nights(core::Prng& prng, Plan& plan) {
       if (prng.chance(1, 3)) add_old_date(prng, host, night, day * 3 / 4, plan);
     }
   }
+}
+
+// The hardware clock of a host holds local time, or is up to a day fast. The two tills of a shop
+// often share that error, and reach each other before they reach anything else.
+void add_boot_ahead(core::Prng prng, Plan& plan) {
+  if (!prng.chance(1, 3)) return;
+  const std::int64_t errors_ms[] = {between(prng, 10s, 10min) / 1ms, far_ahead_ms, 2 * far_ahead_ms,
+                                    between(prng, 1h, 24h) / 1ms};
+  const auto error_ms = errors_ms[prng.below(std::size(errors_ms))];
+  const auto hosts = some_hosts(prng, plan.hosts, plan.hosts > 2 && prng.chance(1, 2) ? 2 : 1);
+  const auto boot = between(prng, 6s, plan.fault_period / 2);
+  const auto until_ntp = between(prng, 1s, plan.fault_period * 9 / 10 - boot);
+  if (prng.chance(1, 2))
+    plan.faults.push_back({FaultKind::halves, boot, between(prng, 1s, until_ntp), hosts});
+  for (const auto host : hosts)
+    plan.faults.push_back({FaultKind::wrong_date, boot, until_ntp, {host}, error_ms});
 }
 
 void add_ordinary_faults(core::Prng& prng, Plan& plan) {
@@ -302,6 +320,7 @@ void add_ordinary_faults(core::Prng& prng, Plan& plan) {
     drift.drift_ppm = prng.chance(1, 2) ? 50 : -50;
   }
   if (prng.chance(1, 2)) add_nights(prng, plan);
+  add_boot_ahead(prng.fork("boots ahead"), plan);
 }
 
 FaultKind draw_accident(core::Prng& prng) {
@@ -326,7 +345,8 @@ Fault add_accident(core::Prng& prng, FaultKind kind, core::Duration strikes_at, 
       break;
     case FaultKind::clocks_ahead:  // One clock, or the time server of all hosts.
       if (prng.chance(1, 2)) accident.hosts = some_hosts(prng, plan.hosts, plan.hosts);
-      accident.step_ms = far_ahead_ms;
+      // A single host cannot wait that out.
+      accident.step_ms = accident.hosts.size() == 1 ? 3 * day_ms : far_ahead_ms;
       break;
     case FaultKind::expel:
       accident.step_ms = static_cast<std::int64_t>(often_zero(prng, 8'000));
@@ -746,8 +766,8 @@ const char* name_of(FaultKind kind) {
       return "idle clients";
     case FaultKind::night:
       return "a night";
-    case FaultKind::old_date:
-      return "an old date";
+    case FaultKind::wrong_date:
+      return "a boot with a wrong date";
     case FaultKind::suspend:
       return "a suspend";
     case FaultKind::drift:

@@ -56,12 +56,12 @@ enum class FaultKind {
   standing_queue,   // Another program fills the line of `hosts`: packets wait 2 s, one way.
   full_disks,       // The disks of all hosts have hardly any room left.
   // ---- the days of a small fleet, only in plans with a profile ----------------------------------
-  idle,      // No client makes a call, so the horizon passes the last write.
-  night,     // `hosts` are switched off, and hours or weeks pass.
-  old_date,  // The host boots with an old date. NTP corrects it when the fault ends.
-  suspend,   // The host sleeps for the first half of the fault, and wakes without a network.
-  drift,     // The clock gains or loses time. NTP corrects it when the fault ends.
-  closure,   // `hosts` are switched off, and no other fault starts them. Months pass meanwhile.
+  idle,        // No client makes a call, so the horizon passes the last write.
+  night,       // `hosts` are switched off, and hours or weeks pass.
+  wrong_date,  // The host boots with that date. NTP corrects it when the fault ends.
+  suspend,     // The host sleeps for the first half of the fault, and wakes without a network.
+  drift,       // The clock gains or loses time. NTP corrects it when the fault ends.
+  closure,     // `hosts` are switched off, and no other fault starts them. Months pass meanwhile.
   // ---- acts that make two sites, which are joined again after the fault ------------------------
   mutual_forget,  // `hosts` and the others are cut off from each other, and forget each other.
   copied_image,   // The first of `hosts` runs apart on a copy of host 0, and invites the second.
@@ -105,8 +105,8 @@ struct Fault {
   core::Duration from;  // Time since the start of the run.
   core::Duration lasts;
   std::vector<std::size_t> hosts;
-  // For clock_step, old_date and expel: the size of the jump. For a crash: how far the clock is set
-  // back at the restart.
+  // For clock_step, wrong_date and expel: the size of the jump. For a crash: how far the clock is
+  // set back at the restart.
   std::int64_t step_ms = 0;
   bool moves = false;      // The hosts return at other addresses.
   bool swap = false;       // These are the former addresses of each other.

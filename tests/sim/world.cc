@@ -136,6 +136,7 @@ Outcome World::run() {
   if (plan_.is_calm) run_calm();
   timeline_.run_until(began_ + plan_.fault_period);
   heal();
+  wait_out_leads();
   if (plan_.steady) run_steady();
   clients_.stop();
   typed_.stop();
@@ -351,8 +352,8 @@ void World::begin(const Fault& fault) {
       return begin_closure(fault);
     case FaultKind::night:
       return begin_night(fault);
-    case FaultKind::old_date:
-      return boot_with_old_date(fault);
+    case FaultKind::wrong_date:
+      return boot_with_wrong_date(fault);
     case FaultKind::suspend:
       return begin_suspend(fault);
     case FaultKind::drift:
@@ -429,7 +430,7 @@ void World::end(const Fault& fault) {
     case FaultKind::closure:
       return end_closure(fault);
     case FaultKind::clock_step:
-    case FaultKind::old_date:
+    case FaultKind::wrong_date:
       return step_clock(host, -fault.step_ms);
     case FaultKind::drift:
       hosts_[host]->set_drift(0);
@@ -458,10 +459,14 @@ void World::set_ahead(const Fault& fault) {
   const auto pause = std::min<core::Duration>(fault.lasts / count, 5s);
   for (std::int64_t i = 0; i < count; ++i) {
     const auto host = fault.hosts[static_cast<std::size_t>(i)];
-    step_clock(host, fault.step_ms);
-    timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, ms = fault.step_ms] {
+    const auto step = [this, host, &fault](std::int64_t ms) {
+      fault.is_accident() ? at(host).step_time_server(ms) : at(host).step_clock(ms);
+      note_wall_lead(host);
+    };
+    step(fault.step_ms);
+    timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, step, &fault] {
       tell(std::format("host {}: its clock is set right", host));
-      step_clock(host, -ms);
+      step(-fault.step_ms);
     });
   }
 }

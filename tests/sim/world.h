@@ -170,7 +170,7 @@ class World final : private Receiver, private Surroundings {
   void begin_night(const Fault& fault);
   void begin_suspend(const Fault& fault);
   void skip(core::Duration time);
-  void boot_with_old_date(const Fault& fault);
+  void boot_with_wrong_date(const Fault& fault);
   void store_setting();
   void start_application(std::size_t host);
   void store_default(std::size_t host);
@@ -242,6 +242,7 @@ class World final : private Receiver, private Surroundings {
   void join_again(std::size_t host, std::size_t through);
   void unite_rosters(std::size_t through);
   void unite_clocks();
+  void wait_out_leads();
   std::set<std::size_t> stranded_hosts(std::size_t through);
   void invite_missing();
   bool is_distant_member(std::size_t host, std::size_t through);

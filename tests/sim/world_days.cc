@@ -45,11 +45,24 @@ void World::skip(core::Duration time) {
   }
 }
 
-void World::boot_with_old_date(const Fault& fault) {
+void World::boot_with_wrong_date(const Fault& fault) {
   const auto host = fault.hosts.front();
   take_down(host, FaultKind::power_loss);
   step_clock(host, fault.step_ms);
   start(host);
+}
+
+// A node that has written while its clock was ahead is in sync again after 4/3 of its lead. A
+// longer lead needs a member that confirms the date, so that one is left to wait for.
+void World::wait_out_leads() {
+  if (wall_lead_ms_max_ <= core::limits::clock_jump_ms) return;
+  timeline_.run_until(timeline_.time() + 2s);  // Some restart at the right time.
+  std::int64_t lead_ms = 0;
+  for (const auto& status : statuses()) {
+    if (status.date_lead_ms <= core::limits::clock_lead_ms_max)
+      lead_ms = std::max(lead_ms, status.date_lead_ms);
+  }
+  if (lead_ms > core::limits::clock_close_ms) skip(1ms * core::end_of_lead_ms(lead_ms));
 }
 
 // The operator stores the setting as soon as the cluster exists.

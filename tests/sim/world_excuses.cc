@@ -4,6 +4,7 @@
 
 #include "core/key.h"
 #include "sim/world.h"
+#include "stability/limits.h"
 
 namespace starling::sim {
 
@@ -95,6 +96,12 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   const auto refused_if = [](bool has_cause) {
     return excuse_if(has_cause, Exemption::refused_call);
   };
+  const auto may_rewind = [&] {
+    return std::ranges::any_of(plan_.faults, [&](const Fault& fault) {
+      return fault.step_ms > stability::limits::clock_in_step_ms &&
+             std::ranges::contains(fault.hosts, host);
+    });
+  };
   switch (why) {
     using enum node::Refusal;
     case first_sync:
@@ -105,7 +112,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
       return refused_if(plan_.profile != Profile::ordinary || is_returning ||
                         std::ranges::count_if(hosts_, &Host::has_lived) == 1);
     case new_id:  // Also while it restarts after a join.
-      return refused_if(plan_.profile != Profile::ordinary || is_returning);
+      return refused_if(plan_.profile != Profile::ordinary || is_returning || may_rewind());
     case forgotten:  // It has handed over, and waits for its new id.
       return refused_if(is_returning);
     case not_running:

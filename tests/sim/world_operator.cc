@@ -70,7 +70,8 @@ void World::unite_clocks() {
     const auto status = host->status();
     if (!status) continue;
     for (const auto& member : status->members) {
-      if (member.apart_ms.value_or(0) <= 0) continue;
+      if (!member.clock_gap || member.clock_gap->ms < 0 || member.clock_gap->ends_by_itself())
+        continue;
       ++outcome_.stats.clock_commands;
       tell(std::format("host {} is told to follow the clock of {}", host->index(), member.name));
       host->deliver(

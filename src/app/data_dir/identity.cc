@@ -44,16 +44,16 @@ void set_first_sync(ports::Batch& batch, node::FirstSync state) {
   batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(std::to_underlying(state)));
 }
 
-// The former process found that its clock had been far ahead.
-core::Result<void> set_aside_what_was_ahead(ports::Store& store) {
-  const auto bound = read_number(store, ports::Meta::stamped_up_to);
+// The former process found that its clock had been ahead. `name` says how it wants to go back.
+core::Result<void> go_back_if_due(ports::Store& store, ports::Meta name) {
+  const auto bound = read_number(store, name);
   if (!bound) return std::unexpected(bound.error());
   if (*bound == 0) return {};
-  if (auto done = store::set_aside_above(store, {*bound}); !done) {
-    return std::unexpected(done.error());
-  }
+  const auto done = name == ports::Meta::rewind_to ? store::rewind_to(store, {*bound})
+                                                   : store::set_aside_above(store, {*bound});
+  if (!done) return std::unexpected(done.error());
   ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::stamped_up_to, core::little_endian(0));
+  batch.meta.emplace_back(name, core::little_endian(0));
   // It has the newest stamps. Above those the node would send no root until real time has come so
   // far.
   batch.meta.emplace_back(ports::Meta::tree, core::Bytes{});
@@ -109,17 +109,17 @@ core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch)
 }
 
 core::Result<Identity> recall_identity(ports::Store& store) {
-  const bool sets_clock_back = read_number(store, ports::Meta::stamped_up_to).value_or(0) != 0;
   if (auto done = discard_dead_keys_if_due(store); !done) return std::unexpected(done.error());
-  if (auto done = set_aside_what_was_ahead(store); !done) return std::unexpected(done.error());
+  for (const auto name : {ports::Meta::stamped_up_to, ports::Meta::rewind_to}) {
+    if (auto done = go_back_if_due(store, name); !done) return std::unexpected(done.error());
+  }
   Identity identity;
   Facts facts{store};
   auto& persisted = identity.persisted;
   persisted.identity = facts.take(read_identity(store));
   identity.id = persisted.identity.id;
   persisted.former_origin = persisted.identity.former_id;
-  persisted.was_clock_set_back = sets_clock_back;
-  persisted.clock_confirmed = {facts.number(ports::Meta::clock_confirmed)};
+  persisted.clock = facts.bytes(ports::Meta::clock);
   persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
   persisted.horizon = {facts.number(ports::Meta::horizon)};
   persisted.completeness = {facts.number(ports::Meta::completeness)};

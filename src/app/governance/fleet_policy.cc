@@ -263,8 +263,7 @@ void FleetPolicy::read() {
 
 policy::Facts FleetPolicy::facts_of(const views::Measurements& measured, core::Now now) const {
   // Violations are reported by the host's date.
-  auto facts =
-      measured.facts({now.wall.ms - static_cast<std::int64_t>(measured.node.clock_lead_ms)});
+  auto facts = measured.facts({now.wall.ms - measured.node.clock_lead_ms});
   for (const auto& member : measured.node.members) {
     const auto state = documents_.members.find(member.id);
     if (member.is_self || state == documents_.members.end()) continue;

@@ -208,10 +208,8 @@ VoteJob::Text VoteJob::show(const std::string& digits) {
 core::Result<policy::Attendance> VoteJob::last_week() const {
   const auto hours = policy::read_audit(
       *store_.snapshot(), policy::AuditKind::attendance,
-      {std::max<std::int64_t>(around_.now.wall.ms -
-                                  static_cast<std::int64_t>(around_.status.clock_lead_ms) -
-                                  attendance_counts_ms,
-                              0)});
+      {std::max<std::int64_t>(
+          around_.now.wall.ms - around_.status.clock_lead_ms - attendance_counts_ms, 0)});
   if (!hours) return std::unexpected(hours.error());
   auto attendance = around_.attendance;
   attendance.note(around_.status);

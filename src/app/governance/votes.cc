@@ -29,7 +29,7 @@ bool only_looks(const policy::VoteOrder& order) {
 
 // The audit log uses the host's date, not node time.
 core::WallTime audit_date(const node::Status& status, core::Now now) {
-  return {now.wall.ms - static_cast<std::int64_t>(status.clock_lead_ms)};
+  return {now.wall.ms - status.clock_lead_ms};
 }
 
 }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/date.h"
 #include "core/ids.h"
 #include "core/key.h"
 #include "core/range.h"
@@ -269,6 +270,8 @@ class RecordAccess {
   virtual std::uint64_t live_records(core::Space database) const = 0;
   // The time in HLC milliseconds with which an expiry is compared.
   virtual std::uint64_t now_ms() const = 0;
+  // That time and the node's date, which convert between TTLs and expiries.
+  virtual core::NodeTime node_time() const = 0;
 };
 
 // The properties of a call that the node must know before the body runs.

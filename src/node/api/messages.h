@@ -21,12 +21,23 @@
 
 namespace starling::node {
 
-// Accompanies the sender's clock reading in every message.
+// Accompanies the sender's clock reading in every message: see node/clock/clock_guard.h.
 struct ClockState {
-  std::uint64_t lead_ms = 0;     // How far the reading is ahead of the sender's wall clock.
-  bool is_confirmed = false;     // See stability/clock_rules.h.
-  bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
-  bool has_kept_time = false;    // It once agreed with the receiver, and has not jumped since.
+  // How far the sender's wall clock is from the reading. At most one of these is not zero.
+  std::uint64_t wall_behind_ms = 0;
+  std::uint64_t wall_ahead_ms = 0;
+  std::uint64_t lead_ms = 0;  // How far the reading is ahead of the sender's date.
+  // The evidence for that date, as in core::Date. Most messages omit it.
+  std::uint64_t vouched_ms = 0;
+  std::uint64_t epoch_ms = 0;
+  bool has_date =
+      false;  // False from release 0.4, which knows only the wall clock and the flags below.
+  bool has_source = false;
+  // These two make release 0.4 follow the reading, so they are false during a lead.
+  bool is_confirmed = false;
+  bool is_synchronised = false;
+
+  bool has_evidence() const { return epoch_ms != 0; }
   friend bool operator==(const ClockState&, const ClockState&) = default;
 };
 

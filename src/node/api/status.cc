@@ -1,5 +1,10 @@
 #include "node/api/status.h"
 
+#include <cstdlib>
+
+#include "core/date.h"
+#include "core/span_text.h"
+
 namespace starling::node {
 namespace {
 
@@ -48,6 +53,8 @@ std::string Status::why_not_ready() const {
       return "it is catching up after startup";
     case Readiness::ready:
       break;
+    case Readiness::clock_off:
+      return clock_text();
     case Readiness::forgotten:
       return "a member has forgotten it";
     case Readiness::leaving:
@@ -58,6 +65,34 @@ std::string Status::why_not_ready() const {
       return "it is stopping";
   }
   return {};
+}
+
+bool ClockGap::ends_by_itself() const {
+  const auto ahead_ms = is_ours ? -ms : ms;
+  return ahead_ms > 0 && ahead_ms - lead_ms <= core::limits::clock_near_ms &&
+         lead_ms > core::limits::clock_jump_ms;
+}
+
+std::string ClockGap::text(const std::string& member) const {
+  const auto wrong = is_ours ? "this host" : member;
+  const auto right = is_ours ? member : "this node";
+  const auto distance = core::span_text(std::abs(ms));
+  if (ends_by_itself()) {
+    return "the clock on " + wrong + " was ahead, so its node is still " + distance + " ahead of " +
+           right + "; it will be in sync again in " +
+           core::span_text(core::end_of_lead_ms(lead_ms));
+  }
+  const bool is_ahead = is_ours == (ms < 0);
+  return "the time on " + wrong + " is " + distance + (is_ahead ? " ahead of " : " behind ") +
+         right + (has_source ? ", according to its time server" : ", and it has no time server") +
+         "; their data will differ until the wrong date is corrected";
+}
+
+std::string Status::clock_text() const {
+  for (const auto& member : members) {
+    if (member.clock_gap && member.clock_gap->is_ours) return member.clock_gap->text(member.name);
+  }
+  return readiness == Readiness::clock_off ? "its time differs from that of a member" : "";
 }
 
 std::string Status::stall_text() const {

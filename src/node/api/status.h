@@ -106,6 +106,19 @@ enum class Obstacle : std::uint8_t {
 // A clause that calls the member "it"; empty for `none`.
 std::string_view text_of(Obstacle obstacle);
 
+// This node and a member are apart: their node times differ too much to replicate.
+struct ClockGap {
+  std::int64_t ms = 0;   // The member's node time minus ours.
+  bool is_ours = false;  // Whose time is the wrong one. The remaining fields describe that node.
+  std::int64_t lead_ms = 0;
+  bool has_source = false;
+
+  // The date is right again, and node time waits for it.
+  bool ends_by_itself() const;
+  // A clause for operators that names the host, the error, and when it ends.
+  std::string text(const std::string& member) const;
+};
+
 struct MemberStatus {
   core::NodeId id;
   std::string name;
@@ -127,9 +140,9 @@ struct MemberStatus {
   core::Cut differs_since{};                // The first cut of that difference; zero: unknown.
   core::Cut differs_until{};                // The last cut at which it was seen; likewise.
   std::optional<std::int64_t> offset_ms{};  // Its wall clock minus ours.
-  std::optional<std::int64_t> apart_ms{};   // Its node time minus ours, if neither follows.
-  core::NodeId inviter{};                   // The member that vouched for it; zero: none.
-  core::Bytes key{};  // SHA-256 of its public key; empty while it is not known.
+  std::optional<ClockGap> clock_gap{};
+  core::NodeId inviter{};  // The member that vouched for it; zero: none.
+  core::Bytes key{};       // SHA-256 of its public key; empty while it is not known.
   std::string site{};
   membership::Condition condition = 0;
   // A member to which this node has no link. Other members carry its data and its reports.
@@ -188,6 +201,7 @@ enum class Readiness : std::uint8_t {
   searching,  // No linked member is known to be ready.
   catching_up,
   ready,
+  clock_off,  // Commands work, but this node's time keeps it from replicating.
   forgotten,  // Commands work, but the data no longer follows the cluster.
   leaving,    // These two answer reads, and refuse writes: see LeaveStatus.
   left,
@@ -233,7 +247,9 @@ struct Status {
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.
   std::optional<CatchUpStall> stall{};
   core::Hlc hlc;
-  std::uint64_t clock_lead_ms = 0;      // How far node time is ahead of the wall clock.
+  std::int64_t clock_lead_ms = 0;  // Node time minus the wall clock.
+  std::int64_t date_lead_ms = 0;   // Node time minus the date: see core/date.h.
+  bool has_time_source = false;
   bool is_clock_confirmed = false;      // See stability/clock_rules.h.
   core::Cut cut;                        // Newest applied.
   std::optional<merkle::Summary> root;  // At that cut; none while no root may be sent.
@@ -331,6 +347,8 @@ struct Status {
   }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
+  // A clause about the member that shows this node's time to be wrong; empty if none does.
+  std::string clock_text() const;
   // A clause that starts with "cannot catch up" and gives the cause; empty without a `stall`.
   std::string stall_text() const;
   bool is_removed() const {
@@ -340,9 +358,7 @@ struct Status {
   std::string first_sync_text() const;
 
   // Converts a wall clock time to the time of stamps and cuts.
-  core::WallTime in_stamps(core::WallTime wall) const {
-    return {wall.ms + static_cast<std::int64_t>(clock_lead_ms)};
-  }
+  core::WallTime in_stamps(core::WallTime wall) const { return {wall.ms + clock_lead_ms}; }
 };
 
 }

@@ -2,123 +2,339 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <utility>
 #include <variant>
 
 #include "core/hex.h"
+#include "core/span_text.h"
 #include "node/limits.h"
+#include "stability/limits.h"
 
 namespace starling::node {
 namespace {
 
-using stability::are_near;
+using namespace std::chrono_literals;
+using core::span_text;
+using core::limits::clock_close_ms;
+using core::limits::clock_jump_ms;
+using core::limits::clock_near_ms;
+using stability::DateRule;
+using stability::limits::clock_in_step_ms;
 
-std::int64_t difference_ms(core::Hlc one, core::Hlc other) {
-  return static_cast<std::int64_t>(one.ms()) - static_cast<std::int64_t>(other.ms());
+std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms()); }
+
+// A number from a peer, which must not exceed `limit`.
+std::int64_t at_most(std::int64_t limit, std::uint64_t ms) {
+  return static_cast<std::int64_t>(std::min(ms, static_cast<std::uint64_t>(limit)));
 }
 
-std::int64_t magnitude(std::int64_t ms) { return std::max(ms, -ms); }
-
-bool is_jump(std::int64_t ms) { return std::cmp_greater(ms, core::limits::clock_jump_ms); }
-
-std::string seconds_text(std::int64_t ms) { return std::to_string(magnitude(ms) / 1000) + " s"; }
+std::uint64_t if_positive(std::int64_t ms) { return ms > 0 ? static_cast<std::uint64_t>(ms) : 0; }
 
 }
 
-core::Hlc ClockGuard::Heard::reading_at(core::Instant now) const {
-  const auto passed_ms = (now - at) / std::chrono::milliseconds{1};
-  return core::hlc_of({static_cast<std::int64_t>(reading.ms()) + passed_ms});
-}
-
-bool ClockGuard::Heard::is_apart() const {
-  return far_since && at - *far_since >= limits::clock_apart_after;
-}
-
-void ClockGuard::on_wall_checked(const WallClockChecked& check) {
-  const auto before = std::exchange(error_bound_, check.error_bound);
-  if (!check.is_synchronised) return synchronised_at_.reset();
-  const auto last = std::exchange(synchronised_at_, clock_.present());
-  const bool has_fallen = last && last->instant >= clock_.resumed_at() && error_bound_ < before;
-  if (!last || has_fallen || error_bound_ == core::Duration{}) ntp_seen_at_ = clock_.instant();
-}
-
-// A check says nothing about a wall clock that has jumped forward since.
-bool ClockGuard::is_wall_synchronised() const {
-  if (!synchronised_at_) return false;
-  const auto now = clock_.present();
-  const auto passed_ms = (now.instant - synchronised_at_->instant) / std::chrono::milliseconds{1};
-  return !is_jump(now.wall.ms - synchronised_at_->wall.ms - passed_ms);
+core::NodeTime ClockGuard::Heard::time_at(core::Instant now) const {
+  const auto passed_ms = (now - at) / 1ms;
+  return {time.after(passed_ms), time.date_ms + passed_ms};
 }
 
 stability::OwnClock ClockGuard::own_clock() const {
-  const auto set_back_ms = clock_.set_back_ms();
-  const bool was_set_back =
-      set_back_ms > 0 && clock_.lead_ms() - set_back_ms <= core::limits::clock_follow_ms_max;
-  return {.reading = clock_.hlc(),
-          .wall = core::hlc_of(clock_.present().wall),
-          .confirmed_at = clock_.confirmed_at(),
+  const auto& stability = shared_.replica.storage.stability;
+  auto floor = std::max(clock_.committed(), stability.horizon());
+  // What a node has acknowledged while it was alone has reached nobody.
+  if (stability.member_count() > 1 && !joining_.is_joiner())
+    floor = std::max(floor, stability.completeness());
+  return {.time = ms_of(clock_.hlc()),
+          .date = clock_.date(),
+          .wall = ms_of(core::hlc_of(clock_.present().wall)),
+          .floor = ms_of(floor),
+          .confirmed_at = ms_of(clock_.confirmed_at()),
           .is_confirmed = clock_.is_confirmed(),
-          .has_met_synchronised = has_met_synchronised_,
           .is_joiner = joining_.is_joiner(),
-          .is_wall_synchronised = is_wall_synchronised(),
-          .was_wall_set_back = was_set_back};
+          .follows_ntp = clock_.follows_ntp(),
+          .expects_source = clock_.expects_source()};
 }
+
+// ---- this host's clock --------------------------------------------------------------------------
+
+void ClockGuard::on_wall_checked(const WallClockChecked& check) {
+  const auto before = std::exchange(error_bound_, check.error_bound);
+  const auto last = std::exchange(synchronised_at_, std::nullopt);
+  if (check.is_synchronised) {
+    synchronised_at_ = clock_.instant();
+    const bool has_fallen = last && *last >= clock_.resumed_at() && error_bound_ < before;
+    if (!last || has_fallen || error_bound_ == core::Duration{}) ntp_seen_at_ = clock_.instant();
+  }
+  // After a suspend the date comes from the real-time clock, whatever the kernel still reports.
+  clock_.set_synchronised(check.is_synchronised && ntp_seen_at_ >= clock_.resumed_at());
+  rewind_if_due();
+}
+
+// Only once for each correction. While the node waits for its date, it would otherwise restart
+// whenever it has written nothing for a while.
+void ClockGuard::rewind_if_due() {
+  if (!clock_.take_has_gone_back()) return;
+  shared_.replica.writer.save_time();
+  const auto ours = own_clock();
+  if (stability::should_rewind(ours)) go_back_to(std::max(ours.date.ms, ours.floor));
+}
+
+void ClockGuard::go_back_to(std::int64_t time_ms) {
+  const auto ours = own_clock();
+  const auto bound = core::hlc_of({time_ms + limits::set_aside_margin_ms});
+  if (ours.floor > time_ms) return joining_.set_clock_back(bound);
+  joining_.rewind_clock(bound, "this host's clock was " + span_text(ours.lead()) +
+                                   " ahead; restarting to continue at the correct time");
+}
+
+// ---- the clocks of members ----------------------------------------------------------------------
 
 void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state) {
   if (!joining_.hears(peer)) return;
-  const auto now = clock_.instant();
+  remember(peer, reading, state);
+  const auto theirs = clock_of(peer);
+  if (!theirs) {
+    if (ms_of(reading) - ms_of(clock_.hlc()) <= clock_close_ms) clock_.follow(reading);
+    return;
+  }
+  const auto rule = stability::decide_date(own_clock(), *theirs);
+  if (rule != DateRule::keep) take_date(peer, theirs->date, rule);
+  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
+  rewind_if_due();
+  confirm_if_in_step(*theirs);
+
   const auto ours = own_clock();
+  if (std::abs(theirs->time - ours.time) <= clock_in_step_ms)
+    return heard_.at(peer).apart_since.reset();
+  clock_.set_disputed(true);
+  if (stability::must_set_aside(ours, *theirs)) go_back_to(std::max(theirs->time, ours.date.ms));
+}
+
+void ClockGuard::on_introduced(core::NodeId peer, core::Hlc reading, const ClockState& state) {
+  if (joining_.hears(peer)) return;
+  remember(peer, reading, state);
+  const auto ours = own_clock();
+  const auto theirs = clock_of(peer);
+  heard_.erase(peer);
+  if (!theirs || theirs->time <= ours.time || theirs->time - ours.time > clock_near_ms) return;
+  const auto rule = stability::decide_date(ours, *theirs);
+  if (rule != DateRule::keep && theirs->date.ms > ours.date.ms) take_date(peer, theirs->date, rule);
+  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
+}
+
+void ClockGuard::remember(core::NodeId peer, core::Hlc reading, const ClockState& state) {
+  const auto now = clock_.instant();
+  const auto ours = clock_.node_time();
+  const auto time_ms = ms_of(reading);
+  const core::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
+  if (state.has_evidence()) {
+    evidence_[peer] = {.vouched_ms = at_most(theirs.date_ms, state.vouched_ms),
+                       .epoch_ms = at_most(theirs.date_ms, state.epoch_ms)};
+  }
+
+  const bool is_first = !heard_.contains(peer);
   auto& heard = heard_[peer];
-  const auto their_wall = core::Hlc::from_ms(reading.ms() - std::min(reading.ms(), state.lead_ms));
-  const stability::HeardClock theirs{.reading = reading,
-                                     .wall = their_wall,
-                                     .is_confirmed = state.is_confirmed,
-                                     .is_inviter = peer == shared_.options.inviter,
-                                     .is_synchronised = state.is_synchronised,
-                                     .has_kept_time = state.has_kept_time};
-  if (stability::follows(ours, theirs)) {
-    follow(peer, reading);
-    has_met_synchronised_ |= state.is_synchronised;
-    heard.far_since.reset();
-  } else if (!heard.far_since ||
-             is_jump(magnitude(difference_ms(reading, heard.reading_at(now))))) {
-    heard.far_since = now;
-    clock_.set_disputed(true);
+  const auto date_offset_ms = theirs.date_ms - ours.date_ms;
+  if (is_first || std::abs(date_offset_ms - heard.steady_offset_ms) > clock_close_ms) {
+    heard.steady_offset_ms = date_offset_ms;
+    heard.steady_since = now;
   }
-  heard.reading = reading;
+  // Frames stay queued across a suspend, so only readings that continue each other count.
+  if (!heard.apart_since || std::abs(time_ms - heard.time_at(now).ms) > clock_jump_ms)
+    heard.apart_since = now;
   heard.at = now;
+  heard.time = theirs;
+  heard.state = state;
 
-  // Nodes that follow each other have the same time, so a reading below ours has been delayed.
-  const auto least = difference_ms(their_wall, ours.wall);
-  const auto delay = heard.is_apart() ? 0 : difference_ms(std::max(ours.reading, reading), reading);
+  // Nodes that are in step have the same date, so one that is earlier has been delayed.
+  const auto their_wall_ms = time_ms - at_most(time_ms, state.wall_behind_ms) +
+                             at_most(ms_of({~std::uint64_t{0}}), state.wall_ahead_ms);
+  const auto least = their_wall_ms - (ours.ms - clock_.ahead_of_wall_ms());
+  const auto delay =
+      date_offset_ms < -clock_near_ms ? 0 : std::max<std::int64_t>(0, -date_offset_ms);
   heard.wall_offset_ms = std::clamp<std::int64_t>(0, least, least + delay);
-
-  if (heard.is_apart() && stability::must_go_back(ours, reading)) go_back_to(reading);
 }
 
-void ClockGuard::on_introduced(core::Hlc reading) {
-  if (are_near(clock_.hlc(), reading)) clock_.follow(reading);
-}
-
-void ClockGuard::follow(core::NodeId peer, core::Hlc reading) {
-  if (const auto ahead_ms = difference_ms(reading, clock_.hlc()); is_jump(ahead_ms)) {
-    auto text = "this node now follows the clock of " + name_of(peer) + ", which is " +
-                seconds_text(ahead_ms) + " ahead";
-    const bool is_wrong = is_wall_synchronised() && !are_near(reading, clock_.hlc());
-    if (is_wrong) text += ", although NTP disagrees; existing TTLs will expire that much earlier";
-    shared_.out.at_once(core::Notice{is_wrong ? core::Severity::warning : core::Severity::info,
-                                     "clock", std::move(text)});
+std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) const {
+  const auto found = heard_.find(peer);
+  if (found == heard_.end()) return std::nullopt;
+  const auto& heard = found->second;
+  const auto time = heard.time_at(clock_.instant());
+  stability::HeardClock theirs{
+      .time = time.ms,
+      .is_inviter = peer == shared_.options.inviter,
+      .steady_for = (heard.at - heard.steady_since) / 1ms,
+      .apart_for = (heard.at - heard.apart_since.value_or(heard.at)) / 1ms};
+  if (!heard.state.has_date) {
+    theirs.date = stability::date_of_release_0_4(own_clock(), time.ms, heard.state.is_synchronised);
+    return theirs;
   }
-  if (!clock_.is_confirmed() || !are_near(reading, clock_.hlc())) agreed_.clear();
-  agreed_.insert(peer);
-  clock_.follow(reading);
-  clock_.confirm();
+  const auto evidence = evidence_.find(peer);
+  if (evidence == evidence_.end()) return std::nullopt;
+  // After a large jump, the message with the new evidence may have been lost.
+  if (!heard.state.has_evidence() && std::abs(time.date_ms - clock_.date().ms) > clock_near_ms)
+    return std::nullopt;
+  theirs.date = {.ms = time.date_ms, .epoch_ms = std::min(time.date_ms, evidence->second.epoch_ms)};
+  // A datagram from before a correction can arrive after the evidence for that correction.
+  if (heard.state.has_source)
+    theirs.date.vouched_ms = std::min(time.date_ms, evidence->second.vouched_ms);
+  return theirs;
 }
 
-void ClockGuard::go_back_to(core::Hlc reading) {
-  const auto right = std::max(reading, core::hlc_of(clock_.present().wall));
-  joining_.set_clock_back(core::Hlc::from_ms(right.ms() + limits::set_aside_margin_ms));
+void ClockGuard::take_date(core::NodeId peer, const core::Date& date, DateRule rule) {
+  const auto later_by = date.ms - clock_.date().ms;
+  if (std::abs(later_by) > clock_jump_ms) {
+    auto text = "this node now uses the date of " + name_of(peer) + ", which is " +
+                span_text(std::abs(later_by)) + (later_by > 0 ? " later" : " earlier");
+    const bool is_contradicted = clock_.follows_ntp() && rule != DateRule::pause;
+    if (is_contradicted) text += ", although NTP disagrees; existing TTLs end that much earlier";
+    shared_.out.at_once(
+        core::Notice{is_contradicted ? core::Severity::warning : core::Severity::info, "clock",
+                     std::move(text)});
+  }
+  auto taken = date;
+  // The kernel of a paused machine still reports NTP, which must not undo this at once.
+  if (rule == DateRule::pause && clock_.date().has_source()) taken.vouched_ms = date.ms;
+  clock_.take_date(taken);
 }
+
+void ClockGuard::confirm_if_in_step(const stability::HeardClock& theirs) {
+  if (!stability::are_in_step(own_clock(), theirs)) return;
+  // A node that is about to restart must promise nothing more.
+  if (shared_.replica.storage.is_renewing()) return;
+  clock_.share_epoch(theirs.date.epoch_ms);
+  if (stability::may_be_confirmed(own_clock())) clock_.confirm();
+}
+
+// ---- once a second ------------------------------------------------------------------------------
+
+void ClockGuard::poll() {
+  const auto now = clock_.instant();
+  heard_.erase_if([&](const auto& one) {
+    return now - one.second.at > limits::clock_reading_counts_for || !joining_.hears(one.first);
+  });
+  evidence_.erase_if([this](const auto& one) {
+    return !joining_.hears(one.first) && !shared_.links.is_up(one.first);
+  });
+  told_.erase_if(
+      [&](const auto& one) { return now - one.second.at > limits::clock_evidence_pause; });
+  rewind_if_due();
+
+  const auto ours = clock_.node_time();
+  const bool has_members = joining_.roster().size() > 1;
+  const bool awaits_members = has_members && clock_.uptime() < limits::clock_first_reading_timeout;
+  const bool is_ahead = has_members && ours.lead_ms() > clock_in_step_ms;
+  clock_.set_disputed(awaits_members || is_ahead ||
+                      std::ranges::any_of(heard_, [&](const auto& one) {
+                        return std::abs(one.second.time_at(now).ms - ours.ms) > clock_in_step_ms;
+                      }));
+  clock_.set_needs_confirmation(has_members && (is_ahead || !clock_.date().has_source()));
+  // The members ignore the roster of a joiner whose time is in their future.
+  const bool has_lead = ours.lead_ms() > clock_close_ms;
+  if (std::exchange(had_lead_, has_lead) && !has_lead && joining_.is_joiner()) {
+    for (const auto peer : shared_.links.up()) joining_.on_other_roster(peer);
+  }
+  ask_for_readings();
+  update_standing();
+}
+
+// An earlier date counts only after several readings. A metered link could take a minute for them,
+// and whatever the node that is ahead writes meanwhile keeps it from going back.
+void ClockGuard::ask_for_readings() {
+  const auto now = clock_.instant();
+  if (now < asked_at_ + limits::clock_question_pause) return;
+  const auto ours = clock_.node_time();
+  for (const auto& [peer, heard] : heard_) {
+    if (!heard.apart_since || now > *heard.apart_since + limits::clock_questions_for) continue;
+    if (!shared_.links.is_up(peer)) continue;
+    asked_at_ = now;
+    if (std::abs(heard.time_at(now).date_ms - ours.date_ms) > clock_in_step_ms)
+      shared_.out.at_once(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
+  }
+}
+
+std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {
+  const auto heard = heard_.find(peer);
+  if (heard == heard_.end() || !heard->second.apart_since) return std::nullopt;
+  const auto ours = own_clock();
+  const auto theirs = clock_of(peer);
+  if (!theirs || !stability::are_apart(ours, *theirs)) return std::nullopt;
+  const auto blame = stability::blame(ours, *theirs);
+  // One wrong time server must not make a hub look wrong that has started later.
+  const auto in_step = [this] {
+    return std::ranges::count_if(heard_, [](const auto& one) { return !one.second.apart_since; });
+  };
+  const bool is_ours =
+      blame == stability::Blame::ours ||
+      (blame == stability::Blame::probably_ours && 2 * in_step() <= std::ssize(heard_));
+  return ClockGap{.ms = theirs->time - ours.time,
+                  .is_ours = is_ours,
+                  .lead_ms = is_ours ? ours.lead() : theirs->lead(),
+                  .has_source = (is_ours ? ours.date : theirs->date).has_source()};
+}
+
+void ClockGuard::update_standing() {
+  auto standing = Standing::in_step;
+  std::string text = "this node's clock no longer disagrees with any member's";
+  for (const auto& [peer, heard] : heard_) {
+    const auto gap = gap_to(peer);
+    if (shared_.links.is_up(peer)) shared_.links.set_apart(peer, gap.has_value());
+    if (!gap || standing == Standing::off) continue;
+    standing = gap->is_ours ? Standing::off : Standing::member_is_off;
+    text = gap->text(name_of(peer)) + "; run starling doctor";
+  }
+  if (std::exchange(standing_, standing) == standing) return;
+  const auto severity = standing == Standing::off             ? core::Severity::alarm
+                        : standing == Standing::member_is_off ? core::Severity::warning
+                                                              : core::Severity::info;
+  shared_.out.at_once(core::Notice{severity, "clock", std::move(text)});
+}
+
+// ---- what this node sends -----------------------------------------------------------------------
+
+bool ClockGuard::must_tell_evidence(core::NodeId peer) const {
+  const auto heard = heard_.find(peer);
+  if (heard == heard_.end()) return true;
+  if (!heard->second.state.has_date) return false;
+  if (!clock_.is_confirmed() || !heard->second.state.is_confirmed) return true;
+  const auto& date = clock_.date();
+  if (std::abs(heard->second.time_at(clock_.instant()).date_ms - date.ms) > clock_in_step_ms)
+    return true;
+  const auto told = told_.find(peer);
+  return told == told_.end() || told->second.epoch_ms != date.epoch_ms ||
+         told->second.has_source != date.has_source();
+}
+
+void ClockGuard::fill_state(Effects& effects) {
+  const auto state_for = [this](core::NodeId peer, bool is_introduction) {
+    const auto& date = clock_.date();
+    const auto lead_ms = clock_.node_time().lead_ms();
+    ClockState state{.wall_behind_ms = if_positive(clock_.ahead_of_wall_ms()),
+                     .wall_ahead_ms = if_positive(-clock_.ahead_of_wall_ms()),
+                     .lead_ms = if_positive(lead_ms),
+                     .has_date = true,
+                     .has_source = date.has_source(),
+                     .is_confirmed = clock_.is_confirmed() && lead_ms <= clock_jump_ms,
+                     .is_synchronised = date.has_source() && lead_ms <= clock_jump_ms};
+    if (!is_introduction && !must_tell_evidence(peer)) return state;
+    state.vouched_ms = date.has_source() ? if_positive(date.vouched_ms) : 0;
+    state.epoch_ms = std::max<std::uint64_t>(1, if_positive(date.epoch_ms));
+    told_[peer] = {clock_.instant(), date.epoch_ms, date.has_source()};
+    return state;
+  };
+  for (auto& effect : effects) {
+    if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
+      datagram->datagram.hlc = clock_.hlc();
+      datagram->datagram.clock = state_for(datagram->peer, false);
+    } else if (auto* const frame = std::get_if<SendFrame>(&effect)) {
+      frame->frame.hlc = clock_.hlc();
+      frame->frame.clock = state_for(
+          frame->peer, std::holds_alternative<membership::Introduction>(frame->frame.body));
+    }
+  }
+}
+
+// ---- operators ----------------------------------------------------------------------------------
 
 void ClockGuard::on_follow(const LocalFollowClock& request) {
   shared_.out.at_once(Reply{request.reply_to.answer, follow_by_command(request.member)});
@@ -130,92 +346,36 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
   // A joiner hears members that are not in its roster yet.
   if (const auto id = core::from_hex(member); id && heard_.contains({*id})) named.assign(1, {*id});
   if (named.empty()) return {false, "no member is called " + member};
-  std::erase_if(named, [this](core::NodeId id) { return !heard_.contains(id); });
+  std::erase_if(named, [this](core::NodeId id) { return !clock_of(id); });
   if (named.empty()) {
     return {false, "this node has not heard from " + member +
                        " in the last minute; choose a connected member from starling members"};
   }
   if (named.size() > 1) return {false, "several members are called " + member + "; use the id"};
 
-  const auto theirs = heard_.at(named.front()).reading_at(clock_.instant());
-  if (are_near(clock_.hlc(), theirs))
+  const auto ours = own_clock();
+  const auto theirs = *clock_of(named.front());
+  if (std::abs(theirs.time - ours.time) <= clock_in_step_ms)
     return {true, "this node's clock already agrees with " + member};
-  const auto distance = seconds_text(difference_ms(theirs, clock_.hlc()));
-  if (theirs > clock_.hlc()) {
-    follow(named.front(), theirs);
+  const auto distance = span_text(std::abs(theirs.time - ours.time));
+  if (theirs.time > ours.time) {
+    if (theirs.date.ms > ours.date.ms) clock_.take_date(theirs.date);
+    clock_.follow(core::hlc_of({theirs.time}));
     return {true, "this node moved its clock " + distance + " forward to match " + member};
   }
-  const auto wall = core::hlc_of(clock_.present().wall);
-  if (wall > theirs && !are_near(wall, theirs)) {
-    return {false,
-            "this host's date is " + seconds_text(difference_ms(wall, theirs)) + " ahead of " +
-                member +
-                ", and a node's clock cannot run behind its host's; set this host's date first"};
+  // After its restart, the node would follow that date again.
+  if (ours.wall - theirs.time > clock_near_ms && (ours.follows_ntp || !theirs.date.has_source())) {
+    return {false, "this host's date is " + span_text(ours.wall - theirs.time) + " ahead of " +
+                       member + "; set this host's date first"};
   }
-  go_back_to(theirs);
-  return {true, "this node is moving its clock " + distance + " back to match " + member +
+  clock_.take_date(theirs.date);
+  shared_.replica.writer.save_time();
+  go_back_to(theirs.time);
+  auto text = "this node is moving its clock " + distance + " back to match " + member;
+  if (ours.floor <= theirs.time) return {true, text + " and restarting"};
+  return {true, text +
                     " and restarting under a new id; to see its writes with future timestamps, run "
                     "starling conflicts rescue list"};
-}
-
-void ClockGuard::poll() {
-  const auto now = clock_.instant();
-  heard_.erase_if([&](const auto& one) {
-    return now - one.second.at > limits::clock_reading_counts_for || !joining_.hears(one.first);
-  });
-  const bool awaits_members =
-      joining_.roster().size() > 1 && clock_.uptime() < limits::clock_first_reading_timeout;
-  clock_.set_disputed(awaits_members || std::ranges::any_of(heard_, [&](const auto& one) {
-                        return !are_near(clock_.hlc(), one.second.reading_at(now));
-                      }));
-  clock_.set_needs_confirmation(joining_.roster().size() > 1 && !is_synchronised());
-
-  const auto apart = std::ranges::find_if(
-      heard_, [this](const auto& one) { return apart_ms(one.first).has_value(); });
-  if (has_alarm_ == (apart != heard_.end())) return;
-  has_alarm_ = !has_alarm_;
-  if (!has_alarm_) {
-    return shared_.out.at_once(core::Notice{
-        core::Severity::info, "clock", "this node's clock no longer disagrees with any member's"});
-  }
-  const auto ms = *apart_ms(apart->first);
-  shared_.out.at_once(core::Notice{
-      core::Severity::alarm, "clock",
-      "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") + " that of " +
-          name_of(apart->first) +
-          "; their data will differ until the wrong date is corrected; run starling doctor"});
-}
-
-// After a suspend the date comes from the real-time clock, whatever the kernel still reports.
-bool ClockGuard::is_synchronised() const {
-  return is_wall_synchronised() && ntp_seen_at_ >= clock_.resumed_at() &&
-         clock_.lead_ms() <= core::limits::clock_follow_ms_max;
-}
-
-void ClockGuard::fill_state(Effects& effects) const {
-  const auto state_for = [&](core::NodeId peer) {
-    return ClockState{.lead_ms = clock_.lead_ms(),
-                      .is_confirmed = clock_.is_confirmed(),
-                      .is_synchronised = is_synchronised(),
-                      .has_kept_time = clock_.is_confirmed() && agreed_.contains(peer)};
-  };
-  for (auto& effect : effects) {
-    if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
-      datagram->datagram.hlc = clock_.hlc();
-      datagram->datagram.clock = state_for(datagram->peer);
-    } else if (auto* const frame = std::get_if<SendFrame>(&effect)) {
-      frame->frame.hlc = clock_.hlc();
-      frame->frame.clock = state_for(frame->peer);
-    }
-  }
-}
-
-std::optional<std::int64_t> ClockGuard::apart_ms(core::NodeId peer) const {
-  const auto heard = heard_.find(peer);
-  if (heard == heard_.end() || !heard->second.is_apart()) return std::nullopt;
-  const auto theirs = heard->second.reading_at(clock_.instant());
-  if (are_near(clock_.hlc(), theirs)) return std::nullopt;
-  return difference_ms(theirs, clock_.hlc());
 }
 
 std::optional<std::int64_t> ClockGuard::wall_offset_ms(core::NodeId peer) const {

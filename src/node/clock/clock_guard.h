@@ -1,15 +1,13 @@
 #pragma once
-// Applies stability/clock_rules.h to the clock reading in every message. The node may advance to
-// the sender's time, move back to it, or report that the clocks are apart. Writes are never refused
-// or delayed.
+// Applies stability/clock_rules.h to the clock reading in every message, and to the checks of the
+// wall clock. The node may take the sender's date, follow its node time, restart at an earlier
+// time, or report that the two are apart. Writes are never refused or delayed.
 //
-// A single reading can mislead: frames stay queued across a suspend, and a member that has just
-// booted will follow this node a moment later. A member therefore counts as apart only after its
-// readings have shown a large, consistent offset for several seconds.
+// Every message has the sender's node time and date. The evidence for that date would add 15 bytes,
+// so it is sent only when the receiver may need it, and the receiver remembers it.
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "core/id_map.h"
@@ -27,39 +25,60 @@ class ClockGuard {
   // Call it for each message, before its records are merged. Only members count.
   void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
   // The sender of an introduction may not be a member yet, and its roster may be slightly ahead.
-  void on_introduced(core::Hlc reading);
+  void on_introduced(core::NodeId peer, core::Hlc reading, const ClockState& state);
   void on_wall_checked(const WallClockChecked& check);
   void on_follow(const LocalFollowClock& request);
   // Drops old readings, and raises or ends the alarm. Call it about once a second.
   void poll();
   // Gives each message of the turn the final reading of the clock, and its state at that reading.
-  void fill_state(Effects& effects) const;
+  void fill_state(Effects& effects);
 
-  // The peer's node time minus ours; none unless the two are apart.
-  std::optional<std::int64_t> apart_ms(core::NodeId peer) const;
+  // None unless this node and the peer are apart.
+  std::optional<ClockGap> gap_to(core::NodeId peer) const;
   // The peer's wall clock minus ours, without the part that delay can explain. None if the peer was
   // not heard lately.
   std::optional<std::int64_t> wall_offset_ms(core::NodeId peer) const;
-  // Some member was apart at the last poll(), and none has confirmed this node.
-  bool is_off() const { return has_alarm_ && !clock_.is_confirmed(); }
+  // At the last poll(), this node was apart from a member, and its own time was the wrong one.
+  bool is_off() const { return standing_ == Standing::off; }
 
  private:
-  struct Heard {
-    core::Hlc reading{};
-    core::Instant at{};
-    std::int64_t wall_offset_ms = 0;
-    std::optional<core::Instant> far_since{};
+  enum class Standing : std::uint8_t { in_step, member_is_off, off };
 
-    core::Hlc reading_at(core::Instant now) const;
-    bool is_apart() const;
+  // The last message of a peer.
+  struct Heard {
+    core::Instant at{};
+    core::NodeTime time{};
+    ClockState state{};
+    std::int64_t wall_offset_ms = 0;
+    std::int64_t steady_offset_ms = 0;  // Of the dates, in all messages since `steady_since`.
+    core::Instant steady_since{};
+    std::optional<core::Instant> apart_since{};
+
+    core::NodeTime time_at(core::Instant now) const;
+  };
+  // What a peer has last told of its date.
+  struct Evidence {
+    std::int64_t vouched_ms = 0;
+    std::int64_t epoch_ms = 0;
+  };
+  // What this node has last told a peer.
+  struct Told {
+    core::Instant at{};
+    std::int64_t epoch_ms = 0;
+    bool has_source = false;
   };
 
-  bool is_wall_synchronised() const;
-  // The same for node time.
-  bool is_synchronised() const;
   stability::OwnClock own_clock() const;
-  void follow(core::NodeId peer, core::Hlc reading);
-  void go_back_to(core::Hlc reading);
+  void remember(core::NodeId peer, core::Hlc reading, const ClockState& state);
+  // As the peer's clock reads now. None if this node lacks the evidence for its date.
+  std::optional<stability::HeardClock> clock_of(core::NodeId peer) const;
+  void take_date(core::NodeId peer, const core::Date& date, stability::DateRule rule);
+  void confirm_if_in_step(const stability::HeardClock& theirs);
+  void rewind_if_due();
+  void go_back_to(std::int64_t time_ms);
+  void ask_for_readings();
+  void update_standing();
+  bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
   std::string name_of(core::NodeId peer) const;
 
@@ -67,12 +86,14 @@ class ClockGuard {
   replica::Clock& clock_ = shared_.clock;
   Joining& joining_;
   core::IdMap<Heard> heard_;
-  std::optional<core::Now> synchronised_at_;  // The last check, if the wall clock passed it.
-  core::Duration error_bound_{};              // At that check.
-  core::Instant ntp_seen_at_{};               // The last check that has shown an update by NTP.
-  std::set<core::NodeId> agreed_;  // The members that have confirmed node time since its last jump.
-  bool has_met_synchronised_ = false;
-  bool has_alarm_ = false;
+  core::IdMap<Evidence> evidence_;
+  core::IdMap<Told> told_;
+  std::optional<core::Instant> synchronised_at_;  // The last check, if the wall clock passed it.
+  core::Duration error_bound_{};                  // At that check.
+  core::Instant ntp_seen_at_{};                   // The last check that has shown an update by NTP.
+  core::Instant asked_at_{};
+  bool had_lead_ = false;  // At the last poll().
+  Standing standing_ = Standing::in_step;
 };
 
 }

@@ -64,6 +64,10 @@ class Links {
   bool is_metered(core::NodeId peer) const { return is_up(peer) && up_.at(peer).is_metered; }
   // Requires a link.
   void set_metered(core::NodeId peer, bool is_metered) { up_.at(peer).is_metered = is_metered; }
+  // Whether the two nodes have no cut in common, because their clocks differ. False without a link.
+  bool is_apart(core::NodeId peer) const { return is_up(peer) && up_.at(peer).is_apart; }
+  // Requires a link.
+  void set_apart(core::NodeId peer, bool is_apart) { up_.at(peer).is_apart = is_apart; }
   // See LinkPath. Zero without a link.
   core::Duration least_round_trip(core::NodeId peer) const {
     return is_up(peer) ? up_.at(peer).least_round_trip : core::Duration{};
@@ -98,6 +102,7 @@ class Links {
     core::NodeId inviter;
     PeerVersion version;
     bool is_metered = false;
+    bool is_apart = false;
     core::Duration least_round_trip{};
   };
   // The addresses of a node that is kept, has a link, or was met at an unannounced address.

@@ -75,6 +75,8 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   log_removals();
   measure_absences(std::min(elapsed, tick() + roll_tick_delay_max));
   if (readiness != Readiness::ready || is_calling_ || !is_call_due()) return;
+  // Absences and the time of a return are in node time.
+  if (!shared_.clock.is_trusted()) return;
   is_calling_ = true;
   surveys_.call_roll(joining_.hash_of_keys(),
                      [this](const auto&, const SurveyReply& answers) { conclude(answers); });

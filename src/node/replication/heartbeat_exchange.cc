@@ -113,6 +113,9 @@ core::Cut HeartbeatExchange::cut_reached_by_all() const {
 // ---- sending roots ------------------------------------------------------------------------------
 
 bool HeartbeatExchange::may_send_roots() const {
+  // A root is a promise, after which a clock that is ahead could not go back.
+  const bool could_promise = !shared_.links.up().empty() && storage_.stability.member_count() > 1;
+  if (could_promise && !clock_.is_confirmed()) return false;
   const auto newest = storage_.index.newest_cut();
   return storage_.is_loaded() && shared_.replica.has_begun() &&
          newest >= storage_.first_sendable() && storage_.index.is_kept(newest) &&

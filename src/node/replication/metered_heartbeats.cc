@@ -62,6 +62,7 @@ std::uint64_t HeartbeatExchange::common_interval() {
 }
 
 std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool lacks_its_writes) const {
+  if (shared_.links.is_apart(peer)) return gossip::limits::quiet_heartbeat_cuts;
   const auto* const known = heartbeats_.peer(peer);
   if (known == nullptr) return 1;
   const bool was_equal =

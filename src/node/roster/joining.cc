@@ -686,6 +686,7 @@ void Joining::note_loss() {
   storage_.on_loss_recorded();
   next_loss_at_ = clock_.instant() + loss_pause;
   const auto lost = clock_.hlc();
+  clock_.commit_to(lost);
   auto membership_history = rosters_.newest().membership_history();
   membership_history.add({.id = options_.id, .lost = lost});
   if (!rosters_.newest().follow(std::move(membership_history))) return;

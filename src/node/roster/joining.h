@@ -82,6 +82,9 @@ class Joining {
   // Restarts this node at an earlier time, under a new id. Records that are stamped above `bound`
   // move to the rescue list.
   void set_clock_back(core::Hlc bound);
+  // Restarts at this node time under the same id. Nothing above it may have been stored or
+  // promised.
+  void rewind_clock(core::Hlc bound, std::string why);
   // A restored node begins a new cluster.
   void forget_all_others();
   void on_time();

@@ -53,6 +53,14 @@ void Joining::set_clock_back(core::Hlc bound) {
   storage_.records.write_meta(ports::Meta::stamped_up_to, core::little_endian(bound.value));
 }
 
+void Joining::rewind_clock(core::Hlc bound, std::string why) {
+  save_places_met();
+  if (!replica_.begin_renewing()) return;
+  storage_.records.write_meta(ports::Meta::roster, rosters_.newest().encode());
+  storage_.records.write_meta(ports::Meta::rewind_to, core::little_endian(bound.value));
+  out_.after_synced(RestartProcess{std::move(why), core::Severity::warning});
+}
+
 bool Joining::retire_id() {
   save_places_met();
   if (!replica_.begin_renewing()) return false;

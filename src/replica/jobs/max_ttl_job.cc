@@ -267,7 +267,10 @@ core::Hlc MaxTtlJob::bound_now(const Database& database) const {
   const auto ttl = database.schedule.firm();
   if (!ttl) return {};
   const auto bound = ttl->aged_at(ttl->step_below(storage_.index.newest_cut()));
-  return clock_.is_trusted() ? bound : std::min(bound, database.bound);
+  if (!clock_.is_trusted()) return std::min(bound, database.bound);
+  // A host that has booted ahead and hears nobody may hold the only copy of these records.
+  const auto probable = ttl->aged_at(ttl->step_below(core::cut_of(clock_.probable_time())));
+  return std::min(bound, std::max(probable, database.bound));
 }
 
 bool MaxTtlJob::has_aged_records(const Database& database, core::Hlc bound) const {

@@ -11,12 +11,7 @@
 #include "types/stub.h"
 
 namespace starling::replica {
-namespace {
-
-// Covers a hardware clock that holds local time, in any time zone.
-constexpr std::uint64_t usual_date_error_ms_max = 24 * 3'600'000;
-
-}
+namespace {}
 
 void StubJob::Cursor::note_value(std::optional<core::Hlc> expired) {
   core::take_earlier(next, expired);
@@ -36,6 +31,7 @@ void StubJob::end_turn() {
   if (!is_busy_) take_candidates();
   // A clock that is far ahead would drop live values.
   if (!is_needed() || !clock_.is_trusted()) return;
+  clock_.commit_to(core::Hlc::from_ms(present_ms()));
   if (storage_.are_all_upgraded) sweeper_.stub_up_to(element_bound().ms());
   if (is_busy_ || must_wait()) return;
   strings_.rewind(clock_.instant());
@@ -89,10 +85,7 @@ bool StubJob::must_wait() const {
 // months would fill its disk. It then relies on its date, except for the last day: to refuse writes
 // is better than to lose them.
 std::uint64_t StubJob::present_ms() const {
-  const auto certain_ms = clock_.certain_time().ms();
-  if (!storage_.disk.is_tight()) return certain_ms;
-  const auto now_ms = clock_.hlc().ms();
-  return std::max(certain_ms, now_ms - std::min(now_ms, usual_date_error_ms_max));
+  return (storage_.disk.is_tight() ? clock_.probable_time() : clock_.certain_time()).ms();
 }
 
 core::Hlc StubJob::string_bound() const {

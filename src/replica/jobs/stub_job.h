@@ -29,7 +29,7 @@ namespace starling::replica {
 
 class StubJob {
  public:
-  StubJob(Storage& storage, const Clock& clock, Transaction& transaction, Sweeper& sweeper)
+  StubJob(Storage& storage, Clock& clock, Transaction& transaction, Sweeper& sweeper)
       : storage_{storage}, clock_{clock}, transaction_{transaction}, sweeper_{sweeper} {}
 
   // Starts a listing: see Storage::list.
@@ -70,7 +70,7 @@ class StubJob {
   void sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t expired_by_ms);
 
   Storage& storage_;
-  const Clock& clock_;
+  Clock& clock_;
   Transaction& transaction_;
   Sweeper& sweeper_;
   Cursor strings_;

@@ -766,6 +766,8 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
       !core::is_element(incoming.key) && types::is_stub(incoming.key, record);
   if (is_string_stub && head.is_live(clock_.hlc().ms()) && core::holds(core::Guard::stub_has_ended))
     return false;
+  // Before its expiry, the stub would be a value that is missing.
+  if (is_string_stub) clock_.commit_to(std::min(clock_.hlc(), core::Hlc::from_ms(head.expiry_ms)));
   if (storage_.isolated_keys.contains(core::key_for_users(incoming.key))) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;

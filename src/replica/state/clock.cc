@@ -1,56 +1,97 @@
 #include "replica/state/clock.h"
 
-#include <algorithm>
-#include <utility>
-
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "stability/clock_rules.h"
 
 namespace starling::replica {
+namespace {
+
+using namespace std::chrono_literals;
+
+core::Hlc with_lease(core::Hlc reading) {
+  const auto end_ms = std::min(reading.ms() + limits::clock_lease_ms, core::Hlc::ms_max);
+  return std::max(reading, core::Hlc::from_ms(end_ms));
+}
+
+core::SavedClock saved_in(const Persisted& persisted) {
+  return core::SavedClock::decode(persisted.clock, persisted.clock_lease);
+}
+
+}
 
 Clock::Clock(const Persisted& persisted)
-    : hybrid_{std::max({persisted.clock_lease, persisted.horizon, persisted.completeness,
+    : keeper_{saved_in(persisted)},
+      hybrid_{std::max({persisted.clock_lease, persisted.horizon, persisted.completeness,
                         persisted.acknowledged})},
       lease_{persisted.clock_lease},
-      confirmed_at_{persisted.clock_confirmed},
-      is_confirmed_{persisted.was_clock_set_back} {}
+      floor_{saved_in(persisted).floor},
+      confirmed_at_{saved_in(persisted).confirmed_at} {}
 
 void Clock::set_now(core::Now now) {
   if (first_reading_ && now.instant == now_.instant && now.wall == now_.wall) return;
-  const auto before = std::exchange(now_, now);
-  const auto jump_ms = hybrid_.advance(now);
+  const auto passed_ms = (now.instant - std::exchange(now_, now).instant) / 1ms;
+  const auto before = node_time();
+  keeper_.advance(now);
   if (!first_reading_) {
+    hybrid_.advance(core::hlc_of({date().ms}), now.instant);
     first_reading_ = hlc();
     started_at_ = now.instant;
-    is_confirmed_ &= stability::are_near(hlc(), lease_);
     return;
   }
-  if (jump_ms > core::limits::clock_jump_ms) {
-    is_confirmed_ = false;
-    is_disputed_ = true;
-  }
-  // The kernel takes the length of a suspend from the real-time clock, which may be wrong.
-  if (now.instant - before.instant > std::chrono::milliseconds{core::limits::clock_follow_ms_max}) {
+  if (passed_ms > core::limits::clock_near_ms) {
     is_confirmed_ = false;
     resumed_at_ = now.instant;
   }
-  if (now.wall < before.wall)
-    set_back_ms_ += static_cast<std::uint64_t>(before.wall.ms - now.wall.ms);
-  set_back_ms_ = std::min(set_back_ms_, lead_ms());
+  follow_date({before.ms + passed_ms, before.date_ms + passed_ms});
+}
+
+void Clock::set_synchronised(bool is_synchronised) {
+  const auto before = node_time();
+  keeper_.set_synchronised(is_synchronised);
+  follow_date(before);
+}
+
+void Clock::take_date(const core::Date& theirs) {
+  const auto before = node_time();
+  keeper_.take(theirs);
+  follow_date(before);
+}
+
+void Clock::follow_date(core::NodeTime expected) {
+  hybrid_.advance(core::hlc_of({date().ms}), now_.instant);
+  if (date().ms - expected.ms > core::limits::clock_jump_ms) {
+    is_confirmed_ = false;
+    is_disputed_ = true;
+  }
+  if (expected.date_ms - date().ms > core::limits::clock_jump_ms)
+    has_gone_back_ = has_unsaved_date_ = true;
+}
+
+bool Clock::observe(core::Hlc stamp) {
+  if (!hybrid_.observe(stamp)) return false;
+  commit_to(stamp);
+  return true;
 }
 
 std::optional<core::Hlc> Clock::issue_above(core::Hlc floor) {
   const auto issued = hybrid_.issue(floor);
+  if (issued) commit_to(*issued);
   if (!first_stamp_) first_stamp_ = issued;
   return issued;
 }
 
 bool Clock::renew_lease() {
-  if (hlc() < lease_) return false;
-  const auto end_ms = std::min(hlc().ms() + limits::clock_lease_ms, core::Hlc::ms_max);
-  lease_ = std::max(hlc(), core::Hlc::from_ms(end_ms));
-  return true;
+  const auto before = std::pair{lease_, floor_};
+  if (hlc() >= lease_) lease_ = with_lease(hlc());
+  if (is_confirmed_) floor_ = lease_;
+  if (committed_ >= floor_) floor_ = std::min(lease_, with_lease(committed_));
+  return std::exchange(has_unsaved_date_, false) || before != std::pair{lease_, floor_};
+}
+
+core::SavedClock Clock::saved() const {
+  core::SavedClock saved{.confirmed_at = confirmed_at_, .floor = floor_};
+  keeper_.save_to(saved);
+  return saved;
 }
 
 void Clock::confirm() {
@@ -59,10 +100,14 @@ void Clock::confirm() {
   confirmed_instant_ = now_.instant;
 }
 
+core::Hlc Clock::probable_time() const {
+  return std::max(certain_time(), core::hlc_of({node_time().ms - core::limits::clock_lead_ms_max}));
+}
+
 core::Hlc Clock::certain_time() const {
   if (is_confirmed_ || !needs_confirmation_) return hlc();
   const auto running = now_.instant - confirmed_instant_.value_or(started_at_);
-  const auto running_ms = static_cast<std::uint64_t>(running / std::chrono::milliseconds{1});
+  const auto running_ms = static_cast<std::uint64_t>(running / 1ms);
   return core::Hlc::from_ms(std::min(hlc().ms(), confirmed_at_.ms() + running_ms));
 }
 

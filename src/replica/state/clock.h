@@ -1,16 +1,20 @@
 #pragma once
 // The single source of time for a node. All components use this class instead of reading a clock.
 //
-//   driver ──set_now──┬─▶ monotonic instant ────────────▶ timeouts
-//                     └─▶ wall clock ──┬─▶ node time ───▶ stamps, cuts, TTLs, the horizon
-//   members ──follow───────────────────┘
+//   driver ──set_now──┬─▶ monotonic instant ─────────────────────▶ timeouts
+//                     └─▶ wall clock ──▶ date ──▶ node time ─────▶ stamps, cuts, TTLs, the horizon
+//   members ─────────────────take_date────┘          │
+//           ─────────────────follow──────────────────┘
 //
-// core/hybrid_clock.h computes node time. node/clock/clock_guard.h decides whom to follow.
+// See core/date.h and core/hybrid_clock.h. node/clock/clock_guard.h decides whom to follow.
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
+#include "core/date.h"
 #include "core/hybrid_clock.h"
 #include "core/time.h"
 #include "replica/state/options.h"
@@ -32,12 +36,13 @@ class Clock {
   core::Instant next_turn() const {
     return std::chrono::floor<std::chrono::milliseconds>(now_.instant);
   }
-  // Node time. It never goes back.
+  // Node time. It never goes back within a process.
   core::Hlc hlc() const { return hybrid_.reading(); }
-  // How far node time is ahead of the wall clock.
-  std::uint64_t lead_ms() const { return hlc().ms() - core::hlc_of(now_.wall).ms(); }
-  // The part of that lead which arose because this process saw the wall clock step back.
-  std::uint64_t set_back_ms() const { return set_back_ms_; }
+  core::NodeTime node_time() const { return {static_cast<std::int64_t>(hlc().ms()), date().ms}; }
+  // Node time minus the wall clock. It is negative if the wall clock is known to be fast.
+  std::int64_t ahead_of_wall_ms() const {
+    return node_time().ms - static_cast<std::int64_t>(core::hlc_of(now_.wall).ms());
+  }
   // The reading at the first set_now(), and the time since.
   core::Hlc first_reading() const { return *first_reading_; }
   core::Duration uptime() const { return now_.instant - started_at_; }
@@ -46,14 +51,34 @@ class Clock {
 
   // ---- stamps: see core::HybridClock ------------------------------------------------------------
   bool is_future(core::Hlc stamp) const { return hybrid_.is_future(stamp); }
-  bool observe(core::Hlc stamp) { return hybrid_.observe(stamp); }
+  bool observe(core::Hlc stamp);
   std::optional<core::Hlc> issue_above(core::Hlc floor);
   // The first reading that this process has issued.
   const std::optional<core::Hlc>& first_stamp() const { return first_stamp_; }
-  // A persisted bound above all stored stamps, and above all cuts whose root was sent.
+
+  // ---- what survives a restart ------------------------------------------------------------------
+  // A restart resumes at the lease, which is above every reading that a batch depends on.
   core::Hlc lease() const { return lease_; }
-  // Raises the lease if node time has reached it. Returns true then; the caller must persist it.
+  // Only a rewind goes below the lease, and never below the floor. The floor is above all stored
+  // stamps, and all readings given to commit_to(). While the time is confirmed, the two are equal.
+  core::Hlc floor() const { return floor_; }
+  // This reading, which is not in the future, is about to be stored or promised to a peer.
+  void commit_to(core::Hlc reading) { committed_ = std::max(committed_, reading); }
+  // What floor() has to cover.
+  core::Hlc committed() const { return std::max(floor_, committed_); }
+  // Raises the lease and the floor as needed. If it returns true, persist lease() and saved().
   bool renew_lease();
+  core::SavedClock saved() const;
+
+  // ---- the date ---------------------------------------------------------------------------------
+  const core::Date& date() const { return keeper_.date(); }
+  bool follows_ntp() const { return keeper_.follows_ntp(); }
+  bool expects_source() const { return keeper_.expects_source(); }
+  void set_synchronised(bool is_synchronised);
+  void take_date(const core::Date& theirs);
+  void share_epoch(std::int64_t epoch_ms) { keeper_.share_epoch(epoch_ms); }
+  // Whether the date has jumped back since the last call.
+  bool take_has_gone_back() { return std::exchange(has_gone_back_, false); }
 
   // ---- the clocks of members --------------------------------------------------------------------
   // Moves node time forward to a peer's current reading.
@@ -72,10 +97,19 @@ class Clock {
   // A time that has certainly come, even if this host has booted with a wrong date and hears
   // nobody. It leaves out the time during which the node was not running, until the next confirm().
   core::Hlc certain_time() const;
+  // The same, unless the date is over a day ahead. It keeps up on a host that is offline for
+  // months.
+  core::Hlc probable_time() const;
 
  private:
+  // `expected` is what the clock would read without a jump.
+  void follow_date(core::NodeTime expected);
+
+  core::DateKeeper keeper_;
   core::HybridClock hybrid_;
   core::Hlc lease_;
+  core::Hlc floor_;
+  core::Hlc committed_{};
   core::Hlc confirmed_at_;
   core::Now now_;
   core::Instant started_at_;
@@ -83,7 +117,8 @@ class Clock {
   std::optional<core::Instant> confirmed_instant_;  // Of the last confirm() in this process.
   std::optional<core::Hlc> first_reading_;
   std::optional<core::Hlc> first_stamp_;
-  std::uint64_t set_back_ms_ = 0;
+  bool has_gone_back_ = false;
+  bool has_unsaved_date_ = false;
   bool is_confirmed_ = false;
   bool is_disputed_ = false;
   bool needs_confirmation_ = false;

@@ -87,11 +87,8 @@ struct Persisted {
   core::Hlc last_write{};                    // See Meta::last_write.
   core::NodeId handed_over_to{};             // See Meta::handed_over.
   core::Bytes ledger{};                      // See Meta::history.
-  core::Hlc clock_confirmed{};               // See Clock::confirmed_at.
-  // This start has taken the store back to a member's time. The node then starts as confirmed, or
-  // it would again follow any member that is still ahead.
-  bool was_clock_set_back = false;
-  std::uint64_t hidden_bytes = 0;  // The sum of hidden_in().
+  core::Bytes clock{};                       // See Meta::clock.
+  std::uint64_t hidden_bytes = 0;            // The sum of hidden_in().
   // As `purgeable.dead`, without the values that stubs can drop. None: there is no key metadata.
   std::optional<core::AgeHistogram> dead_heads{};
   std::uint64_t next_end_ms = 0;  // The earliest KeyMetadata::next_end_ms().

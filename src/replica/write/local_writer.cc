@@ -367,6 +367,7 @@ void LocalWriter::end_turn() {
       records_.has_expiring() &&
       clock_.hlc().ms() > clock_.lease().ms() + limits::clock_lease_age_ms_max;
   if (records_.does_batch_need_sync() || needs_lease() || is_lease_old) renew_lease();
+  must_save_time_ = false;
   save_last_write();
   oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
 }
@@ -399,15 +400,15 @@ void LocalWriter::renew_lease() {
   if (!clock_.renew_lease()) return;
   const auto lease = clock_.lease();
   records_.write_meta(ports::Meta::clock_lease, core::little_endian(lease.value));
-  records_.write_meta(ports::Meta::clock_confirmed,
-                      core::little_endian(clock_.confirmed_at().value));
+  records_.write_meta(ports::Meta::clock, clock_.saved().encode());
   if (auto gaps = runs_.take_unsaved())
     records_.write_meta(ports::Meta::run_gaps, *std::move(gaps));
-  storage_.outbox.after_next_sync([this, lease] { durable_lease_ = lease; });
+  storage_.outbox.after_next_sync([this, floor = clock_.floor()] { durable_lease_ = floor; });
 }
 
 void LocalWriter::request_lease(core::Hlc up_to) {
   lease_requested_ = std::max(lease_requested_, std::min(up_to, clock_.hlc()));
+  clock_.commit_to(lease_requested_);
 }
 
 void LocalWriter::after_leased(core::Cut cut, Outbox::Continuation step) {

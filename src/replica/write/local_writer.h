@@ -102,7 +102,9 @@ class LocalWriter {
   std::size_t take_call_bytes(core::Hlc made);
   // Makes the open batch extend the clock lease to this reading, unless it reaches that far.
   void request_lease(core::Hlc up_to);
-  bool needs_lease() const { return lease_requested_ > clock_.lease(); }
+  // Makes the open batch save the time, without any promise: the node may still rewind.
+  void save_time() { must_save_time_ = true; }
+  bool needs_lease() const { return must_save_time_ || lease_requested_ > clock_.floor(); }
   // Runs `step`, immediately if possible, once a durable lease covers this past cut. From then on
   // the node never stamps a write within the cut, even if it restarts with an old date.
   void after_leased(core::Cut cut, Outbox::Continuation step);
@@ -171,6 +173,7 @@ class LocalWriter {
   core::Hlc saved_last_write_ = former_last_write_;
   core::Hlc durable_below_;
   core::Hlc lease_requested_;
+  bool must_save_time_ = false;
   core::Hlc durable_lease_;
   // The oldest stamp of this node in the open batch, and in the batch that is being written.
   std::optional<core::Hlc> oldest_in_batch_;

@@ -81,6 +81,7 @@ void Transaction::begin(Role role) {
   is_open_ = true;
   role_ = role;
   now_ms_ = clock_.hlc().ms();
+  date_ms_ = clock_.date().ms;
   has_read_unwritten_ = is_too_large_ = false;
   may_list_in_memory_ = true;
   work_ = rows_used_ = listed_ = 0;

@@ -78,6 +78,7 @@ class Transaction {
   // The newest version of a record that the run has read is not in the store yet.
   bool has_read_unwritten() const { return has_read_unwritten_; }
   std::uint64_t now_ms() const { return now_ms_; }
+  core::NodeTime node_time() const { return {static_cast<std::int64_t>(now_ms_), date_ms_}; }
   // A run that needs more for its elements is refused: see memory_for().
   std::size_t memory_max() const;
   // The size of the keys and values of the changes.
@@ -233,6 +234,7 @@ class Transaction {
   bool is_too_large_ = false;
   bool has_read_unwritten_ = false;
   std::uint64_t now_ms_ = 0;
+  std::int64_t date_ms_ = 0;
   Lacks lacks_;
   ports::ReadResult read_;  // The result buffer of read().
   std::deque<Slot> slots_;

@@ -82,7 +82,7 @@ void reply_field_expiries(DataCall& call, ExpiryForm form) {
   reply_fields(call, *hash, 2, [&](core::BytesView, const std::optional<Element>& field) {
     if (!field) return call.reply.integer(no_field);
     if (field->expiry_ms == 0) return call.reply.integer(no_field_expiry);
-    const auto ms = static_cast<std::int64_t>(field->expiry_ms) - epoch_ms(call, form);
+    const auto ms = client_ms(call, field->expiry_ms, form);
     call.reply.integer((ms + form.unit_ms - 1) / form.unit_ms);
   });
 }

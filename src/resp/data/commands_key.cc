@@ -62,7 +62,7 @@ void reply_expiry(DataCall& call, ExpiryForm form) {
   const auto state = call.describe(1);
   if (state.type == Type::none) return call.reply.integer(no_key);
   if (state.expiry_ms == 0) return call.reply.integer(no_expiry);
-  const auto ms = static_cast<std::int64_t>(state.expiry_ms) - epoch_ms(call, form);
+  const auto ms = client_ms(call, state.expiry_ms, form);
   call.reply.integer((ms + form.unit_ms / 2) / form.unit_ms);
 }
 

@@ -338,8 +338,9 @@ std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim cl
       if (!given) return std::nullopt;
       // A time before 1970 wraps around. Like a time in the future, it counts as now.
       const auto ms = static_cast<std::uint64_t>(*given);
-      const auto lead_ms = static_cast<std::uint64_t>(epoch_ms(call, at_ms));
-      const auto then_ms = is_idle ? claim.now_ms - ms : std::min(ms, claim.now_ms) + lead_ms;
+      const auto offset_ms = static_cast<std::uint64_t>(wall_offset_ms(call));
+      const auto then_ms =
+          is_idle ? claim.now_ms - ms : std::min(ms, claim.now_ms - offset_ms) + offset_ms;
       claim.delivered_ms = std::min(claim.now_ms, then_ms);
     } else if (has("retrycount")) {
       const auto count =

@@ -1,5 +1,7 @@
 #include "resp/data/expiry.h"
 
+#include <cstdlib>
+
 #include "core/limits.h"
 #include "resp/dispatch/command.h"
 #include "resp/limits.h"
@@ -14,17 +16,27 @@ std::optional<ExpiryForm> expiry_form_of(core::BytesView option) {
   return std::nullopt;
 }
 
-std::int64_t epoch_ms(const DataCall& call, ExpiryForm form) {
-  const auto now_ms = static_cast<std::int64_t>(call.records.now_ms());
-  if (form.is_relative) return now_ms;
-  const auto lead_ms = now_ms - call.service.world.now().wall.ms;
-  return lead_ms > limits::ignored_lead_ms_max ? lead_ms : 0;
+std::int64_t wall_offset_ms(const DataCall& call) {
+  const auto offset_ms = call.records.node_time().ms - call.service.world.now().wall.ms;
+  return std::abs(offset_ms) > limits::ignored_lead_ms_max ? offset_ms : 0;
+}
+
+std::int64_t client_ms(const DataCall& call, std::uint64_t expiry_ms, ExpiryForm form) {
+  const auto at = static_cast<std::int64_t>(expiry_ms);
+  if (!form.is_relative && wall_offset_ms(call) == 0) return at;
+  const auto left_ms = call.records.node_time().until(at);
+  return form.is_relative ? left_ms : call.service.world.now().wall.ms + left_ms;
 }
 
 std::optional<std::int64_t> expiry_at(const DataCall& call, std::int64_t amount, ExpiryForm form) {
   constexpr auto latest = static_cast<std::int64_t>(core::limits::expiry_ms_max);
   if (amount > latest / form.unit_ms || amount < -(latest / form.unit_ms)) return std::nullopt;
-  const auto at = epoch_ms(call, form) + amount * form.unit_ms;
+  auto at = amount * form.unit_ms;
+  if (form.is_relative) {
+    at = call.records.node_time().after(at);
+  } else if (wall_offset_ms(call) != 0) {
+    at = call.records.node_time().after(at - call.service.world.now().wall.ms);
+  }
   if (at > latest) return std::nullopt;
   return at;
 }

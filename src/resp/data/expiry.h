@@ -27,10 +27,12 @@ inline constexpr ExpiryForm at_ms{1, false};
 // The form that an option of SET or GETEX names: EX, PX, EXAT or PXAT, ignoring case.
 std::optional<ExpiryForm> expiry_form_of(core::BytesView option);
 
-// The node time, in milliseconds, from which a client counts a time of this form. Clients compute
-// absolute times from the host's wall clock, so for those it is the lead of node time over that
-// clock. A lead of up to a second counts as 0, so that absolute times normally read back exactly.
-std::int64_t epoch_ms(const DataCall& call, ExpiryForm form);
+// Node time minus the host's wall clock, from which clients compute absolute times. An offset of up
+// to a second counts as 0, so that absolute times normally read back exactly.
+std::int64_t wall_offset_ms(const DataCall& call);
+
+// Converts an expiry in node time to the milliseconds that a client expects in this form.
+std::int64_t client_ms(const DataCall& call, std::uint64_t expiry_ms, ExpiryForm form);
 
 // Converts a client's time to node time in milliseconds, which may be in the past or negative.
 // Returns none if it is out of range.

@@ -29,7 +29,7 @@ void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint
 
 core::Hlc AskingOperation::now() {
   if (!clock_lead_ms_) clock_lead_ms_ = service_.world.status().clock_lead_ms;
-  return core::Hlc::from_ms(core::hlc_of(service_.world.now().wall).ms() + *clock_lead_ms_);
+  return core::hlc_of({service_.world.now().wall.ms + *clock_lead_ms_});
 }
 
 std::string AskingOperation::failure_of(const node::LocalReply& answer) const {
@@ -64,7 +64,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::no_roster:
       return "LOADING starling is waiting for its cluster to respond";
     case node::Refusal::new_id:
-      return "LOADING starling is switching to a new node id and will restart";
+      return "LOADING starling is restarting, under a new node id or at the corrected time";
     case node::Refusal::record_ahead:
       return "ERR the stored record has a timestamp too far in the future to be overwritten";
     case node::Refusal::value_in_transit:

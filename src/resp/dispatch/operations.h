@@ -37,7 +37,7 @@ class AskingOperation : public Operation {
   const node::ReplyTo reply_to_;
 
  private:
-  std::optional<std::uint64_t> clock_lead_ms_;  // Cached after the first query.
+  std::optional<std::int64_t> clock_lead_ms_;  // Cached after the first query.
 };
 
 // For a command that is open to clients, but looks at records that may no longer be live.

@@ -136,7 +136,9 @@ class AwaitOperation final : public AskingOperation {
 
   // Empty if waiting longer may help.
   std::string cause(const char* without_stall = "") const {
-    const auto stall = service_.world.status().stall_text();
+    const auto status = service_.world.status();
+    if (const auto clock = status.clock_text(); !clock.empty()) return "; " + clock;
+    const auto stall = status.stall_text();
     return stall.empty() ? without_stall : "; it " + stall;
   }
 

@@ -81,8 +81,10 @@ core::BytesView name_of(ports::Meta meta) {
       return "incarnation";
     case ports::Meta::clock_lease:
       return "clock_lease";
-    case ports::Meta::clock_confirmed:
+    case ports::Meta::clock:
       return "clock_confirmed";
+    case ports::Meta::rewind_to:
+      return "rewind_to";
     case ports::Meta::roster:
       return "roster";
     case ports::Meta::discard_dead_at:

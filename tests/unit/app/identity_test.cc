@@ -40,21 +40,24 @@ TEST_CASE("a loss of records resets the completeness and is noted in the members
   CHECK(roster->membership_history().find({8})->lost == core::Hlc{});
 }
 
-TEST_CASE("what was seen of stamps far ahead does not outlive the records that are set aside") {
-  Home home;
-  REQUIRE(write_identity(home.store, {node::StoredIdentity::Phase::member, {7}}));
-  home.put(ports::Meta::tree, "with the newest stamps");
-  CHECK_FALSE(recall_identity(home.store)->persisted.tree.empty());
-  home.put(ports::Meta::stamped_up_to, core::little_endian(100));
-  home.put(ports::Meta::clock_lease, core::little_endian(900));
-  home.put(ports::Meta::acknowledged, core::little_endian(800));
-  const auto recalled = recall_identity(home.store);
-  CHECK(recalled->persisted.tree.empty());
-  CHECK(recalled->persisted.clock_lease == core::Hlc{100});
-  CHECK(recalled->persisted.clock_confirmed == core::Hlc{100});
-  CHECK(recalled->persisted.was_clock_set_back);
-  CHECK_FALSE(recall_identity(home.store)->persisted.was_clock_set_back);
-  CHECK(recalled->persisted.acknowledged == core::Hlc{100});
+TEST_CASE(
+    "a node resumes at the time to which it has gone back, but keeps its id only above its floor") {
+  for (const auto& [name, resumes_at] :
+       {std::pair{ports::Meta::rewind_to, 300U}, {ports::Meta::stamped_up_to, 100U}}) {
+    Home home;
+    REQUIRE(write_identity(home.store, {node::StoredIdentity::Phase::member, {7}}));
+    home.put(ports::Meta::tree, "with the newest stamps");
+    home.put(name, core::little_endian(100));
+    home.put(ports::Meta::clock_lease, core::little_endian(900));
+    home.put(ports::Meta::clock, core::SavedClock{.floor = {300}, .fast_by_ms = 5}.encode());
+    home.put(ports::Meta::acknowledged, core::little_endian(800));
+    const auto recalled = recall_identity(home.store)->persisted;
+    CHECK(recalled.tree.empty());
+    CHECK(recalled.clock_lease == core::Hlc{resumes_at});
+    CHECK(recalled.acknowledged == core::Hlc{resumes_at});
+    CHECK(core::SavedClock::decode(recalled.clock, {}) ==
+          core::SavedClock{.floor = {resumes_at}, .fast_by_ms = 5});
+  }
 }
 
 TEST_CASE("a store forgets its retired id only if that was the only member") {

@@ -9,48 +9,26 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t noon_ms = 1'700'000'000'000;
 
-// Both clocks at `passed` after noon, with a wall clock that is ahead by `error`.
-Now at(Duration passed, Duration error = {}) {
-  return {Instant{passed}, {noon_ms + (passed + error) / 1ms}};
-}
-
-Hlc noon_plus(Duration passed) { return hlc_of(at(passed).wall); }
+Hlc noon_plus(Duration passed) { return hlc_of({noon_ms + passed / 1ms}); }
 
 }
 
-TEST_CASE("node time follows the wall clock forward, and reports a jump but not a suspend") {
+TEST_CASE("node time follows the date forward, and waits for it at a quarter of its speed") {
   HybridClock clock{{}};
-  clock.advance(at(0s));
-  CHECK(clock.advance(at(48h)) == 0);
-  CHECK(clock.reading() == noon_plus(48h));
-  CHECK(clock.advance(at(49h, 20s)) == 20'000);
-  CHECK(clock.reading() == noon_plus(49h + 20s));
-}
-
-TEST_CASE(
-    "after a step back of 20 s, node time keeps running and loses its lead within six hours") {
-  HybridClock clock{{}};
-  clock.advance(at(0s, 20s));
-  for (auto passed = 0us; passed <= 1s; passed += 100us) clock.advance(at(passed));
-  CHECK(clock.reading() == noon_plus(20s + 999ms));
-  clock.advance(at(5h));
-  CHECK(clock.reading() == noon_plus(5h + 2s));
-  clock.advance(at(6h));
-  CHECK(clock.reading() == noon_plus(6h));
-}
-
-TEST_CASE("with a date before 1970, node time runs on from exactly where it resumed") {
-  HybridClock clock{noon_plus(0s)};
-  clock.advance({Instant{7s}, {-5}});
-  CHECK(clock.reading() == noon_plus(0s));
-  CHECK(clock.issue() > noon_plus(0s));
-  clock.advance({Instant{17s}, {9'995}});
-  CHECK(clock.reading() == noon_plus(9'990ms));
+  clock.advance(noon_plus(1h), Instant{});
+  CHECK(clock.reading() == noon_plus(1h));
+  for (auto passed = 0us; passed <= 1s; passed += 100us)
+    clock.advance(noon_plus(passed), Instant{passed});
+  CHECK(clock.reading() == noon_plus(1h + 250ms));
+  clock.advance(noon_plus(76min), Instant{76min});
+  CHECK(clock.reading() == noon_plus(79min));
+  clock.advance(noon_plus(81min), Instant{81min});
+  CHECK(clock.reading() == noon_plus(81min));
 }
 
 TEST_CASE("a peer's reading moves node time, and a stamp does not") {
   HybridClock clock{{}};
-  clock.advance(at(0s));
+  clock.advance(noon_plus(0s), Instant{});
   const Hlc stamp{noon_plus(1ms).value + 7};
   CHECK_FALSE(clock.observe(stamp));
   CHECK_FALSE(clock.issue(stamp));
@@ -62,7 +40,7 @@ TEST_CASE("a peer's reading moves node time, and a stamp does not") {
 
 TEST_CASE("the last reading is not followed by the first") {
   HybridClock clock{{~std::uint64_t{0}}};
-  clock.advance(at(0s));
+  clock.advance(noon_plus(0s), Instant{});
   CHECK_FALSE(clock.issue());
 }
 

@@ -1,4 +1,5 @@
-// Node time in a cluster: whom a node follows, when it goes back, and what it resumes from.
+// The rules are tested in tests/unit/stability/clock_rules_test.cc. These tests show that a node
+// gathers their facts, acts on the result, and resumes at the right time.
 
 #include <doctest/doctest.h>
 
@@ -32,16 +33,26 @@ core::Hlc stored(const FakeHost& host, ports::Meta name) {
   return {decode_meta_number(host.store.meta.at(name))};
 }
 
-Persisted with_lease(core::Hlc lease = {}, core::Hlc confirmed = {}) {
+Persisted with_lease(core::Hlc lease = {}) {
   Persisted persisted;
   persisted.roster =
       testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
   persisted.clock_lease = lease;
-  persisted.clock_confirmed = confirmed;
   return persisted;
 }
 
-constexpr ClockState confirmed{.is_confirmed = true};
+core::SavedClock saved_by(const FakeHost& host) {
+  return core::SavedClock::decode(host.store.meta.at(ports::Meta::clock), {});
+}
+
+// A receiver limits these times to the date of the message.
+constexpr std::uint64_t just_now = ~std::uint64_t{0};
+constexpr ClockState with_source{.vouched_ms = just_now,
+                                 .epoch_ms = 1,
+                                 .has_date = true,
+                                 .has_source = true,
+                                 .is_confirmed = true};
+constexpr ClockState without_source{.epoch_ms = just_now, .has_date = true};
 
 // What the host sends over a new link.
 Frame frame_to_n2(FakeHost& host) {
@@ -62,11 +73,11 @@ struct Listener : FakeHost {
     deliver(LinkUp{{2}, "host-2:1", "n2"});
   }
 
-  void hear(core::Duration offset, ClockState state = {}) {
+  void hear(core::Duration offset, ClockState state = without_source) {
     deliver(FrameReceived{
         {2}, {noon_plus(now.instant - testing::noon.instant + offset), Interest{}, state}});
   }
-  void keep_hearing(core::Duration offset, ClockState state = {}) {
+  void keep_hearing(core::Duration offset, ClockState state = without_source) {
     for (int second = 0; second < 7; ++second) {
       hear(offset, state);
       pass(1s);
@@ -76,8 +87,8 @@ struct Listener : FakeHost {
     now.wall.ms += by / 1ms;
     pass(0s);
   }
-  core::Duration lead() { return 1ms * static_cast<std::int64_t>(node.status(now).clock_lead_ms); }
-  bool has_alarm() const { return has_noticed("this node's time is"); }
+  core::Duration lead() { return 1ms * node.status(now).clock_lead_ms; }
+  bool has_alarm() const { return has_noticed("run starling doctor"); }
   AdminResult follow(const std::string& member) {
     deliver(LocalFollowClock{make_reply_to(++tickets), member});
     return std::get<AdminResult>(*reply_to(tickets));
@@ -175,74 +186,113 @@ TEST_CASE("a lone node renews its lease only while a key has a TTL, which runs o
   CHECK(answer(host.get("k")) == "(none)");
 }
 
-TEST_CASE(
-    "a node follows any member for ten minutes, and after a start a confirmed one for a week") {
+TEST_CASE("a node that is ahead promises nothing, and restarts at the date of a source") {
   Listener host;
-  host.hear(10min + 1ms);
-  host.hear(7 * 24h + 1ms, confirmed);
-  CHECK(host.lead() == 0s);
-  host.hear(7 * 24h, confirmed);
-  CHECK(host.lead() == 7 * 24h);
-  host.hear(7 * 24h + 10min + 1ms, confirmed);
-  CHECK(host.lead() == 7 * 24h);
-  host.hear(7 * 24h + 10min);
-  CHECK(host.lead() == 7 * 24h + 10min);
-  host.set("k", "v");
-  CHECK(stored(host, ports::Meta::clock_confirmed) == noon_plus(7 * 24h + 10min));
+  host.step_wall(1h);
+  host.keep_hearing(0s, with_source);
+  REQUIRE(host.starts_anew.size() == 1);
+  CHECK(host.starts_anew[0].reason.contains("60 min ahead"));
+  CHECK(stored(host, ports::Meta::rewind_to) < noon_plus(10s));
+  CHECK(saved_by(host).floor < noon_plus(10s));
+  CHECK(saved_by(host).date_ms < testing::noon.wall.ms + 10'000);
+  CHECK(saved_by(host).fast_by_ms == hour_ms);
 }
 
-TEST_CASE("a joiner follows its inviter or a confirmed member any distance") {
+TEST_CASE("a write raises the floor in its own batch, even if the lease already covers it") {
+  Listener host;
+  host.step_wall(1h);
+  host.deliver(LocalAdmin{host.make_reply_to(++host.tickets), LocalAdmin::Act::thaw});
+  REQUIRE(stored(host, ports::Meta::clock_lease) > noon_plus(1h));
+  REQUIRE(saved_by(host).floor < noon_plus(1h));
+  host.set("k", "v");
+  CHECK(saved_by(host).floor.ms() > stamp_of(host, "k"));
+}
+
+TEST_CASE("a node that has written while ahead serves clients, and says when it will be in sync") {
+  Listener host;
+  host.step_wall(1h);
+  host.set("k", "v");
+  host.keep_hearing(0s, with_source);
+  host.keep_hearing(0s, with_source);
+  CHECK(host.starts_anew.empty());
+  CHECK(answer(host.set("k", "w")) == "OK");
+  CHECK(host.node.status(host.now).why_not_ready() ==
+        "the clock on this host was ahead, so its node is still 59 min ahead of n2; it will be in "
+        "sync again in 79 min");
+  host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
+  CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
+  // Release 0.4 would follow a time that claims either of these.
+  const auto told = frame_to_n2(host).clock;
+  CHECK_FALSE((told.is_confirmed || told.is_synchronised));
+}
+
+TEST_CASE("a host that is two days ahead takes a new id once its date is corrected") {
+  FakePair pair;
+  pair.start();
+  pair.a.deliver(WallClockChecked{true});
+  step({&pair.b}, 48 * hour_ms);
+  CHECK(answer(pair.b.set("wild", "v")) == "OK");
+  CHECK_FALSE(pair.b.node.is_clock_trusted());
+  pair.pass(20s);
+  CHECK(pair.a.node.is_clock_trusted());
+  CHECK(answer(pair.a.get("wild")) == "(none)");
+  CHECK(pair.a.node.status(pair.a.now).counters.protocol_errors == 0);
+  CHECK(pair.a.starts_anew.empty());
+  REQUIRE(pair.b.starts_anew.size() == 1);
+  CHECK(pair.b.starts_anew[0].reason.contains("new id"));
+  CHECK(stored(pair.b, ports::Meta::stamped_up_to) < noon_plus(1min));
+}
+
+TEST_CASE("a joiner follows the lead of its inviter, but not that of another member") {
   const auto persisted = FakeHost::entered(1, {2, 3});
+  auto leading = with_source;
+  leading.lead_ms = 2 * hour_ms;
   for (const bool is_inviter : {false, true}) {
     auto options = FakeHost::options_of(1);
     options.inviter = {is_inviter ? 2U : 3U};
     Listener host{persisted, options};
-    host.hear(9'000h);
-    CHECK(host.lead() == (is_inviter ? 9'000h : 0h));
-    host.hear(9'000h, confirmed);
-    CHECK(host.lead() == 9'000h);
+    host.hear(2h, leading);
+    CHECK(host.lead() == (is_inviter ? 2h : 0h));
   }
 }
 
-TEST_CASE(
-    "one of two hosts jumps a day ahead: both warn and write, and it goes back once corrected") {
+TEST_CASE("the evidence for a date is sent when it changes and every five minutes") {
   FakePair pair;
   pair.start();
-  step({&pair.b}, 24 * hour_ms);
-  CHECK(answer(pair.b.set("wild", "v")) == "OK");
-  CHECK_FALSE(pair.b.node.is_clock_trusted());
-  pair.pass(20s);
-  CHECK_FALSE(pair.b.node.is_clock_trusted());
-  CHECK(pair.a.node.is_clock_trusted());
-  CHECK(answer(pair.a.set("k", "v")) == "OK");
-  CHECK(answer(pair.a.get("wild")) == "(none)");
-  CHECK(pair.a.has_noticed("86400 s behind that of n2"));
-  CHECK(pair.b.has_noticed("86400 s ahead of that of n1"));
-  const auto status = pair.a.node.status(pair.a.now);
-  CHECK(status.members[1].apart_ms == 24 * hour_ms);
-  CHECK(status.counters.protocol_errors == 0);
-  CHECK(pair.b.starts_anew.empty());
-
-  step({&pair.b}, -24 * hour_ms);
   pair.pass(10s);
-  CHECK(pair.a.starts_anew.empty());
-  REQUIRE(pair.b.starts_anew.size() == 1);
-  CHECK(stored(pair.b, ports::Meta::stamped_up_to) < noon_plus(1min));
+  const auto tells_evidence = [&] {
+    pair.a.set("k", "v");
+    pair.a.pass(100ms);
+    const auto has_evidence = [](const auto& one) { return one.frame.clock.has_evidence(); };
+    const bool has_told = std::ranges::any_of(pair.a.frames, has_evidence);
+    pair.pass(1s);
+    return has_told;
+  };
+  CHECK_FALSE(tells_evidence());
+  pair.a.deliver(WallClockChecked{true});
+  CHECK(tells_evidence());
+  CHECK_FALSE(tells_evidence());
+  for (int minute = 0; minute < 70; ++minute) pair.pass(1min, 1s);
+  CHECK(pair.b.node.status(pair.b.now).has_time_source);
 }
 
-TEST_CASE("a clock that was 20 s ahead is named while it is wrong, and costs no id") {
-  FakePair pair;
-  pair.start();
-  step({&pair.b}, 20'000);
-  pair.b.set("k", "v");
-  pair.pass(10s);
-  CHECK(answer(pair.a.get("k")) == "v");
-  CHECK(pair.a.node.status(pair.a.now).members[1].offset_ms > 19'900);
-  CHECK(pair.b.node.status(pair.b.now).members[1].offset_ms < -19'900);
-  step({&pair.b}, -20'000);
-  pair.pass(20s);
-  CHECK(pair.b.starts_anew.empty());
-  CHECK(pair.a.node.status(pair.a.now).members[1].offset_ms == 0);
+TEST_CASE(
+    "remembered evidence does not vouch for a date from before a correction, or after a jump") {
+  Listener host;
+  host.deliver(WallClockChecked{true});
+  host.hear(0s, with_source);
+  host.hear(5min, {.has_date = true});
+  host.hear(1h, {.has_date = true, .has_source = true});
+  CHECK(host.lead() == 0s);
+}
+
+TEST_CASE("a member on release 0.4 that is five minutes fast is followed") {
+  Listener host;
+  host.deliver(WallClockChecked{true});
+  host.hear(5min, {});
+  host.keep_hearing(5min, {});
+  CHECK(host.lead() == 5min);
+  CHECK(host.has_noticed("although NTP disagrees"));
 }
 
 TEST_CASE("a suspend of over ten minutes ends a confirmation") {
@@ -269,111 +319,13 @@ TEST_CASE("frames that have waited through a suspend raise no alarm, and silence
   CHECK(host.has_noticed("clock no longer disagrees"));
 }
 
-TEST_CASE("a node that starts with a lead goes back only when its wall clock is synchronised") {
-  Listener host{with_lease(noon_plus(9h))};
-  host.step_wall(-20s);
-  host.keep_hearing(0s, confirmed);
-  CHECK(host.starts_anew.empty());
-  host.deliver(WallClockChecked{true});
-  host.keep_hearing(-1h, confirmed);
-  CHECK(host.starts_anew.empty());
-  host.keep_hearing(0s);
-  CHECK(host.starts_anew.size() == 1);
-}
-
-TEST_CASE("a node never goes back by itself below a time that was confirmed before its restart") {
-  Listener host{with_lease(noon_plus(2h), noon_plus(1h))};
-  host.deliver(WallClockChecked{true});
-  host.keep_hearing(0s, confirmed);
-  CHECK(host.starts_anew.empty());
-  CHECK(host.has_alarm());
-}
-
-TEST_CASE("a starting node without NTP follows an unconfirmed member that has it, up to 7 days") {
-  Listener host;
-  core::Duration offset = 14h;
-  bool follows = false;
-  SUBCASE("after a night") { follows = true; }
-  SUBCASE("after eight days") { offset = 8 * 24h; }
-  SUBCASE("it has NTP itself") { host.deliver(WallClockChecked{true}); }
-  SUBCASE("a member without NTP has confirmed it") {
-    host.hear(0s);
-    follows = true;
-  }
-  SUBCASE("a member with NTP has confirmed it") { host.hear(0s, {.is_synchronised = true}); }
-  host.keep_hearing(offset, {.is_synchronised = true});
-  CHECK((host.lead() > 13h) == follows);
-  CHECK(host.has_alarm() != follows);
-}
-
-TEST_CASE("a node reports its time as synchronised only while it is that of the checked clock") {
-  Listener host;
-  const auto reports_synchronised = [&] { return frame_to_n2(host).clock.is_synchronised; };
-  CHECK_FALSE(reports_synchronised());
-  host.deliver(WallClockChecked{true});
-  CHECK(reports_synchronised());
-  host.step_wall(24h);
-  CHECK_FALSE(reports_synchronised());
-  host.step_wall(-24h);
-  host.deliver(WallClockChecked{true});
-  CHECK_FALSE(reports_synchronised());
-}
-
-TEST_CASE("a node that has just gone back does not follow a member that is still ahead") {
-  auto persisted = with_lease(noon_plus(-1s));
-  persisted.was_clock_set_back = true;
-  Listener host{persisted};
-  host.keep_hearing(24h, confirmed);
-  CHECK(host.lead() == 0s);
-}
-
-TEST_CASE("a starting node with NTP follows a confirmed lead, but no date that NTP contradicts") {
-  Listener host;
-  host.deliver(WallClockChecked{true});
-  host.hear(2h, confirmed);
-  CHECK(host.lead() == 0h);
-  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
-  CHECK(host.lead() == 2h);
-  CHECK(host.has_noticed("although NTP disagrees"));
-}
-
-TEST_CASE("a paused VM follows a member that has kept running, although its kernel reports NTP") {
-  FakePair pair;
-  pair.start();
-  pair.b.deliver(WallClockChecked{true});
-  pair.pass(10s);
-  for (int minute = 0; minute < 20; ++minute) pair.a.pass(1min);
-  pair.b.deliver(FrameReceived{{1}, frame_to_n2(pair.a)});
-  CHECK(pair.b.node.status(pair.b.now).clock_lead_ms > 19 * 60'000);
-}
-
-TEST_CASE("a node has kept the time of a member only until its next jump") {
-  Listener host;
-  CHECK_FALSE(frame_to_n2(host).clock.has_kept_time);
-  host.hear(0s);
-  CHECK(frame_to_n2(host).clock.has_kept_time);
-  SUBCASE("a step") { host.step_wall(1h); }
-  SUBCASE("a suspend") { host.pass(1h); }
-  CHECK_FALSE(frame_to_n2(host).clock.has_kept_time);
-}
-
 TEST_CASE("after a suspend, a node reports NTP only when that has updated the clock again") {
   Listener host;
   host.deliver(WallClockChecked{true, 20ms});
   host.pass(9h);
   for (const auto bound : {10ms, 10ms, 11ms, 5ms, 6ms}) {
     host.deliver(WallClockChecked{true, bound});
-    CHECK(frame_to_n2(host).clock.is_synchronised == (bound < 10ms));
-  }
-}
-
-TEST_CASE("a confirmed node without NTP follows a member that is both confirmed and synchronised") {
-  for (const bool has_ntp : {false, true}) {
-    Listener host;
-    host.deliver(WallClockChecked{has_ntp});
-    host.hear(0s, {.is_synchronised = true});
-    host.hear(9h, {.is_confirmed = true, .is_synchronised = true});
-    CHECK(host.lead() == (has_ntp ? 0h : 9h));
+    CHECK(frame_to_n2(host).clock.has_source == (bound < 10ms));
   }
 }
 
@@ -385,6 +337,7 @@ TEST_CASE("an operator picks a side") {
   CHECK(host.follow("n2").is_done);
   CHECK(host.lead() == 9'000h);
   CHECK(host.follow("n2").text.contains("already"));
+  host.set("k", "v");
   host.hear(-1h);
   CHECK(host.follow("n2").text.ends_with("set this host's date first"));
   CHECK(host.starts_anew.empty());

@@ -483,7 +483,8 @@ TEST_CASE_FIXTURE(Keyed, "a join stops if it would let a forgotten host in again
                         true,
                         key(5)});
   CHECK(std::get<AdminResult>(*host.reply_to(host.tickets)).text.contains("has forgotten: n2"));
-  CHECK(host.node.status(host.now).refuses_writes != "taking a new id, then restarting");
+  CHECK(host.node.status(host.now).refuses_writes !=
+        "restarting, under a new id or at the corrected time");
 }
 
 TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the older ones") {

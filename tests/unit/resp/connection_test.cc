@@ -268,7 +268,7 @@ TEST_CASE("a refusal of the node is an error with its reason") {
   };
   CHECK(refused(node::Refusal::loading) == "-LOADING starling is opening its store\r\n");
   CHECK(refused(node::Refusal::new_id) ==
-        "-LOADING starling is switching to a new node id and will restart\r\n");
+        "-LOADING starling is restarting, under a new node id or at the corrected time\r\n");
   CHECK(refused(node::Refusal::not_running) == "-ERR starling is stopping\r\n");
   server.node.refuses.reset();
   CHECK(server.ask("SET k v") == "+OK\r\n");

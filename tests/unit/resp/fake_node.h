@@ -27,6 +27,7 @@ class FakeNode final : public node::RecordAccess {
   // ---- set by the test: its clock, and how it answers
   std::uint64_t now = noon_ms;
   std::uint64_t lead_ms = 0;  // How far `now` is ahead of the wall clock.
+  std::uint64_t date_lead_ms = 0;
   std::optional<node::Refusal> refuses;
   bool refuses_only_growth = false;  // Of these, only changes that need room.
   bool reads_at_once = false;
@@ -108,6 +109,9 @@ class FakeNode final : public node::RecordAccess {
   std::size_t bytes_to_write() const override { return bytes_; }
   std::uint64_t live_records(core::Space database) const override;
   std::uint64_t now_ms() const override { return now; }
+  core::NodeTime node_time() const override {
+    return {static_cast<std::int64_t>(now), static_cast<std::int64_t>(now - date_lead_ms)};
+  }
 
  private:
   friend class FakeWorld;

@@ -55,7 +55,8 @@ TEST_CASE_FIXTURE(Links, "a link never gets what was meant for another receiver"
   auto for_other = for_one;
   auto& clock = for_other.back().clock;
   auto& rumours = std::get<gossip::Rumours>(for_other.back().body);
-  SUBCASE("has_kept_time") { clock.has_kept_time = true; }
+  SUBCASE("has_source") { clock.has_source = true; }
+  SUBCASE("epoch_ms") { clock.epoch_ms = 1; }
   SUBCASE("is_confirmed") { clock.is_confirmed = true; }
   SUBCASE("is_synchronised") { clock.is_synchronised = true; }
   SUBCASE("first_sequence") { rumours.first_sequence = 2; }

@@ -99,7 +99,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
           m.node.refused_peers = {{"edge-x", "10.0.0.9:7381", "it has another cluster name", 1s}};
         }) == "refused");
   CHECK(changed_by([](M& m) { m.node.members[2].offset_ms = -400; }) == "clock");
-  CHECK(changed_by([](M& m) { m.node.members[2].apart_ms = 3'600'000; }) == "clock");
+  CHECK(changed_by([](M& m) { m.node.members[2].clock_gap = {.ms = 3'600'000}; }) == "clock");
   CHECK(changed_by([](M& m) { m.node.is_disk_tight = true; }) == "disk");
   CHECK(changed_by([](M& m) { m.node.is_disk_full = true; }) == "disk");
   CHECK(changed_by([](M& m) { m.daemon.resident_bytes = 300 << 20; }) == "memory");

@@ -29,10 +29,11 @@ std::vector<std::pair<const char*, std::string>> ranges_of(const KeyScope& scope
 
 // Converts expiry times from node time to the wall clock, as PEXPIRETIME does. `groups` has the
 // groups in the earlier parts of this key.
-PastPart past_part_of(const Json& object, std::uint64_t lead_ms, std::set<std::string>& groups) {
+PastPart past_part_of(const Json& object, std::int64_t lead_ms, std::set<std::string>& groups) {
   const auto expiry_of = [lead_ms](const Json& one) {
     const auto ms = number_field(one, "expiry");
-    return ms == 0 ? std::nullopt : std::optional{ms - std::min(ms - 1, lead_ms)};
+    const auto wall_ms = std::max<std::int64_t>(1, static_cast<std::int64_t>(ms) - lead_ms);
+    return ms == 0 ? std::nullopt : std::optional{static_cast<std::uint64_t>(wall_ms)};
   };
   PastPart found{{.key = key_field(object).value_or(""),
                   .type = collection_type(text_field(object, "key_type")),
@@ -76,7 +77,7 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
   const auto* const self = past.roster_.self();
   if (self == nullptr) return cannot_parse("the node's list of members");
   if (auto read = past.read_clock(); !read) return std::unexpected(read.error());
-  if (self->clock_lead_ms > ignored_lead_ms_max) {
+  if (std::abs(self->clock_lead_ms) > ignored_lead_ms_max) {
     past.lead_ms_ = self->clock_lead_ms;
     output.note(lead_text(past.lead_ms_) + "; the history uses node time");
   }

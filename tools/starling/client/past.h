@@ -92,8 +92,8 @@ class Past {
   const Access& access_;
   Output& output_;
   Roster roster_;
-  std::uint64_t now_ms_ = 0;   // At the last read_clock().
-  std::uint64_t lead_ms_ = 0;  // Of node time over the wall clock; 0 if negligible.
+  std::uint64_t now_ms_ = 0;  // At the last read_clock().
+  std::int64_t lead_ms_ = 0;  // Of node time over the wall clock; 0 if negligible.
   Json reach_;
   Json obstacle_;
 };

@@ -81,7 +81,7 @@ std::string why_not_equal(const Member& member, std::uint64_t cut, const std::st
     return (member.differs ? "differs, never seen in sync" : "not compared yet") + causes;
   }
   return (member.differs ? "differs, last in sync at " : "comparison pending, last in sync at ") +
-         clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false) + causes;
+         clock_text(member.equal_at_wall_ms(), false) + causes;
 }
 
 std::string next_step_for(const Member& member) {
@@ -121,7 +121,7 @@ Outcome<Roster> parse_roster(const std::string& json) {
   Roster roster;
   roster.is_in_first_sync = is_true(object, "in_first_sync");
   roster.cut = number_in<std::uint64_t>(object, "cut").value_or(0);
-  const auto lead_ms = number_in<std::uint64_t>(object, "clock_lead_ms").value_or(0);
+  const auto lead_ms = number_in<std::int64_t>(object, "clock_lead_ms").value_or(0);
   for (const auto& row : object["members"]) {
     if (!row.is_object()) continue;
     roster.members.push_back(member_of(row));

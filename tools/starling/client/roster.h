@@ -29,7 +29,7 @@ struct Member {
   bool is_outdated = false;  // `equal_at` is too old to count.
   std::optional<std::uint64_t> heard_ago_ms{};
   std::optional<std::uint64_t> equal_at{};  // A cut, in seconds since the epoch.
-  std::uint64_t clock_lead_ms = 0;          // How far cuts are ahead of the wall clock.
+  std::int64_t clock_lead_ms = 0;           // Node time minus the wall clock.
   std::optional<std::int64_t> offset_ms{};
   std::string release{};  // The version of its daemon; empty without a link.
   std::string site{};
@@ -41,6 +41,10 @@ struct Member {
   std::optional<std::uint64_t> bytes_out{};
   std::optional<std::uint64_t> monthly_bytes{};
 
+  // By the wall clock. Requires `equal_at`.
+  std::uint64_t equal_at_wall_ms() const {
+    return *equal_at * 1000 - static_cast<std::uint64_t>(clock_lead_ms);
+  }
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;
   }

@@ -266,7 +266,7 @@ class Exporter {
 void warn_of_lead(Client& client, const Output& output) {
   const auto roster = ask_roster(client);
   const auto* const self = roster ? roster->self() : nullptr;
-  if (self == nullptr || self->clock_lead_ms <= ignored_lead_ms_max) return;
+  if (self == nullptr || std::abs(self->clock_lead_ms) <= ignored_lead_ms_max) return;
   output.note(lead_text(self->clock_lead_ms) +
               ". Expiry times in the file are based on the host's clock. If that clock is wrong, "
               "correct it and export again");

@@ -100,8 +100,7 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
       member.is_self       ? "–"
       : member.differs     ? "differs"
       : member.is_outdated ? "not compared"
-      : member.equal_at
-          ? "in sync at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
+      : member.equal_at    ? "in sync at " + clock_text(member.equal_at_wall_ms(), false)
       : member.is_distant && member.state == "alive" ? "via neighbours"
                                                      : "?",
       shown(member.offset_ms, clock_offset_text),

@@ -125,7 +125,10 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
   if (const auto stall = text(status, "stalled"); !stall.empty()) {
     rows.push_back({"stalled", output.painted(Paint::bad, "this node " + stall)});
   }
-  if (const auto lead = number_field(status, "clock_lead_ms"); lead > ignored_lead_ms_max) {
+  const auto lead = static_cast<std::int64_t>(number_field(status, "clock_lead_ms"));
+  if (const auto problem = text(status, "clock_problem"); !problem.empty()) {
+    rows.push_back({"clock", output.painted(Paint::bad, problem)});
+  } else if (lead > ignored_lead_ms_max) {
     rows.push_back({"clock", lead_text(lead)});
   }
   if (const auto rescued = number_field(status, "rescued_records"); rescued > 0) {

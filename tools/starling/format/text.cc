@@ -349,8 +349,9 @@ std::string took_text(Milliseconds took) {
   return age_text(took);
 }
 
-std::string lead_text(std::uint64_t lead_ms) {
-  return "node time is " + age_text(Milliseconds{lead_ms}) + " ahead of the host's clock";
+std::string lead_text(std::int64_t lead_ms) {
+  return "node time is " + age_text(Milliseconds{std::abs(lead_ms)}) +
+         (lead_ms > 0 ? " ahead of" : " behind") + " the host's clock";
 }
 
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms) {

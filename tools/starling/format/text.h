@@ -63,8 +63,8 @@ std::string age_text(Milliseconds age);    // 0.2 s, 11 s, 4 min 2 s, 6 h 12 min
 std::string took_text(Milliseconds took);  // 12 ms, 0.9 s
 
 // Like the daemon, the client ignores a lead of node time over the wall clock up to this size.
-inline constexpr std::uint64_t ignored_lead_ms_max = 1000;
-std::string lead_text(std::uint64_t lead_ms);  // node time is 9 h ahead of the host's clock
+inline constexpr std::int64_t ignored_lead_ms_max = 1000;
+std::string lead_text(std::int64_t lead_ms);  // node time is 9 h ahead of the host's clock
 
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms);  // 12:04:06, in UTC
 std::string date_text(std::uint64_t ms_since_epoch);                 // 2026-03-01, in UTC
