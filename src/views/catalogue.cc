@@ -367,14 +367,15 @@ constexpr Metric rows[] = {
     gauge("members_not_compared", Unit::count,
           "Live peers that are neither confirmed to be in sync nor known to differ.", not_compared),
     gauge("members_apart", Unit::count,
-          "Peers whose node time remains more than 10 minutes apart from this node's, which "
+          "Peers whose node time remains more than a minute apart from this node's, which "
           "prevents their data from converging.",
           members_apart),
     gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
     gauge("clock_offset_max", Unit::duration,
           "Largest difference between a peer's wall clock and this host's.", clock_offset_max),
     gauge("clock_lead", Unit::duration,
-          "How far node time, which stamps and TTLs use, is ahead of this host's wall clock.",
+          "How far node time, which stamps and TTLs use, is ahead of this host's wall clock. "
+          "Negative if it is behind.",
           clock_lead),
     gauge(
         "clock_confirmed", Unit::flag,

@@ -138,7 +138,8 @@ Command declare_clock_follow() {
   starling node clock follow edge-a --yes  # run on the node whose time is wrong
 
 If the member is ahead, this node's time jumps forward and keys expire accordingly. If the
-member is behind, this node takes a new id and sets aside its future-dated writes; see
+member is behind, this node restarts and discards its history. If it has written or replicated
+while ahead, it also takes a new id and sets aside its future-dated writes; see
 starling conflicts rescue list. The host's system clock is never changed.
 )"};
   auto& options = command.runs<FollowClock>(run);
@@ -238,8 +239,9 @@ Command declare_clock() {
   Command command{"clock", "Recover from a large time difference between nodes", R"(
   starling node clock follow edge-a  # run on the node whose time is wrong
 
-Nodes that stay more than 10 minutes apart do not replicate. Correct the system clocks first,
-which is usually enough. Use follow only if the nodes still disagree.
+Nodes that stay more than a minute apart do not converge. Correct the system clocks first,
+which is usually enough. Use follow only if starling doctor does not tell you to wait, or if
+the wait is too long.
 )"};
   command.subcommands = {declare_clock_follow()};
   return command;

@@ -85,11 +85,12 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The clocks on {{ $labels.instance }} and another member are more than 10 minutes apart"
+          summary: "The times of {{ $labels.instance }} and another member are more than a minute apart"
           description: Both nodes accept writes, but their data cannot converge, and no deletes are purged.
           runbook: |
             To see which member it is, run: starling doctor
-            Check the date on both hosts and correct whichever is wrong: timedatectl status
+            If it says when the node will be in sync again, you only need to wait.
+            Otherwise, check the date on both hosts and correct whichever is wrong: timedatectl status
             If the times still differ, see: starling node clock --help
 
       - alert: DuplicateId
