@@ -91,26 +91,26 @@ void DateKeeper::follow_wall_clock() {
   if (ntp_ == Ntp::outvoted && (agrees || !date_.has_source())) ntp_ = Ntp::followed;
 
   if (ntp_ == Ntp::followed) {
-    jump_to(wall_ms(), wall_ms());
+    step_to(wall_ms());
     date_.vouched_ms = date_.ms;
   } else if (const auto corrected_ms = wall_ms() - fast_by_ms_;
              !date_.has_source() && corrected_ms > date_.ms) {
-    jump_to(corrected_ms, corrected_ms);
+    step_to(corrected_ms);
   }
   measure_wall_clock();
 }
 
 void DateKeeper::take(const Date& theirs) {
   if (ntp_ == Ntp::followed) ntp_ = Ntp::outvoted;
-  jump_to(theirs.ms, theirs.epoch_ms);
-  date_.vouched_ms = theirs.vouched_ms;
+  const bool is_far = std::abs(theirs.ms - date_.ms) > limits::clock_near_ms;
+  date_ = {theirs.ms, theirs.vouched_ms, std::min(theirs.ms, is_far ? theirs.epoch_ms : date_.epoch_ms)};
+  fraction_ = {};
   measure_wall_clock();
 }
 
-// `epoch_ms` applies only after a large jump.
-void DateKeeper::jump_to(std::int64_t ms, std::int64_t epoch_ms) {
-  const bool is_large = std::abs(ms - date_.ms) > limits::clock_near_ms;
-  date_.epoch_ms = std::min(ms, is_large ? epoch_ms : date_.epoch_ms);
+void DateKeeper::step_to(std::int64_t ms) {
+  const bool is_jump = std::abs(ms - date_.ms) > limits::clock_jump_ms;
+  date_.epoch_ms = is_jump ? ms : std::min(ms, date_.epoch_ms);
   date_.ms = ms;
   fraction_ = {};
 }

@@ -25,7 +25,7 @@ struct Date {
   std::int64_t ms = 0;
   // When NTP last vouched for it; 0: never. An age would be renewed by its own echo.
   std::int64_t vouched_ms = 0;
-  // Since when it has run without a start, a long suspend or a large jump, on some member.
+  // Since when it has run without a start, a long suspend or a jump, on some member.
   std::int64_t epoch_ms = 0;
 
   bool has_source() const { return vouched_ms != 0 && ms - vouched_ms < limits::clock_source_ms; }
@@ -79,7 +79,7 @@ class DateKeeper {
   void start(Now now);
   void run_for(Duration passed);
   void follow_wall_clock();
-  void jump_to(std::int64_t ms, std::int64_t epoch_ms);
+  void step_to(std::int64_t ms);
   void measure_wall_clock();
   std::int64_t wall_ms() const;
 

@@ -58,8 +58,9 @@ DateRule decide_date(const OwnClock& ours, const HeardClock& theirs) {
   const bool is_invited = ours.is_joiner && theirs.is_inviter && (has_source || !have_source);
   if (is_invited && later_by > clock_near_ms) return inviter;
 
-  if (theirs.date.epoch_ms == ours.date.epoch_ms && std::abs(later_by) > clock_near_ms)
-    return take_if(later_by > 0, pause);
+  // Months of drift could add up to this much, too.
+  const bool have_run_together = theirs.date.epoch_ms == ours.date.epoch_ms && theirs.has_agreed_lately;
+  if (have_run_together && std::abs(later_by) > clock_near_ms) return take_if(later_by > 0, pause);
 
   if (have_source != has_source) {
     const bool is_plausible = ours.is_joiner || ahead_by <= limits::clock_source_jump_ms_max;

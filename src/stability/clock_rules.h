@@ -30,6 +30,7 @@ struct HeardClock {
   std::int64_t time = 0;
   core::Date date{};
   bool is_inviter = false;
+  bool has_agreed_lately = false;  // By our monotonic clock, which stands still during a pause.
   // A delayed message looks early, but the delays of several messages differ. This is how long the
   // member's dates have had the same distance from ours.
   std::int64_t steady_for = 0;

@@ -142,8 +142,8 @@ TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") 
   CHECK(*decoded == message);
 }
 
-TEST_CASE("a datagram with a heartbeat takes 160 bytes") {
-  CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 160);
+TEST_CASE("a datagram with a heartbeat takes 192 bytes") {
+  CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 192);
 }
 
 TEST_CASE("a cell costs 24 bytes") {

@@ -163,7 +163,7 @@ TEST_CASE("no operator helps an ordinary run") {
 TEST_CASE("a new id and a rescue list fail an ordinary run") {
   const std::vector<Fault> faults{{FaultKind::join, 3s, 1s, {2}},
                                   {FaultKind::isolation, 8s, 9s, {1}},
-                                  {FaultKind::clocks_ahead, 9s, 6s, {1}, 3'600'000}};
+                                  {FaultKind::clocks_ahead, 9s, 6s, {1}, 72 * 3'600'000}};
   CHECK(run(Profile::accident, faults).violations.empty());
   const auto outcome = run(Profile::ordinary, faults);
   CHECK(has(outcome.violations, "ids stay"));

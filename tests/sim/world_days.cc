@@ -56,13 +56,17 @@ void World::boot_with_wrong_date(const Fault& fault) {
 // longer lead needs a member that confirms the date, so that one is left to wait for.
 void World::wait_out_leads() {
   if (wall_lead_ms_max_ <= core::limits::clock_jump_ms) return;
-  timeline_.run_until(timeline_.time() + 2s);  // Some restart at the right time.
-  std::int64_t lead_ms = 0;
-  for (const auto& status : statuses()) {
-    if (status.date_lead_ms <= core::limits::clock_lead_ms_max)
-      lead_ms = std::max(lead_ms, status.date_lead_ms);
+  // The date of a wrong time server may have to end first.
+  for (int round = 0; round < 2; ++round) {
+    timeline_.run_until(timeline_.time() + 2s);  // Some restart at the right time.
+    std::int64_t lead_ms = 0;
+    for (const auto& status : statuses()) {
+      if (status.clock_lead_ms <= core::limits::clock_lead_ms_max)
+        lead_ms = std::max(lead_ms, status.clock_lead_ms);
+    }
+    if (lead_ms <= core::limits::clock_close_ms) return;
+    skip(1ms * core::end_of_lead_ms(lead_ms));
   }
-  if (lead_ms > core::limits::clock_close_ms) skip(1ms * core::end_of_lead_ms(lead_ms));
 }
 
 // The operator stores the setting as soon as the cluster exists.

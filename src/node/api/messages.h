@@ -30,8 +30,7 @@ struct ClockState {
   // The evidence for that date, as in core::Date. Most messages omit it.
   std::uint64_t vouched_ms = 0;
   std::uint64_t epoch_ms = 0;
-  bool has_date =
-      false;  // False from release 0.4, which knows only the wall clock and the flags below.
+  bool has_date = false;  // Release 0.4 has none, and no source either.
   bool has_source = false;
   // These two make release 0.4 follow the reading, so they are false during a lead.
   bool is_confirmed = false;

@@ -41,7 +41,7 @@ core::NodeTime ClockGuard::Heard::time_at(core::Instant now) const {
 stability::OwnClock ClockGuard::own_clock() const {
   const auto& stability = shared_.replica.storage.stability;
   auto floor = std::max(clock_.committed(), stability.horizon());
-  // What a node has acknowledged while it was alone has reached nobody.
+  // Completeness bounds the acknowledgements. Those of a node that was alone have reached nobody.
   if (stability.member_count() > 1 && !joining_.is_joiner())
     floor = std::max(floor, stability.completeness());
   return {.time = ms_of(clock_.hlc()),
@@ -101,7 +101,7 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   if (rule != DateRule::keep) take_date(peer, theirs->date, rule);
   if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
   rewind_if_due();
-  confirm_if_in_step(*theirs);
+  confirm_if_in_step(peer, *theirs);
 
   const auto ours = own_clock();
   if (std::abs(theirs->time - ours.time) <= clock_in_step_ms)
@@ -128,8 +128,9 @@ void ClockGuard::remember(core::NodeId peer, core::Hlc reading, const ClockState
   const auto time_ms = ms_of(reading);
   const core::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
   if (state.has_evidence()) {
-    evidence_[peer] = {.vouched_ms = at_most(theirs.date_ms, state.vouched_ms),
-                       .epoch_ms = at_most(theirs.date_ms, state.epoch_ms)};
+    auto& evidence = evidence_[peer];
+    evidence.vouched_ms = at_most(theirs.date_ms, state.vouched_ms);
+    evidence.epoch_ms = at_most(theirs.date_ms, state.epoch_ms);
   }
 
   const bool is_first = !heard_.contains(peer);
@@ -175,6 +176,8 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
   if (!heard.state.has_evidence() && std::abs(time.date_ms - clock_.date().ms) > clock_near_ms)
     return std::nullopt;
   theirs.date = {.ms = time.date_ms, .epoch_ms = std::min(time.date_ms, evidence->second.epoch_ms)};
+  const auto agreed_at = evidence->second.agreed_at;
+  theirs.has_agreed_lately = agreed_at && (clock_.instant() - *agreed_at) / 1ms < core::limits::clock_source_ms;
   // A datagram from before a correction can arrive after the evidence for that correction.
   if (heard.state.has_source)
     theirs.date.vouched_ms = std::min(time.date_ms, evidence->second.vouched_ms);
@@ -198,10 +201,12 @@ void ClockGuard::take_date(core::NodeId peer, const core::Date& date, DateRule r
   clock_.take_date(taken);
 }
 
-void ClockGuard::confirm_if_in_step(const stability::HeardClock& theirs) {
+void ClockGuard::confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs) {
   if (!stability::are_in_step(own_clock(), theirs)) return;
   // A node that is about to restart must promise nothing more.
   if (shared_.replica.storage.is_renewing()) return;
+  if (const auto evidence = evidence_.find(peer); evidence != evidence_.end())
+    evidence->second.agreed_at = clock_.instant();
   clock_.share_epoch(theirs.date.epoch_ms);
   if (stability::may_be_confirmed(own_clock())) clock_.confirm();
 }
@@ -349,7 +354,7 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
   std::erase_if(named, [this](core::NodeId id) { return !clock_of(id); });
   if (named.empty()) {
     return {false, "this node has not heard from " + member +
-                       " in the last minute; choose a connected member from starling members"};
+                       " lately; choose a connected member from starling members"};
   }
   if (named.size() > 1) return {false, "several members are called " + member + "; use the id"};
 

@@ -60,6 +60,7 @@ class ClockGuard {
   struct Evidence {
     std::int64_t vouched_ms = 0;
     std::int64_t epoch_ms = 0;
+    std::optional<core::Instant> agreed_at{};  // When it was last in step with this node.
   };
   // What this node has last told a peer.
   struct Told {
@@ -73,7 +74,7 @@ class ClockGuard {
   // As the peer's clock reads now. None if this node lacks the evidence for its date.
   std::optional<stability::HeardClock> clock_of(core::NodeId peer) const;
   void take_date(core::NodeId peer, const core::Date& date, stability::DateRule rule);
-  void confirm_if_in_step(const stability::HeardClock& theirs);
+  void confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs);
   void rewind_if_due();
   void go_back_to(std::int64_t time_ms);
   void ask_for_readings();

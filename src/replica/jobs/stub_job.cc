@@ -11,7 +11,6 @@
 #include "types/stub.h"
 
 namespace starling::replica {
-namespace {}
 
 void StubJob::Cursor::note_value(std::optional<core::Hlc> expired) {
   core::take_earlier(next, expired);

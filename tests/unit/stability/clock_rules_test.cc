@@ -44,9 +44,13 @@ TEST_CASE("date: a joiner follows its inviter any distance, unless only the join
   }
 }
 
-TEST_CASE("date: within one epoch the later date wins, whoever has a source") {
-  CHECK(decide_date(ours(with_source), theirs(hour, no_source, 2 * hour)) == pause);
-  CHECK(decide_date(ours(no_source, 2 * hour), theirs(-hour, with_source, hour)) == keep);
+TEST_CASE("date: of two that have just run together the later one wins, whoever has a source") {
+  auto later = theirs(hour, no_source, 2 * hour);
+  auto earlier = theirs(-hour, with_source, hour);
+  CHECK(decide_date(ours(with_source), later) == keep);
+  later.has_agreed_lately = earlier.has_agreed_lately = true;
+  CHECK(decide_date(ours(with_source), later) == pause);
+  CHECK(decide_date(ours(no_source, 2 * hour), earlier) == keep);
 }
 
 TEST_CASE("date: the only source wins, backwards or up to a year forwards") {
