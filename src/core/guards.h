@@ -39,6 +39,7 @@ enum class Guard : std::uint8_t {
   kept_up_to_since,     // Acknowledgements stay at most up to the `since` of each newcomer.
   uncovered_lowers,     // A record from before its writer's `since` lowers the frontiers.
   durable_frontiers,    // Only data that survives power loss counts for a frontier.
+  leased_frontiers,     // A root raises a frontier only if a durable lease covers its cut.
   same_horizon,         // Roots are compared only under one horizon and one roster.
   horizon_roster,       // A horizon is taken only from a node with the same roster.
   completeness_shield,  // The store keeps tombstones above min(horizon, completeness).

@@ -117,6 +117,21 @@ void Stability::on_own_cut(core::Cut cut) {
   review();
 }
 
+void Stability::on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
+                         bool is_leased) {
+  if (core::meets(core::Guard::leased_frontiers, is_leased)) {
+    raise_frontiers(member, cut, frontier, cut);
+  } else if (auto* const them = find(member)) {
+    raise_compared(*them, cut);
+  }
+}
+
+void Stability::on_compared(core::Cut cut, std::span<const core::Cut> compared) {
+  if (compared.size() != members_.size()) return;
+  for (std::size_t i = 0; i < members_.size(); ++i)
+    raise_compared(members_[i], std::min(compared[i], cut));
+}
+
 void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
                                 std::span<const core::Cut> frontier, core::Cut rests_on) {
   auto* const them = find(member);
@@ -150,6 +165,7 @@ bool Stability::lower_frontiers_if_late(const core::Stamp& made) {
   spread_ = std::min(spread_, below);
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = std::min(member.frontier, below);
+    member.compared = {};
   }
   find_least();
   review();
@@ -221,6 +237,10 @@ void Stability::raise_frontier(Member& member, core::Cut cut, core::Cut rests_on
   highest_frontier_ = std::max(highest_frontier_, cut);
 }
 
+void Stability::raise_compared(Member& member, core::Cut cut) {
+  if (member.id != self_) member.compared = std::max(member.compared, cut);
+}
+
 void Stability::raise_acknowledged(Member& member, core::Cut cut) {
   if (member.id == self_ || cut <= member.acknowledged) return;
   least_acknowledged_.remove(std::exchange(member.acknowledged, cut));
@@ -232,7 +252,7 @@ void Stability::start_from_nothing() {
   covered_one_ = {};
   spread_ = {};
   for (auto& member : members_) {
-    if (member.id != self_) member.frontier = {};
+    if (member.id != self_) member.frontier = member.compared = {};
   }
   ++collection_;
   find_least();
@@ -312,6 +332,19 @@ core::Hlc Stability::next_horizon() const {
 std::optional<core::Cut> Stability::frontier_of(core::NodeId id) const {
   const auto* member = find(id);
   return member == nullptr ? std::nullopt : std::optional{member->frontier};
+}
+
+core::Cut Stability::compared_of(core::NodeId id) const {
+  const auto* const member = find(id);
+  return member == nullptr ? core::Cut{} : std::max(member->frontier, member->compared);
+}
+
+// A member that sends roots without a lease has not written lately, so they need no successors.
+std::vector<core::Cut> Stability::compared_at(core::Cut cut) const {
+  auto cuts = frontier_at(cut);
+  for (std::size_t i = 0; i < cuts.size(); ++i)
+    cuts[i] = std::max(cuts[i], std::min(members_[i].compared, cut));
+  return cuts;
 }
 
 core::Cut Stability::covered_with(core::NodeId id) const {

@@ -52,10 +52,12 @@ class Stability {
   // written. Pass none to remove the cap.
   void limit_own_cut(std::optional<core::Cut> cut) { own_cut_max_ = cut; }
   // Under this roster and horizon, a member's root at `cut` equals ours. `frontier` is what the
-  // member's frontier_at(cut) was at that moment; empty if it sent none.
-  void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier) {
-    raise_frontiers(member, cut, frontier, cut);
-  }
+  // member's frontier_at(cut) was at that moment; empty if it sent none. A root without a clock
+  // lease raises no frontier: after a power cut, its sender may still stamp a write within the cut.
+  void on_equal(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
+                bool is_leased = true);
+  // The member sent compared_at(cut) with a root that equals ours.
+  void on_compared(core::Cut cut, std::span<const core::Cut> compared);
   // Under this roster, this node covers the member at the cut of this repair.
   void on_covered(core::NodeId member, const FinishedRepair& repair) {
     raise_frontiers(member, repair.cut, repair.frontier, repair.ended);
@@ -190,6 +192,12 @@ class Stability {
   std::vector<core::Cut> frontier_at(core::Cut cut) const;
   // None for a node that is no member.
   std::optional<core::Cut> frontier_of(core::NodeId id) const;
+  // As frontier_of(), but roots without a lease count, too; zero for a node that is no member. This
+  // node holds what the member had written when that cut was compared, which says nothing about its
+  // later stamps. So use it to tell how recent the contact is, but never to remove a record.
+  core::Cut compared_of(core::NodeId id) const;
+  // As frontier_at(), for compared_of().
+  std::vector<core::Cut> compared_at(core::Cut cut) const;
   // The cut at which this node and the member cover each other, judging by the member's frontier
   // and acknowledgement. Zero if the proof predates this process.
   core::Cut covered_with(core::NodeId id) const;
@@ -226,7 +234,8 @@ class Stability {
     core::NodeId id;
     core::Cut frontier;      // F[id].
     core::Cut acknowledged;  // Received from `id`, for this roster.
-    core::Hlc held;  // All members of a former roster with this one held everything up to here.
+    core::Hlc held;      // All members of a former roster with this one held everything up to here.
+    core::Cut compared;  // By roots without a lease. It may be below `frontier`.
   };
   // The frontier of a member has risen from `before`, by records up to the cut `rests_on`.
   struct Raise {
@@ -243,6 +252,7 @@ class Stability {
   void raise_frontiers(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
                        core::Cut rests_on);
   void raise_frontier(Member& member, core::Cut cut, core::Cut rests_on);
+  void raise_compared(Member& member, core::Cut cut);
   void raise_acknowledged(Member& member, core::Cut cut);
   // Visits all members. Call it when a cut has fallen, or when members_ has changed.
   void find_least();

@@ -159,6 +159,7 @@ void Cluster::tick(Host& host) {
 }
 
 void Cluster::sync(Host& host) {
+  if (host.durable != host.held) host.lease.reset();
   host.durable = host.held;
   host.seen |= host.held;
   host.stored_durably = host.stored;
@@ -202,6 +203,13 @@ void Cluster::power_loss(Host& host, bool resumes) {
     host.first_cut = static_cast<std::uint8_t>(std::max<int>(host.first_cut, first));
   }
   const auto before = host.stability;
+  if (const auto lease = std::exchange(host.lease, std::nullopt)) {
+    // See the constructor of replica::Clock.
+    host.clock = std::max({*lease, reading_of(before.horizon()), reading_of(before.completeness()),
+                           reading_of(before.acknowledged())});
+    host.first_cut = static_cast<std::uint8_t>(
+        std::min<int>(host.first_cut, (host.clock + readings_per_cut - 1) / readings_per_cut));
+  }
   restart(host, before.membership_history(), before.horizon(), before.completeness());
   host.stability.resume(resumes ? before.progress() : before.least_progress());
 }
@@ -657,6 +665,11 @@ void Cluster::apply(Action action) {
       break;
     case Kind::split:
       away_ = action.a;
+      ++used;
+      break;
+    case Kind::rest:
+      sync(hosts_[a]);
+      hosts_[a].lease = hosts_[a].clock;
       ++used;
       break;
     case Kind::let_in:

@@ -82,7 +82,9 @@ struct Host {
   Mask stored = 0;                 // Versions that were ever its record, unlike those that lost.
   Mask stored_durably = 0;         // The part of `stored` that survives power loss.
   bool is_cut_off = false;         // No message reaches it or leaves it.
-  std::uint8_t former = 0;         // Its previous id.
+  // While it rests: the last reading that it has saved, which may be its date after a power loss.
+  std::optional<Reading> lease{};
+  std::uint8_t former = 0;  // Its previous id.
   stability::Stability stability{{}, {}, {}};
 
   const stability::MembershipHistory& membership_history() const {
@@ -103,6 +105,7 @@ struct Message {
   std::int8_t version = no_version;
   bool is_giver_current = false;
   bool is_full = false;  // Whether a heartbeat contains frontier and acknowledgements.
+  bool is_leased = true;
   Reading horizon = 0;
   // In a record: the beginning of the sender's interval. In a standing: the sender's reach.
   Reading since = 0;
@@ -156,13 +159,14 @@ struct Action {
     inherit,        // Each host that is behind, and equals a current member, becomes current.
     remove,         // Host a removes member b as absent.
     purge_early,    // Host a is behind and full. It compares with host b, and purges if it may.
+    rest,           // Host a saves its time, and then not again until it stores a record.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 41;
+inline constexpr std::size_t action_kinds = 42;
 
 struct Copy {  // A backup.
   bool exists = false;

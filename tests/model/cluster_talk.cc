@@ -45,6 +45,7 @@ std::optional<Message> Cluster::heartbeat_of(const Host& host, bool is_full) con
   heartbeat.cut = static_cast<std::uint8_t>(cut);
   heartbeat.version = static_cast<std::int8_t>(root(host, host.held, cut));
   heartbeat.is_full = is_full;
+  heartbeat.is_leased = !host.lease || cut * readings_per_cut <= *host.lease;
   heartbeat.horizon = horizon_of(host);
   heartbeat.membership_history = host.membership_history();
   heartbeat.acknowledged = static_cast<std::uint8_t>(number_of(host.stability.acknowledgement()));
@@ -89,7 +90,7 @@ void Cluster::on_heartbeat(Host& host, const Message& heartbeat) {
   if (heartbeat.is_full && is_one && ids.size() <= heartbeat.frontier.size()) {
     for (std::size_t i = 0; i < ids.size(); ++i) frontier.push_back(cut_of(heartbeat.frontier[i]));
   }
-  stability.on_equal({heartbeat.from}, cut_of(heartbeat.cut), frontier);
+  stability.on_equal({heartbeat.from}, cut_of(heartbeat.cut), frontier, heartbeat.is_leased);
   if (stability.must_publish()) publish(host, core::end_of(stability.acknowledgement()));
 }
 

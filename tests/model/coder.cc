@@ -67,6 +67,9 @@ class Coder {
     number(host.stored);
     number(host.stored_durably);
     number(host.is_cut_off);
+    auto lease = host.lease.value_or(still);
+    number(lease);
+    if (is_reading_ && lease != still) host.lease = lease;
     number(host.former);
     number(host.unmarked);
     if (is_reading_) {
@@ -83,6 +86,7 @@ class Coder {
     number(message.version);
     number(message.is_giver_current);
     number(message.is_full);
+    number(message.is_leased);
     number(message.horizon);
     number(message.since);
     membership_history(message.membership_history);
@@ -239,7 +243,7 @@ constexpr const char* names[] = {
     "repair",        "write_ahead",   "set_right",       "ahead_together",
     "listen",        "clone",         "come_back",       "find_copy",
     "clone_checked", "split",         "inherit",         "remove",
-    "purge_early"};
+    "purge_early",   "rest"};
 
 }
 

@@ -105,7 +105,7 @@ inline const std::vector<Action> tills_share_an_unsent_value = [] {
                              {sync, 1},  {tick_all},     {move_horizon, 0}};
 }();
 
-inline const std::array<Play, 42> plays{{
+inline const std::array<Play, 43> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -237,6 +237,7 @@ inline const std::array<Play, 42> plays{{
       .removes_absent = true,
       .is_durable = true,
       .before = tills_share_an_unsent_value}},
+    {"hosts rest, and power fails", {.cuts = 4, .power_losses = 2, .rests = 3, .messages = 1}},
 }};
 
 }

@@ -109,6 +109,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     if (cluster.used(Kind::power_loss) < bounds.power_losses) {
       for (const bool resumes : {false, true}) add(Kind::power_loss, a, resumes);
     }
+    if (cluster.used(Kind::rest) < bounds.rests) add(Kind::rest, a);
     if (cluster.used(Kind::notice_loss) < bounds.losses && host.held != 0)
       add(Kind::notice_loss, a);
     if (bounds.is_fine && host.stability.next_horizon() > host.stability.horizon()) {
@@ -233,6 +234,7 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
   for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::split))) {
     weight = random.chance(1, 4) ? 0 : 1 + random.below(8);
   }
+  if (bounds.rests > 0) weights[static_cast<std::size_t>(Kind::rest)] = 1 + random.below(8);
   if (bounds.removes_absent) {
     for (const auto kind : {Kind::remove, Kind::purge_early})
       weights[static_cast<std::size_t>(kind)] = 1 + random.below(8);

@@ -20,6 +20,7 @@ struct Bounds {
   int amendments = 0;
   int cuts = 3;
   int power_losses = 0;
+  int rests = 0;
   int losses = 0;
   int forgets = 0;
   bool removes_absent = false;  // Members are removed as absent instead, and may purge early.
