@@ -92,9 +92,12 @@ inline constexpr std::uint64_t replacement_margin_ms = 10'000;
 // the members follow. So it is shorter than a restart, or a crash loop would push the cluster
 // ahead.
 inline constexpr std::uint64_t clock_lease_ms = 25;
-// While records have a TTL, even an idle node without peers renews its lease this often. After a
-// power cut, an old date can then revive only the keys that expired within this time.
-inline constexpr std::uint64_t clock_lease_age_ms_max = 60'000;
+// Even an idle node renews its lease at each multiple of this time. The intervals of idle
+// heartbeats divide it, so the roots of that cut raise frontiers on all links.
+inline constexpr std::uint64_t idle_lease_interval_ms = 600'000;
+// A node also renews its lease when a record has expired, but no sooner than this after the last
+// time. After a power cut, an old date can then revive only the keys that expired within this time.
+inline constexpr std::uint64_t expiry_lease_pause_ms = 60'000;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // The horizon step on a nearly full disk, where deleted data must be purged soon. Settling rounds

@@ -50,7 +50,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       on_written_here_{std::move(callbacks.on_written_here)},
       on_changed_{std::move(callbacks.on_changed)},
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
-      expiry_counter_{storage, clock, sweeper, persisted.next_end_ms},
+      expiry_counter_{storage, clock, writer, sweeper, persisted.next_end_ms},
       purger_{storage, clock, sweeper, expiry_watch_},
       stub_job_{storage, clock, transaction, sweeper},
       max_ttl_job_{

@@ -42,7 +42,9 @@ void ExpiryCounter::on_listed(const ports::PurgeListing& listing) {
   if (listing.is_complete) is_recounting_ = false;
   has_backlog_ = !listing.is_complete && listing.covered.hlc <= backlog_bound(storage_, clock_);
   for (const auto& [key, head, value_bytes] : listing.records) {
-    if (head.is_dead_when_made() || head.expiry_ms < sweep_from_ms_) continue;
+    if (head.is_dead_when_made()) continue;
+    writer_.on_expired(core::Hlc::from_ms(head.expiry_ms));
+    if (head.expiry_ms < sweep_from_ms_) continue;
     const auto base = core::key_for_users(key);
     if (storage_.records.metadata_filter().may_have(base)) sweeper_.visit(base);
   }

@@ -9,6 +9,7 @@
 #include "ports/store.h"
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
+#include "replica/write/local_writer.h"
 #include "replica/write/sweeper.h"
 
 namespace starling::replica {
@@ -16,8 +17,13 @@ namespace starling::replica {
 class ExpiryCounter {
  public:
   // `next_end_ms`: see Persisted.
-  ExpiryCounter(Storage& storage, const Clock& clock, Sweeper& sweeper, std::uint64_t next_end_ms)
-      : storage_{storage}, clock_{clock}, sweeper_{sweeper}, sweep_from_ms_{next_end_ms} {}
+  ExpiryCounter(Storage& storage, const Clock& clock, LocalWriter& writer, Sweeper& sweeper,
+                std::uint64_t next_end_ms)
+      : storage_{storage},
+        clock_{clock},
+        writer_{writer},
+        sweeper_{sweeper},
+        sweep_from_ms_{next_end_ms} {}
 
   // Starts a listing: see Storage::list.
   void end_turn();
@@ -32,6 +38,7 @@ class ExpiryCounter {
 
   Storage& storage_;
   const Clock& clock_;
+  LocalWriter& writer_;
   Sweeper& sweeper_;
   std::uint64_t sweep_from_ms_;  // Earlier processes have swept the keys that ended before.
   bool is_recounting_ = storage_.records.dead().needs_listing({});

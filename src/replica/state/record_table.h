@@ -205,7 +205,6 @@ class RecordTable {
   // Records with an expiry, also base records that are tombstones. They count until they are
   // purged.
   const core::BySpace& expiring_records() const { return expiring_; }
-  bool has_expiring() const { return expiring_ != core::BySpace{}; }
   // How often the system's documents have changed since the start.
   std::uint64_t document_changes() const { return document_changes_; }
   std::uint64_t tombstones() const { return tombstones_; }

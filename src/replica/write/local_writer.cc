@@ -363,10 +363,7 @@ std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
 void LocalWriter::end_turn() {
   maintain_heard();
   if (oldest_in_batch_) note_when_durable({last_stamp_.value + 1});
-  const bool is_lease_old =
-      records_.has_expiring() &&
-      clock_.hlc().ms() > clock_.lease().ms() + limits::clock_lease_age_ms_max;
-  if (records_.does_batch_need_sync() || needs_lease() || is_lease_old) renew_lease();
+  if (is_lease_due() || records_.does_batch_need_sync() || needs_lease()) renew_lease();
   must_save_time_ = false;
   save_last_write();
   oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
@@ -394,11 +391,25 @@ core::Hlc LocalWriter::last_stamp_before_start() const {
   return former_last_write_ == core::Hlc{} ? start : std::min(former_last_write_, start);
 }
 
+// The periods are measured on the monotonic clock, because node time may run slowly.
+bool LocalWriter::is_lease_due() {
+  const auto now = clock_.instant();
+  if (!lease_due_at_)
+    lease_due_at_ = now + std::chrono::milliseconds{limits::idle_lease_interval_ms};
+  if (now >= *lease_due_at_) return true;
+  constexpr std::chrono::milliseconds pause{limits::expiry_lease_pause_ms};
+  return last_expiry_ > clock_.lease() && (!lease_renewed_at_ || now >= *lease_renewed_at_ + pause);
+}
+
 // The lease is in the same batch as the changes that need it, so none survives power loss without
 // it.
 void LocalWriter::renew_lease() {
   if (!clock_.renew_lease()) return;
+  constexpr auto interval_ms = limits::idle_lease_interval_ms;
   const auto lease = clock_.lease();
+  lease_renewed_at_ = clock_.instant();
+  lease_due_at_ =
+      clock_.instant() + std::chrono::milliseconds{interval_ms - clock_.hlc().ms() % interval_ms};
   records_.write_meta(ports::Meta::clock_lease, core::little_endian(lease.value));
   records_.write_meta(ports::Meta::clock, clock_.saved().encode());
   if (auto gaps = runs_.take_unsaved())
@@ -410,6 +421,12 @@ void LocalWriter::request_lease(core::Hlc up_to) {
   lease_requested_ = std::max(lease_requested_, std::min(up_to, clock_.hlc()));
   clock_.commit_to(lease_requested_);
 }
+
+bool LocalWriter::is_leased(core::Cut cut) const {
+  return core::end_of(cut) <= std::max(clock_.floor(), lease_requested_);
+}
+
+void LocalWriter::on_expired(core::Hlc expiry) { last_expiry_ = std::max(last_expiry_, expiry); }
 
 void LocalWriter::after_leased(core::Cut cut, Outbox::Continuation step) {
   if (core::end_of(cut) <= durable_lease_) return step();

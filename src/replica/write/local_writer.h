@@ -105,6 +105,11 @@ class LocalWriter {
   // Makes the open batch save the time, without any promise: the node may still rewind.
   void save_time() { must_save_time_ = true; }
   bool needs_lease() const { return must_save_time_ || lease_requested_ > clock_.floor(); }
+  // Whether after_leased() needs no further renewal for this cut.
+  bool is_leased(core::Cut cut) const;
+  // A record has expired at this reading. The lease will soon cover it, so that an old date cannot
+  // revive the record.
+  void on_expired(core::Hlc expiry);
   // Runs `step`, immediately if possible, once a durable lease covers this past cut. From then on
   // the node never stamps a write within the cut, even if it restarts with an old date.
   void after_leased(core::Cut cut, Outbox::Continuation step);
@@ -140,6 +145,7 @@ class LocalWriter {
   core::Context take_lost_context(const core::Bytes& key);
   bool has_unsent_ttl(const core::Bytes& key, const core::Record& record) const;
   void note_unsent(const RecordTable::Pin& pin, const core::Record& record);
+  bool is_lease_due();
   void renew_lease();
   void save_last_write();
   void maintain_heard();
@@ -175,6 +181,9 @@ class LocalWriter {
   core::Hlc lease_requested_;
   bool must_save_time_ = false;
   core::Hlc durable_lease_;
+  std::optional<core::Instant> lease_due_at_;  // None before the first turn.
+  std::optional<core::Instant> lease_renewed_at_;
+  core::Hlc last_expiry_;
   // The oldest stamp of this node in the open batch, and in the batch that is being written.
   std::optional<core::Hlc> oldest_in_batch_;
   std::optional<core::Hlc> oldest_in_flight_;
