@@ -35,6 +35,10 @@ struct Heartbeat {
   unready @11 :Bool;
   # The sender has not finished its first sync, or knows that it was forgotten. Catching up with it
   # does not end the first sync of the receiver.
+  unleased @12 :Bool;
+  # The sender is idle and has not saved its time up to `cut`, so after a power cut it may still
+  # stamp a write within that cut. The root is compared as usual, but raises no frontier. Never set
+  # before the roster is marked as upgraded, because release 0.4 would ignore it.
 }
 
 struct Level {
@@ -56,6 +60,9 @@ struct FullHeartbeat {
   # Answer with a FullHeartbeat that has `wantsAnswer` unset.
   neededUntil @4 :UInt64;
   # In a large cluster, all members keep forwarding this information until this cut.
+  compared @5 :List(Level);
+  # As `frontier`, but unleased roots count, too. It only shows how recent the contact with each
+  # member is. In a small cluster, it replaces `frontier` if the heartbeat is unleased.
 }
 
 struct NewHorizon {
@@ -116,7 +123,7 @@ struct BoundsReply {
 }
 
 struct HeartbeatRequest {
-  # Asks the receiver to send its newest heartbeat over this link.
+  # Asks the receiver to send its newest heartbeat over this link. That one is never unleased.
 }
 
 struct Rumours {

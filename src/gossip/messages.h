@@ -30,6 +30,7 @@ struct Heartbeat {
   bool catching_up = false;     // The root may differ because rumours are in transit.
   std::uint32_t keys_hash = 0;  // Covers the keys of all members, as the sender knows them.
   bool unready = false;         // The sender has yet to catch up, or was forgotten.
+  bool unleased = false;        // No clock lease covers the cut, so the root raises no frontier.
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 
@@ -42,6 +43,7 @@ struct FullHeartbeat {
   bool wants_answer = false;              // The receiver answers with its own FullHeartbeat.
   // Until this cut, some member needs every member's frontier and acknowledgement.
   core::Cut needed_until{};
+  std::vector<Level> compared{};  // As `frontier`, but roots without a lease count, too.
   friend bool operator==(const FullHeartbeat&, const FullHeartbeat&) = default;
 };
 

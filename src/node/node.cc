@@ -119,7 +119,7 @@ Effects Node::end_turn(core::Now now) {
   joining_.publish_stored_writes();
   // Before the tracker: while a roster is uncommitted, completeness and horizon must not move.
   storage_.stability.wait_for_others(joining_.is_committing());
-  tracker_.end_turn();
+  tracker_.end_turn(exchange_.is_resting());
   exchange_.send_horizon();
   joining_.end_turn();
   if (preferred_hosts_.follow_roster()) on_rules_changed();

@@ -70,7 +70,7 @@ void Node::remember_frontiers() {
 }
 
 core::Cut Node::highest_frontier_of(core::NodeId id) const {
-  const auto present = storage_.stability.frontier_of(id).value_or(core::Cut{});
+  const auto present = storage_.stability.compared_of(id);
   const auto former = highest_frontiers_.find(id);
   return former == highest_frontiers_.end() ? present : std::max(present, former->second);
 }

@@ -21,6 +21,7 @@ void fields(auto& pass, Is<gossip::Heartbeat> auto& heartbeat) {
   pass(FIELD(CatchingUp), heartbeat.catching_up);
   pass(FIELD(KeysHash), heartbeat.keys_hash);
   pass(FIELD(Unready), heartbeat.unready);
+  pass(FIELD(Unleased), heartbeat.unleased);
 }
 
 inline constexpr Blob member_set{core::limits::roster_members_max / 8, "set of members"};
@@ -37,6 +38,7 @@ void fields(auto& pass, Is<gossip::FullHeartbeat> auto& full) {
   pass.optional(FIELD(Acknowledgements), full.acknowledgements, levels);
   pass(FIELD(WantsAnswer), full.wants_answer);
   pass(FIELD(NeededUntil), full.needed_until);
+  pass.optional(FIELD(Compared), full.compared, levels);
 }
 
 void fields(auto& pass, Is<gossip::NewHorizon> auto& news) {

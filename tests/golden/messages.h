@@ -219,6 +219,9 @@ inline std::vector<NamedFrame> frames() {
                                                      .acknowledgements = {{{14}, {"\x02"}}, {{13}}},
                                                      .wants_answer = true,
                                                      .needed_until = {80}});
+  add("gossip/unleased_heartbeat",
+      gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001}, .unleased = true},
+                            .compared = {{{12}, {"\x05"}}, {{11}}}});
   add("gossip/forwarded_rumours",
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
   add("gossip/coalesced_rumours",

@@ -37,7 +37,7 @@ struct FleetOptions {
   core::Duration keep_deletes{};
 };
 
-class Fleet final : private Receiver, private Surroundings {
+class Fleet : private Receiver, private Surroundings {
  public:
   explicit Fleet(const FleetOptions& options);
 

@@ -36,7 +36,8 @@ GapTracker::GapTracker(replica::Storage& storage, const replica::HeardWrites& bo
 
 GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
   auto& writer = writers_.try_emplace(id, Writer{heard_of_others_}).first->second;
-  const auto held = std::max(bounds_.bound_of(id), stability_.proven_completeness());
+  const auto held = std::max({bounds_.bound_of(id), stability_.proven_completeness(),
+                              core::end_of(stability_.compared_of(id))});
   writer.heard = std::max(writer.heard, held);
   if (writer.hole.up_to <= held) writer.hole = {};
   writer.doubt.after = std::max(writer.doubt.after, held);
@@ -178,8 +179,7 @@ std::vector<core::Stamp> GapTracker::review(bool is_large) {
   std::vector<core::Stamp> heard;
   for (const auto id : stability_.membership_history().members()) {
     if (id == storage_.options.id) continue;
-    caught_up_ =
-        std::max(caught_up_, core::end_of(stability_.frontier_of(id).value_or(core::Cut{})));
+    caught_up_ = std::max(caught_up_, core::end_of(stability_.compared_of(id)));
     auto& writer = writer_of(id);
     // The frontier of a distant member moves only while something waits to be purged.
     if (is_large && !links_.is_up(id) && writer.hole.up_to <= caught_up_) {

@@ -63,7 +63,7 @@ class FrontierGossip {
   static gossip::FullHeartbeat rounded(gossip::FullHeartbeat full,
                                        const stability::Stability& stability) {
     if (stability.member_count() > gossip::levels_max) return full;  // See levels_of().
-    for (auto* const levels : {&full.frontier, &full.acknowledgements}) {
+    for (auto* const levels : {&full.frontier, &full.acknowledgements, &full.compared}) {
       *levels = gossip::levels_of(gossip::cuts_of(*levels, stability.member_count()),
                                   stability.step_seconds());
     }
@@ -88,7 +88,7 @@ class FrontierGossip {
     full.acknowledgements = {};
     if (!is_needed) full.needed_until = {};
     if (links < 2 || (!is_needed && members > limits::small_cluster_members_max))
-      full.frontier = {};
+      full.frontier = full.compared = {};
   }
 
   // Returns the next neighbours for which `full` has news. Call it once for each cut. Usually it

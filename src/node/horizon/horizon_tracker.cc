@@ -36,13 +36,15 @@ void HorizonTracker::resume(core::BytesView saved) {
   apply();
 }
 
-void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
-  auto count = [this, peer, cut, frontier = std::move(frontier),
-                revision = storage_.stability.revision()] {
+void HorizonTracker::on_equal(core::NodeId peer, const gossip::Heartbeat& heartbeat,
+                              Relayed relayed) {
+  auto count = [this, peer, cut = heartbeat.cut, is_leased = !heartbeat.unleased,
+                relayed = std::move(relayed), revision = storage_.stability.revision()] {
     // Frontiers may have fallen meanwhile, as they do under a new roster.
     const bool is_of_now = storage_.stability.revision() == revision;
     if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
-    storage_.stability.on_equal(peer, cut, frontier);
+    storage_.stability.on_equal(peer, cut, relayed.frontier, is_leased);
+    storage_.stability.on_compared(cut, relayed.compared);
     replica_.writer.heard().on_frontiers();
   };
   out_.after_synced(std::move(count));
@@ -125,12 +127,12 @@ void HorizonTracker::allow_early_purge() {
               "for the records that it is missing");
 }
 
-void HorizonTracker::end_turn() {
+void HorizonTracker::end_turn(bool is_resting) {
   allow_early_purge();
   apply();
   if (has_use() && !storage_.stability.is_waiting_for_others()) {
     persist_completeness();
-    save_progress();
+    save_progress(is_resting);
     // Limited by our durable completeness. Otherwise power loss could leave this node behind a
     // horizon that it moved itself.
     const auto complete = std::min(storage_.stability.next_horizon(),
@@ -226,15 +228,18 @@ void HorizonTracker::persist_completeness() {
 }
 
 // A restart loses the progress of one step at most. The short steps of a full disk do not apply
-// here, because each save takes space.
-void HorizonTracker::save_progress() {
+// here, because each save takes space. A node rests only if the purge is held up anyway.
+void HorizonTracker::save_progress(bool is_resting) {
+  constexpr std::uint64_t pause_at_rest = 3'600;
   const auto& stability = storage_.stability;
   const auto newest = storage_.index.newest_cut();
-  const bool is_due = newest >= next_save_at_ || saved_roster_hash_ != stability.roster_hash();
+  const auto step = std::max(stability.step_seconds(), options_.horizon_step_seconds);
+  const auto pause = is_resting ? std::max(step, pause_at_rest) : step;
+  const bool is_due =
+      newest.second >= saved_at_.second + pause || saved_roster_hash_ != stability.roster_hash();
   if (!is_due || stability.member_count() < 2 || storage_.is_renewing()) return;
   saved_roster_hash_ = stability.roster_hash();
-  next_save_at_ = {newest.second +
-                   std::max(stability.step_seconds(), options_.horizon_step_seconds)};
+  saved_at_ = newest;
   auto progress = stability.progress();
   progress.settling = settling_.round_of(stability.collection());
   storage_.records.write_meta(ports::Meta::purge_progress, progress.encode());

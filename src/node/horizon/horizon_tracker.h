@@ -22,6 +22,12 @@
 
 namespace starling::node {
 
+// What a full heartbeat says about each member, in roster order. Either list may be empty.
+struct Relayed {
+  std::vector<core::Cut> frontier;
+  std::vector<core::Cut> compared;
+};
+
 class HorizonTracker {
  public:
   explicit HorizonTracker(Shared& shared);
@@ -31,9 +37,9 @@ class HorizonTracker {
   void resume(core::BytesView saved);
   // Our root at `cut` is durable.
   void on_own_cut(core::Cut cut) { storage_.stability.on_own_cut(cut); }
-  // A peer's durable root at `cut` equals ours, under the same roster and horizon. Counts when our
+  // A peer's durable root equals ours, under the same roster and horizon. Counts when our
   // own records are durable, too.
-  void on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier = {});
+  void on_equal(core::NodeId peer, const gossip::Heartbeat& heartbeat, Relayed relayed = {});
   // Takes the horizon and acknowledgement of a heartbeat. `acknowledgements`: of all members, as a
   // full heartbeat passes them on.
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,
@@ -56,7 +62,8 @@ class HorizonTracker {
     comparison_ = {horizon, roster_hash};
   }
 
-  void end_turn();
+  // `is_resting`: see node/replication/rest.h.
+  void end_turn(bool is_resting = false);
 
   // ---- results --------------------------------------------------------------------------------
   // The acknowledgement of this node for the roster in force, limited to durable completeness.
@@ -112,7 +119,7 @@ class HorizonTracker {
   core::Cut last_durable_cut() const;
   void allow_early_purge();
   void persist_completeness();
-  void save_progress();
+  void save_progress(bool is_resting);
   // Puts this durable horizon in force, with the purge bound that follows from it.
   void apply(core::Hlc horizon);
   void apply() { apply(storage_.stability.horizon()); }
@@ -134,7 +141,7 @@ class HorizonTracker {
   bool is_persisting_ = false;
   bool has_found_copy_ = false;
   stability::Settling settling_;
-  core::Cut next_save_at_;
+  core::Cut saved_at_;
   std::uint64_t saved_roster_hash_ = 0;    // The saved progress is void under any other roster.
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
 };

@@ -324,9 +324,8 @@ Surveys::Result Surveys::result_for(core::NodeId member) const {
   const auto found = answered_.find(member);
   if (found == answered_.end()) return {};
   const auto& [equal_at, differs_until, differs_since, covers_us] = found->second;
-  const auto frontier = shared_.replica.storage.stability.frontier_of(member);
-  return {equal_at, instant() < differs_until, differs_since,
-          std::min(covers_us, frontier.value_or(core::Cut{}))};
+  const auto compared = shared_.replica.storage.stability.compared_of(member);
+  return {equal_at, instant() < differs_until, differs_since, std::min(covers_us, compared)};
 }
 
 }

@@ -26,6 +26,7 @@ void HeartbeatExchange::on_heartbeat(core::NodeId sender, const gossip::Heartbea
   ++shared_.counters.heartbeats_received;
   tracker_.on_heartbeat(sender, heartbeat);
   compare_root(sender, heartbeat);
+  ask_for_lease(sender, heartbeat);
 }
 
 void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full) {
@@ -33,7 +34,9 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
   const auto& stability = storage_.stability;
   const auto members = stability.member_count();
   tracker_.on_heartbeat(peer, full.heartbeat, gossip::cuts_of(full.acknowledgements, members));
-  compare_root(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
+  compare_root(peer, full.heartbeat,
+               {gossip::cuts_of(full.frontier, members), gossip::cuts_of(full.compared, members)});
+  ask_for_lease(peer, full.heartbeat);
   frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
                              stability.step_seconds());
   if (auto* const schedule = schedule_of(peer)) {
@@ -46,6 +49,11 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
     send_full_heartbeat(peer, has_root_of(full.heartbeat) == true ? cut : cut_reached_by_all(),
                         false);
   }
+}
+
+void HeartbeatExchange::ask_for_lease(core::NodeId peer, const gossip::Heartbeat& theirs) {
+  if (theirs.unleased && rest_.wants_leased_roots() && shared_.links.is_up(peer))
+    router_.send_frame(peer, gossip::HeartbeatRequest{});
 }
 
 void HeartbeatExchange::on_request(core::NodeId peer) {
@@ -75,6 +83,7 @@ bool HeartbeatExchange::send_new_root() {
   if (newest <= sent_cut_ || !may_send_roots()) return false;
   sent_cut_ = newest;
   cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
+  review_rest();
   send_root(newest);
   send_metered_heartbeats();
   send_round_roots();
@@ -148,6 +157,25 @@ void HeartbeatExchange::when_root_is_durable(core::Cut cut, OnDurable use) {
       });
 }
 
+void HeartbeatExchange::review_rest() {
+  const auto ours = heartbeat_at(sent_cut_);
+  const bool is_needed_by_others = sent_cut_ < frontier_gossip_.needed_until();
+  rest_.on_cut({.ours = ours,
+                .is_waiting = tracker_.has_use() || is_needed_by_others || ours.unready,
+                .least_frontier = storage_.stability.acknowledgement()});
+}
+
+bool HeartbeatExchange::goes_without_lease(core::Cut cut) const {
+  return is_resting() && !frontier_gossip_.is_surveyed(cut) &&
+         !shared_.replica.writer.is_leased(cut);
+}
+
+void HeartbeatExchange::when_lease_is_durable(const gossip::Heartbeat& heartbeat,
+                                              replica::Outbox::Continuation send) {
+  if (heartbeat.unleased) return send();
+  shared_.replica.writer.after_leased(heartbeat.cut, std::move(send));
+}
+
 void HeartbeatExchange::send_root(core::Cut cut) {
   when_root_is_durable(cut, [this, cut](std::optional<gossip::Heartbeat> heartbeat) {
     if (cut < sent_cut_) return;
@@ -163,12 +191,14 @@ void HeartbeatExchange::send_root(core::Cut cut) {
       if (member == nullptr) continue;
       if (cut.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(peer)) continue;
       heartbeat->catching_up = rumours_.is_catching_up_with(peer);
+      heartbeat->unleased = goes_without_lease(cut);
       send_heartbeat(peer, member->address, *heartbeat, false);
     }
   });
 }
 
-// The peer has asked for the root. If it gets none now, it asks again.
+// The peer has asked for the root, so it always gets a leased one. If it gets none now, it asks
+// again.
 void HeartbeatExchange::send_root_to(core::NodeId peer) {
   when_root_is_durable(sent_cut_, [this, peer](std::optional<gossip::Heartbeat> heartbeat) {
     if (heartbeat) send_heartbeat(peer, {}, *heartbeat, true);
@@ -178,8 +208,8 @@ void HeartbeatExchange::send_root_to(core::NodeId peer) {
 void HeartbeatExchange::send_heartbeat(core::NodeId peer, const membership::Address& to,
                                        const gossip::Heartbeat& heartbeat, bool by_link) {
   ++shared_.counters.heartbeats_sent;
-  shared_.replica.writer.after_leased(
-      heartbeat.cut, [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
+  when_lease_is_durable(heartbeat,
+                        [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
 }
 
 void HeartbeatExchange::on_someone_waits() {
@@ -229,12 +259,27 @@ void HeartbeatExchange::with_full_heartbeat(core::Cut cut,
   when_root_is_durable(cut, [this, use = std::move(use)](auto heartbeat) {
     if (!heartbeat) return;  // A later one will be sent.
     const auto& stability = storage_.stability;
-    use({.heartbeat = *heartbeat,
-         .frontier = frontier_gossip_.levels_at(heartbeat->cut, stability),
-         .acknowledgements =
-             FrontierGossip::levels_of(tracker_.acknowledgements(), stability.step_seconds()),
-         .needed_until = frontier_gossip_.needed_until()});
+    gossip::FullHeartbeat full{.heartbeat = *heartbeat,
+                               .acknowledgements = FrontierGossip::levels_of(
+                                   tracker_.acknowledgements(), stability.step_seconds()),
+                               .needed_until = frontier_gossip_.needed_until()};
+    full.heartbeat.unleased = goes_without_lease(heartbeat->cut);
+    if (!full.heartbeat.unleased)
+      full.frontier = frontier_gossip_.levels_at(heartbeat->cut, stability);
+    add_compared(full);
+    use(std::move(full));
   });
+}
+
+// In a small cluster, this list shows that a distant member is in sync while it rests. The one
+// leased heartbeat in ten minutes of rest can do without it.
+void HeartbeatExchange::add_compared(gossip::FullHeartbeat& full) const {
+  if (neighbours_.is_large()) return;
+  const auto& stability = storage_.stability;
+  const auto cut = full.heartbeat.cut;
+  const auto compared = stability.compared_at(cut);
+  if (full.heartbeat.unleased || (!is_resting() && compared != stability.frontier_at(cut)))
+    full.compared = FrontierGossip::levels_of(compared, stability.step_seconds());
 }
 
 void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bool wants_answer) {
@@ -320,8 +365,8 @@ void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) 
   if (auto* const schedule = schedule_of(peer)) schedule->on_sent(full.heartbeat);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
   ++shared_.counters.heartbeats_sent;
-  const auto cut = full.heartbeat.cut;
-  shared_.replica.writer.after_leased(cut, [this, peer, full = std::move(full)]() mutable {
+  const auto heartbeat = full.heartbeat;
+  when_lease_is_durable(heartbeat, [this, peer, full = std::move(full)]() mutable {
     rumours_.acknowledge(peer);
     router_.send_frame(peer, std::move(full));
   });

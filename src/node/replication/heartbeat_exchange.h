@@ -8,9 +8,9 @@
 //       made under another roster ─▶ an introduction (Joining)
 //       its sender is ready ─▶ a target for the first sync (ReadinessTracker)
 //
-// Invariant: a root is sent only when all its records are durable and a durable clock lease covers
-// its cut. Purging deletes is safe only because of this. gossip/heartbeats.h chooses the receivers
-// and remembers the last result for each peer.
+// Invariant: a root is sent only when all its records are durable. Either a durable clock lease
+// covers its cut, or it is marked as unleased (rest.h). Purging deletes is safe only because of
+// this. gossip/heartbeats.h chooses the receivers and remembers the last result for each peer.
 
 #include <cstdint>
 #include <functional>
@@ -26,6 +26,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/router.h"
+#include "node/replication/rest.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
 #include "node/roster/joining.h"
@@ -72,6 +73,9 @@ class HeartbeatExchange {
   void collect_roots();
   // Sends a horizon that has moved to all neighbours.
   void send_horizon();
+  // Whether this node sends its roots without renewing its lease. Release 0.4 would ignore the
+  // mark.
+  bool is_resting() const { return storage_.are_all_upgraded && rest_.is_resting(); }
   // When the next cut settles. That is at most a second away.
   core::Instant next_deadline() const;
 
@@ -89,9 +93,8 @@ class HeartbeatExchange {
   std::optional<bool> has_root_of(const gossip::Heartbeat& theirs) const;
 
  private:
-  // `frontier`: that of the peer, if it has sent a full heartbeat.
-  void compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
-                    std::vector<core::Cut> frontier = {});
+  void compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat, Relayed relayed = {});
+  void ask_for_lease(core::NodeId peer, const gossip::Heartbeat& theirs);
   void compare_again();
   bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
 
@@ -101,6 +104,12 @@ class HeartbeatExchange {
   // arrived meanwhile have changed the root. There is no call if that cut's root may not be sent.
   using OnDurable = std::move_only_function<void(std::optional<gossip::Heartbeat>)>;
   void when_root_is_durable(core::Cut cut, OnDurable use);
+  void review_rest();
+  bool goes_without_lease(core::Cut cut) const;
+  // Runs `send` once the heartbeat has the lease that it claims.
+  void when_lease_is_durable(const gossip::Heartbeat& heartbeat,
+                             replica::Outbox::Continuation send);
+  void add_compared(gossip::FullHeartbeat& full) const;
   void send_root(core::Cut cut);
   void send_root_to(core::NodeId peer);
   void send_heartbeat(core::NodeId peer, const membership::Address& to,
@@ -141,6 +150,7 @@ class HeartbeatExchange {
   core::Cut sent_cut_;  // The newest cut whose root was sent, or waits for its sync.
   // The time from the end of a cut until it settles. It is longer if a member syncs later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
+  Rest rest_;
   core::Hlc horizon_sent_;
   core::IdMap<gossip::QuietSchedule> schedules_;
   std::uint64_t irregular_records_ = 0;  // See common_interval().

@@ -12,6 +12,7 @@
 namespace starling::node {
 
 void HeartbeatExchange::on_link_up(core::NodeId peer) {
+  rest_.wake();
   schedules_[peer] = gossip::QuietSchedule{shared_.options.id < peer};
 }
 

@@ -9,7 +9,7 @@
 namespace starling::node {
 
 void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat,
-                                     std::vector<core::Cut> frontier) {
+                                     Relayed relayed) {
   // An early heartbeat may have waited since before the member was forgotten.
   if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
   readiness_.on_heartbeat(peer, heartbeat);
@@ -28,11 +28,11 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   }
   if (heartbeat.roster_hash == storage_.stability.roster_hash() && !heartbeat.frozen) {
     rumours_.on_complete(peer, heartbeat.acknowledgement);
-    if (!frontier.empty()) sessions_.on_frontier(peer, frontier);
+    if (!relayed.frontier.empty()) sessions_.on_frontier(peer, relayed.frontier);
   }
   if (comparison == gossip::RootVerdict::equal) {
     // A node sends only durable roots, so the peer holds these records durably.
-    tracker_.on_equal(peer, heartbeat.cut, std::move(frontier));
+    tracker_.on_equal(peer, heartbeat, std::move(relayed));
     sessions_.on_equal(peer);
     rumours_.on_equal(peer, heartbeat.cut);
   }
@@ -55,7 +55,7 @@ void HeartbeatExchange::compare_again() {
     return has_root_of(theirs) == true;
   };
   for (const auto& [peer, heartbeat] : heartbeats_.take_matched(is_ours)) {
-    tracker_.on_equal(peer, heartbeat.cut);
+    tracker_.on_equal(peer, heartbeat);
     sessions_.on_equal(peer);
     rumours_.on_equal(peer, heartbeat.cut);
     if (shared_.links.is_up(peer)) send_full_heartbeat(peer, heartbeat.cut, true);

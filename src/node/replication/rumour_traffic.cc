@@ -463,8 +463,8 @@ std::optional<core::Cut> RumourTraffic::last_contact(core::NodeId except) const 
   std::optional<core::Cut> last;
   if (shared_.is_frozen() || !neighbours_.is_in_majority()) return last;
   for (const auto peer : shared_.links.up()) {
-    if (peer != except && neighbours_.leads_out(peer))
-      last = std::max(last, storage_.stability.frontier_of(peer));
+    if (peer != except && neighbours_.leads_out(peer) && storage_.stability.frontier_of(peer))
+      last = std::max(last, std::optional{storage_.stability.compared_of(peer)});
   }
   return last;
 }

@@ -178,7 +178,8 @@ std::optional<Collection::Arrival> Collection::arrival() {
   constexpr std::chrono::seconds lag_max_if_replaced{60};
   const bool was_replaced = base_ && stability::is_replacement(key_, *base_);
   if (age_of(newest.hlc) > (was_replaced ? lag_max_if_replaced : lag_max)) return std::nullopt;
-  return Arrival{entry_.floor.hlc, was_replaced ? age_of(held) + lag_usual : lag_usual};
+  const auto compared = std::max(held, core::end_of(storage_.stability.compared_of(newest.origin)));
+  return Arrival{entry_.floor.hlc, was_replaced ? age_of(compared) + lag_usual : lag_usual};
 }
 
 // Empty: the element has none.

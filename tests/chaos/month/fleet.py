@@ -20,7 +20,7 @@ TICK_PAUSE = 0.004  # Real seconds, for the kernel and the daemons' worker threa
 BUSY_SHARE = 0.25  # A daemon that uses this much of a pause has work left, such as a large purge.
 WAIT_MAX = 600
 LEAD_DECAY = 0.001  # Seconds of a lead that wear off in each second.
-SAVES_TIME_EVERY = 10  # An idle daemon saves its time with each heartbeat, every eight cuts, and no later than this.
+SAVES_TIME_EVERY = 602  # An idle daemon saves its time in its first turn after each full ten minutes.
 CATCH_UP_MAX = 7 * DAY  # A node follows a member's clock this far.
 LIBC = ctypes.CDLL(None)
 LOG_FIELD = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')

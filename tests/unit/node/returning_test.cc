@@ -127,6 +127,23 @@ TEST_CASE("the upgrade waits for members of release 0.4, but not for upgraded on
   CHECK(restarted.node.roster().is_upgraded());
 }
 
+TEST_CASE("a node does not rest while a member may run release 0.4") {
+  for (const bool is_upgraded : {false, true}) {
+    const membership::RosterContents roster{.entries = {entry(1), entry(2)},
+                                            .is_upgraded = is_upgraded};
+    FakeHost host{FakeHost::options_of(1), past_with(roster)};
+    host.start();
+    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+    for (int second = 0; second < 20 * 60 + 300; ++second) host.pass(1s);
+    host.frames.clear();
+    const gossip::FullHeartbeat theirs{.heartbeat = {}, .wants_answer = true};
+    host.deliver(FrameReceived{{2}, {core::hlc_of(host.now.wall), theirs}});
+    REQUIRE(host.frames.size() == 1);
+    CHECK(std::get<gossip::FullHeartbeat>(host.frames[0].frame.body).heartbeat.unleased ==
+          is_upgraded);
+  }
+}
+
 TEST_CASE("a node that learns of the upgrade drops its links to release 0.4") {
   membership::RosterContents roster{.entries = {entry(1), entry(2), entry(3)},
                                     .is_upgraded = false};
