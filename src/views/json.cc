@@ -191,6 +191,7 @@ std::string status_json(const Measurements& from) {
   }
   put_stability(json, status);
   if (status.stall) json["stalled"] = status.stall_text();
+  if (const auto text = clock_problem_text(status); !text.empty()) json["clock_problem"] = text;
   if (status.is_removed()) json["removed"] = true;
   for (const auto& host : status.returnable)
     json["absent"].push_back({{"id", core::to_text(host.id)}, {"name", host.name}});
@@ -226,7 +227,6 @@ std::string members_json(const Measurements& from) {
   return dump({{"type", "members"},
                {"cut", status.cut.second},
                {"clock_lead_ms", status.clock_lead_ms},
-               {"clock_problem", clock_problem_text(status)},
                {"in_first_sync", status.first_sync.has_value()},
                {"members", std::move(members)},
                {"refused_peers", refused_peers_json(status)}});
