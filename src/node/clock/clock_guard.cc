@@ -279,6 +279,8 @@ std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {
 }
 
 void ClockGuard::update_standing() {
+  // The restart ends the lead, so an alarm would announce a wait that does not come.
+  if (shared_.replica.storage.is_renewing()) return;
   auto standing = Standing::in_step;
   std::string text = "this node's clock no longer disagrees with any member's";
   for (const auto& [peer, heard] : heard_) {

@@ -192,6 +192,7 @@ TEST_CASE("a node that is ahead promises nothing, and restarts at the date of a 
   host.keep_hearing(0s, with_source);
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(host.starts_anew[0].reason.contains("60 min ahead"));
+  CHECK_FALSE(host.has_alarm());
   CHECK(stored(host, ports::Meta::rewind_to) < noon_plus(10s));
   CHECK(saved_by(host).floor < noon_plus(10s));
   CHECK(saved_by(host).date_ms < testing::noon.wall.ms + 10'000);
