@@ -1,5 +1,5 @@
-"""Clocks that are far ahead, and the manual's procedures for them. No member follows such a clock. The writes that it stamped
-never win by themselves, and none is lost."""
+"""Clocks that are months ahead on hosts without NTP, and the manual's procedures for them. No member follows such a clock. The
+writes that it stamped never win by themselves, and none is lost."""
 import contextlib
 import pathlib
 import shutil
@@ -108,32 +108,43 @@ def one_host(cluster, clock):
         wait_until(lambda: not any(node.cli("doctor").returncode for node in (a, b)), 30, lambda: a.cli("doctor").stdout, 0.5)
 
 
-def write_ahead_and_reboot(cluster, clock, key):
-    """Leaves edge-b a day ahead, in a process that has not seen the correction of its date. Returns its id."""
+def write_ahead_and_reboot(cluster, clock, key, days_behind):
+    """Leaves edge-b 100 days ahead, in a process that has not seen its date go back. Returns its id."""
     b = cluster["b"]
-    clock.set_ahead(DAY_NS)
+    former = b.status()["id"]
+    clock.set_ahead(100 * DAY_NS)
     b.redis("SET", key, 1)
-    b.stop()
-    clock.set_ahead(0)
-    wait_apart(b.start().wait_ready())
-    return b.status()["id"]
+    b.kill()
+    clock.set_ahead(-days_behind * DAY_NS)
+    b.start()
+    return former
 
 
 def unseen_correction(cluster, clock):
     a, b = cluster.nodes
-    with checks.case("a node that has not seen the correction goes back when NTP reports the clock as synchronised"):
-        former = write_ahead_and_reboot(cluster, clock, "first")
-        clock.set_synchronised(True)
+    with checks.case("a node that has not seen the correction goes back when a member agrees with its host's date"):
+        former = write_ahead_and_reboot(cluster, clock, "first", days_behind=0)
         wait_new_id(b, former)
-        clock.set_synchronised(False)
         cluster.wait_equal()
         forget(b, former)
+    with checks.case("if its host has an old date, it goes back when NTP sets the clock"):
+        former = write_ahead_and_reboot(cluster, clock, "second", days_behind=90)
+        wait_apart(b.wait_running())
+        clock.set_ahead(0)
+        clock.set_synchronised(True)
+        wait_new_id(b, former)
+        cluster.wait_equal()
+        forget(b, former)
+    cluster.stop()  # Otherwise both would keep the date from NTP for an hour.
+    clock.set_synchronised(False)
+    cluster.start()
     with checks.case("without NTP, it goes back when the operator says so"):
-        former = write_ahead_and_reboot(cluster, clock, "second")
+        former = write_ahead_and_reboot(cluster, clock, "third", days_behind=90)
+        wait_apart(b.wait_running())
         follow({"here": b}, "clocks.md", "Choose which clock to trust")
         wait_new_id(b, former)
         cluster.wait_equal()
-        contains(b.cli("conflicts", "rescue", "list").stdout, "first", "second")
+        contains(b.cli("conflicts", "rescue", "list").stdout, "first", "second", "third")
         forget(b, former)
     with checks.case("the operator can also choose the side that is ahead"):
         clock.set_ahead(1000 * DAY_NS)
@@ -155,7 +166,7 @@ def all_hosts(cluster, clock):
         equal([node.status()["id"] for node in cluster.nodes], ids)
     with checks.case("an export and an import into a new cluster remove the lead"):
         b.stop()
-        shutil.rmtree(b.folder)
+        shutil.rmtree(b.data_dir)
         b.start().wait_ready()
         for name, options in ("present", ()), ("past", ("--at", "1s")):
             file = cluster.folder / name
@@ -167,12 +178,14 @@ def all_hosts(cluster, clock):
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "cluster"), 2) as cluster:
-        checks.nodes = cluster.nodes
-        clock = Clock(pathlib.Path(name))
-        cluster.wrapper = clock.wrapper()  # Only edge-b starts again.
-        for story in one_host, unseen_correction, all_hosts:
-            story(cluster, clock)
+    with tempfile.TemporaryDirectory(prefix="starling-") as name:
+        folder = pathlib.Path(name)
+        with Cluster(folder / "cluster", 2, wrapper=Clock(folder).wrapper()) as cluster:
+            checks.nodes = cluster.nodes
+            clock = Clock(cluster["b"].folder)
+            cluster["b"].wrapper = clock.wrapper()  # From its next start.
+            for story in one_host, unseen_correction, all_hosts:
+                story(cluster, clock)
     checks.end()
 
 

@@ -217,9 +217,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     users_file = pathlib.Path(folder, "users.acl")
     users_file.touch(0o600)
     users_file.write_text("".join(f"user {name} on {rules}\n" for name, rules in USERS.items()))
-    with Cluster(pathlib.Path(folder, "cluster"), 2, {"resp.acl_file": str(users_file), "queues.allow_pops": [""]}) as two:
+    without_ntp = Clock(pathlib.Path(folder)).wrapper()  # Otherwise the peer would correct the date of edge-b.
+    with Cluster(pathlib.Path(folder, "cluster"), 2, {"resp.acl_file": str(users_file), "queues.allow_pops": [""]},
+                 wrapper=without_ntp) as two:
         peer, node = checks.nodes = two.nodes
-        shifted = Clock(pathlib.Path(folder))
+        shifted = Clock(node.folder)
         two.wrapper = shifted.wrapper()  # Only edge-b starts again.
         plant_on_rescue_list(two, shifted)
         plant_in_other_places(two)

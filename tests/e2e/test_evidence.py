@@ -238,7 +238,7 @@ def wrong_clock(cluster):
         former = a.status()["id"]
         a.stop()
         cluster.partition([a.name], [b.name])
-        clock.set_ahead(DAY_NS)
+        clock.set_ahead(2 * DAY_NS)  # It would wait out a lead of up to a day.
         a.start().wait_ready()
         wait_until(lambda: any(one["anchors"] and one["hour_ms"] > first["hour_ms"] + DAY_NS // 10**6 for one in anchors(a).get("hours", [])),
                    60, "an anchor of tomorrow", 0.5)

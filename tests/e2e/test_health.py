@@ -153,9 +153,9 @@ def by_themselves(folder):
 
 
 def in_pairs(folder):
-    clock = Clock(folder)
-    with Cluster(folder / "clocks", 2) as cluster:
+    with Cluster(folder / "clocks", 2, wrapper=Clock(folder).wrapper()) as cluster:  # Without NTP.
         a, b = cluster.nodes
+        clock = Clock(b.folder)
         b.stop()
         cluster.wrapper = clock.wrapper()
         clock.set_ahead(2_000_000_000)

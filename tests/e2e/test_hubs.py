@@ -38,7 +38,7 @@ def main():
         # A spoke gets no roots of another spoke, so a hub must prove that no earlier write is missing.
         shops[1].cli("redis", "starling", "await", "cfg:", "60000", check=True)
 
-        clock.set_ahead(DAY_NS)
+        clock.set_ahead(100 * DAY_NS)  # Without NTP, the others would follow up to a week.
         began = fast.now()
         for host in east, shops[0]:
             fast.wait_until(site, lambda: "shop7 has not been compared" in failures_of(host), 240, f"a failure on {host.name}")
@@ -52,9 +52,8 @@ def main():
 
         former = view_of(east)[odd.name]["id"]
         clock.set_ahead(0)
-        wait_until(lambda: any(one["name"] == odd.name and one["id"] != former for one in east.others()), 120, "a new id", interval=1)
-        wait_until(lambda: east.cli("cluster", "forget", former, "--yes").returncode == 0, 120, "the old id is forgotten", interval=1)
         wait_until(lambda: "in sync with 9 of 9" in east.cli("status").stdout, 120, "equality after the advice", interval=1)
+        assert view_of(east)[odd.name]["id"] == former  # It has written nothing while it was ahead.
         print(f"doctor has failed after {took:.0f} s without a comparison")
 
 

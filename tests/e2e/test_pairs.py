@@ -280,7 +280,7 @@ def hindrances(cluster, clock, disk):
         restart(a)
         wait_confirming(a)
         cluster.wait_equal()
-        clock.set_ahead(DAY_NS)
+        clock.set_ahead(100 * DAY_NS)
         wait_refusing(a, "ahead of the second node's", ("SET", "k", 1))
 
 
@@ -332,8 +332,8 @@ def wait_holding(nodes, keys):
 
 
 @contextlib.contextmanager
-def separate_nodes(folder, count, behind_routers=0):
-    cluster = Cluster(folder, count, {"resp.allow_flush": True})
+def separate_nodes(folder, count, behind_routers=0, wrapper=()):
+    cluster = Cluster(folder, count, {"resp.allow_flush": True}, wrapper=wrapper)
     with contextlib.ExitStack() as stack:
         stack.push(cluster)
         for node in cluster.nodes[count - behind_routers:]:
@@ -353,8 +353,9 @@ def one_pair(top):
 def other_pairs(top):
     with separate_nodes(top / "patient", 2) as cluster:
         long_waits(cluster)
-    with small_disk(top / "hindered/edge-b/data") as disk, separate_nodes(top / "hindered", 2) as cluster:
-        hindrances(cluster, Clock(top), disk)
+    without_ntp = Clock(top).wrapper()  # A node would ignore its wall clock if its peer had NTP.
+    with small_disk(top / "hindered/edge-b/data") as disk, separate_nodes(top / "hindered", 2, wrapper=without_ntp) as cluster:
+        hindrances(cluster, Clock(cluster.folder), disk)
 
 
 def cluster_loses_writers(top, times, count=3, hidden=0, at_once=1):
