@@ -59,6 +59,15 @@ class Strings(Case):
         self.finds(None, fast, losers[0], end, excused=exemptions.CLOSE_WRITES)
         self.finds("ceiling", fast, *losers, end, excused=exemptions.CLOSE_WRITES)
 
+    def test_a_host_that_is_ahead_beats_later_writes_only_within_its_lead(self):
+        def story(at, journal):
+            return (Write(0, "shop1", "set", self.KEY, "a", ahead=HOUR), Write(at, "office", "set", self.KEY, "b"),
+                    audit(2 * HOUR, {self.KEY: "a"}, journal=journal))
+
+        self.finds(None, *story(HOUR - 10, [self.KEY]), excused=exemptions.AHEAD_WRITE)
+        self.finds("lost", *story(HOUR + 10, [self.KEY]))
+        self.finds("lost", *story(HOUR - 10, []))
+
     def test_the_writes_of_a_closed_shop_count_when_it_returns(self):
         closed = self.FIRST, Write(10, "shop1", "set", self.KEY, "b"), audit(DAY, {self.KEY: "a"}, hosts=["office"])
         self.finds(None, *closed)
@@ -157,17 +166,17 @@ class Nodes(Case):
         night = [Condition(0, host, "away", until=DAY) for host in HOSTS]
         self.finds("false alarm", *night, Notice(DAY + 5, "office", "log", "horizon", "held back by shop1"))
 
-    def test_a_clock_alarm_needs_hosts_that_are_apart(self):
-        closed, alarm = Condition(0, "shop1", "away", until=5), Notice(20, "office", "log", "clock", "ahead of shop1")
-        self.finds("false alarm", closed, alarm)
-        self.finds(None, closed, Condition(5, "shop1", "apart"), alarm, excused=exemptions.APART)
+    def test_a_clock_alarm_must_concern_a_host_that_is_ahead(self):
+        ahead, alarm = Condition(5, "shop1", "ahead", until=100), Notice(20, "office", "log", "clock", "the clock on shop1 was ahead")
+        self.finds(None, ahead, alarm)
+        self.finds("false alarm", Condition(0, "shop1", "away"), alarm)
+        self.finds("false alarm", ahead, Notice(20, "office", "log", "clock", "the clock on shop2 was ahead"))
+        self.finds("false alarm", ahead, Notice(200, "office", "log", "clock", alarm.text))
 
-    def test_only_a_shop_that_is_apart_and_its_office_may_fail_to_catch_up(self):
-        closed, apart = Condition(0, "shop1", "away", until=5), Condition(5, "shop1", "apart")
-        for host, rule in (("shop1", None), ("office", None), ("shop2", "false alarm")):
-            warning = Notice(65, host, "log", "catch-up", "this node cannot catch up")
-            self.finds("false alarm", closed, warning)
-            self.finds(rule, closed, apart, warning, excused=exemptions.APART)
+    def test_a_clock_is_no_cause_for_a_new_id_or_a_rescue_list(self):
+        story = audit(1, {}), Condition(2, "shop1", "ahead", until=5)
+        self.finds("new id", *story, audit(6, {}, ids={"shop1": "second"}))
+        self.finds("set aside", *story, audit(6, {}, rescued=1))
 
 
 class Traces(unittest.TestCase):

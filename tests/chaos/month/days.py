@@ -7,8 +7,8 @@ import sys
 
 import support
 from cluster import Cluster
-from month.fleet import Aborted, Fleet
-from month.trace import DAY, HOUR, STOCK, Audit, Condition, End, Notice, Trace
+from month.fleet import FOLLOWS_BY, LEAD_DECAY, Aborted, Fleet
+from month.trace import DAY, HOUR, IN_STEP, STOCK, Audit, Condition, End, Notice, Trace
 from month.visitors import Visitors
 from month.workload import Workload
 from namespaces import Namespaces
@@ -35,6 +35,7 @@ class Calendar:
         self.last = self.closed.stop + 7
         self.new_shop = self.closed.stop - 6
         self.suspends = (4, self.closed.stop - 3)
+        self.ahead = {3: True, 5: False, self.last - 1: True}  # A shop boots hours ahead. Whether it sells before the correction.
         self.long = self.last - 4
         self.purges = (1, 3, 6, 8, self.closed.stop, self.last - 2, self.last)  # A quiet month follows, and then a purge.
 
@@ -97,7 +98,7 @@ class Month:
             else:
                 self._close()
                 self.fleet.timeline.skip(DAY - self.now() % DAY)
-                self._open([shop for shop in self.shops if shop is not self.seasonal or day not in self.calendar.closed])
+                self._open(day, [shop for shop in self.shops if shop is not self.seasonal or day not in self.calendar.closed])
             self._audit()
             is_in_season = day in self.calendar.closed and self._is_member(self.seasonal)
             self.laptop.note("filling", self.calendar.closed.start <= day <= self.calendar.closed.stop)
@@ -163,20 +164,29 @@ class Month:
         self.office.boot()
         self.office.get_time_from_ntp()
 
-    def _open(self, shops):
+    def _open(self, day, shops):
         """The shops boot, and sell. Their routers come up, and only later does NTP answer."""
-        self.fleet.ahead = 0  # A night is long enough to use up any lead.
         for shop in shops:
             # After its closure, the shop first sells offline. If it was removed, it restarts as soon as it hears that.
             shop.set_online(self.dice.random() < 0.5 and self.now() - shop.stopped_at < 2 * DAY)
-            shop.boot(self._choose_clock_error(shop))
+            shop.boot(self._choose_clock_error(day, shop))
+            if shop.lead > IN_STEP:
+                shop.note("ahead", True)
+                shop.set_online(False)  # It would otherwise restart while its application is connected.
             self._count("boots before the router", not shop.is_online)
         if not self.office.connection:
             self._boot_office()
         self.fleet.wait_until_ready([self.office, *shops])
+        ahead = [shop for shop in shops if "ahead" in shop.conditions]
         for shop in shops:
             self.workload.store_defaults(shop)
+        idle = [shop for shop in ahead if not self.calendar.ahead.get(day, shop is self.laptop or self.dice.random() < 0.5)]
+        self._correct(idle)
+        for shop in idle:
+            self._expect_no_lead(shop)
         self._sell(rounds=2, pause=3)
+        ahead = [shop for shop in ahead if shop not in idle]
+        self._correct(ahead)
         removed = [shop for shop in shops if not self._is_member(shop)]
         for shop in shops:
             if shop not in removed:
@@ -185,19 +195,50 @@ class Month:
                     shop.get_time_from_ntp()
         if self.seasonal in removed:
             self._wait_for_return(self.seasonal)
-        self.fleet.wait_until_equal([machine for machine in self.fleet.running() if "apart" not in machine.conditions])
+        self.fleet.wait_until_equal([machine for machine in self.fleet.running() if machine not in ahead])
         self._sell(rounds=2, pause=3)
         for shop in shops:
             shop.get_time_from_ntp()
+        if ahead:
+            self._wait_out_leads(ahead)
 
-    def _choose_clock_error(self, shop):
+    def _correct(self, shops):
+        """These shops are ahead. Their routers come up, and they learn the date from NTP or from the office."""
+        for shop in shops:
+            shop.set_online(True)
+            if self.dice.random() < 0.5:
+                shop.get_time_from_ntp()
+        if shops:
+            self.fleet.wait_for_correction(shops)
+
+    def _expect_no_lead(self, shop):
+        if (lead := shop.measure_lead()) > FOLLOWS_BY:
+            self.fleet.abort("unequal", f"{shop.name} is still {lead:.0f} s ahead")
+        shop.lead = 0.0
+        shop.note("ahead", False)
+
+    def _wait_out_leads(self, shops):
+        """These shops have sold while they were ahead. Only they are not ready, for 4/3 of their leads."""
+        self.fleet.wait_for(lambda: all(machine.ask("STATUS")["ready"] != (machine in shops) for machine in self.fleet.running()),
+                            "silent", "only the shops that are ahead are not ready")
+        self.fleet.skip(max(shop.ahead() for shop in shops) / LEAD_DECAY)
+        self.fleet.wait_until_equal(self.fleet.running())
+        for shop in shops:
+            self._expect_no_lead(shop)
+            self._count("leads waited out")
+
+    def _choose_clock_error(self, day, shop):
         errors = {"the right time": 0, "the time of the shutdown": shop.stopped_at - self.now(),
-                  "the date of the image": -90 * DAY - self.now(), "a fast clock": 20}
-        name, = self.dice.choices(list(errors), weights=(5, 8, 6, 1))
+                  "the date of the image": -90 * DAY - self.now(), "a fast clock": 20,
+                  "a date hours ahead": self.dice.choice((2, 9, 23)) * HOUR, "local time": HOUR}
+        name, = self.dice.choices(list(errors), weights=(5, 8, 6, 1, 0.5, 0))
+        if shop is self.laptop:
+            name = "local time"
+        if shop is self.worker and day in self.calendar.ahead:
+            name = "a date hours ahead"
         if self.now() - shop.stopped_at > 2 * DAY:  # Only once a month, so it is not left to chance.
             name = "the time of the shutdown"
         self._count(f"boots with {name}")
-        self.fleet.ahead = max(self.fleet.ahead, errors[name])
         return errors[name]
 
     def _close(self):
@@ -314,7 +355,7 @@ class Month:
         machines, began = self.fleet.running(), self.now()
         self.fleet.wait_until_equal(machines)
         audit = Audit(self.now(), {machine.name: self.workload.read_all(machine) for machine in machines}, ids={})
-        audit.ahead = self.fleet.ahead + self.now() - audit.at
+        audit.ahead = max(map(self.fleet.ahead, machines)) + self.now() - audit.at
         for machine in machines:
             machine.audited_at = began
             status = machine.ask("STATUS")

@@ -3,13 +3,14 @@ import collections
 import contextlib
 import ctypes
 import json
+import math
 import re
 import signal
 import time
 from datetime import datetime
 
 from field import TIMEOUT
-from month.trace import DAY, Condition, Failure, Notice
+from month.trace import Condition, Failure, Notice
 from node import are_in_sync
 from resp import ReplyError
 from shifted_clock import SECOND_NS, Clock
@@ -19,9 +20,10 @@ TICK = 0.1  # Seconds; well below the daemon's shortest timeout.
 TICK_PAUSE = 0.004  # Real seconds, for the kernel and the daemons' worker threads.
 BUSY_SHARE = 0.25  # A daemon that uses this much of a pause has work left, such as a large purge.
 WAIT_MAX = 600
-LEAD_DECAY = 0.001  # Seconds of a lead that wear off in each second.
+LEAD_DECAY = 3 / 4  # Seconds of a lead that wear off in each second.
+FOLLOWS_BY = 2  # Seconds by which a node follows a member that has a lead.
+CORRECTION_TAKES = 20  # Seconds until a daemon has acted on a date from NTP or from a member.
 SAVES_TIME_EVERY = 602  # An idle daemon saves its time in its first turn after each full ten minutes.
-CATCH_UP_MAX = 7 * DAY  # A node follows a member's clock this far.
 LIBC = ctypes.CDLL(None)
 LOG_FIELD = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
 
@@ -45,6 +47,9 @@ class Machine:
         self.audited_at = None  # The daemon was linked until at least this time.
         self.stopped_at = 0.0
         self.behind = 0.0  # How far the daemon's time can be behind the true time.
+        self.lead = 0.0  # How far it was ahead at the boot.
+        self.corrected_at = math.inf  # From then on, the lead wears off.
+        self.fast_by = 0.0  # The error that the daemon expects of the wall clock at the next boot.
 
     def note(self, kind, holds):
         """Begins or ends a Condition."""
@@ -58,9 +63,25 @@ class Machine:
         self.clock.set_synchronised(False)
         self.clock.set_ahead(round(clock_error * SECOND_NS))
         if self.audited_at is not None:  # A new host gets the time from its inviter.
-            self.behind = min(max(-clock_error, 0), self.timeline.now() - self.audited_at + SAVES_TIME_EVERY)
-        self.note("apart", self.behind > CATCH_UP_MAX)
+            self._expect_time(clock_error)
         self.node.start()
+
+    def _expect_time(self, clock_error):
+        """The daemon subtracts the error of an earlier boot, unless that gives a date before its shutdown."""
+        now = self.timeline.now()
+        subtracts = clock_error - self.fast_by >= self.stopped_at - now
+        error = clock_error - self.fast_by if subtracts else clock_error
+        if subtracts or clock_error > 0:
+            self.fast_by = max(clock_error, 0)
+        self.behind = min(max(-error, 0), now - self.audited_at + SAVES_TIME_EVERY)
+        self.lead, self.corrected_at = max(error, 0), math.inf
+
+    def ahead(self):
+        """How far the daemon's own clock can have put its time ahead of the true time."""
+        return max(0, self.lead - LEAD_DECAY * max(0, self.timeline.now() - self.corrected_at))
+
+    def measure_lead(self):
+        return milliseconds(self.ask("STATUS")["hlc"]) / 1000 - time.time() - self.timeline.skipped[0] / SECOND_NS
 
     def connect(self):
         """Whether the daemon accepts clients."""
@@ -74,7 +95,7 @@ class Machine:
         self.clock.set_ahead(0)
         self.clock.set_synchronised(True)
         self.behind = 0.0
-        self.note("apart", False)
+        self.corrected_at = min(self.corrected_at, self.timeline.now() + CORRECTION_TAKES)
 
     def set_online(self, is_online):
         """Switches a shop's router on or off. Packets are dropped silently."""
@@ -105,6 +126,15 @@ class Machine:
             return status["id"] != old_id and status["ready"] and not status["refuses_writes"]
         time.sleep(0.05)  # A start needs the processor, so little time may be skipped meanwhile.
         return False
+
+    def wait_for_answer(self):
+        """Waits in real time, because the daemon may be restarting."""
+        until = time.monotonic() + TIMEOUT
+        while time.monotonic() < until:
+            with contextlib.suppress(OSError), self.node.connect(TIMEOUT) as connection:
+                connection.pipeline([("PING",)])
+                return
+            time.sleep(0.01)
 
     def disconnect(self):
         self.connection.close()
@@ -146,7 +176,6 @@ class Fleet:
     def __init__(self, site, timeline, trace):
         self.site, self.timeline, self.trace = site, timeline, trace
         self.machines = []
-        self.ahead = 0.0  # How far any daemon's time can be ahead of the true time.
         self.circumstances = collections.Counter()
 
     def add(self, name, is_behind_nat, disk_mib=None):
@@ -156,6 +185,10 @@ class Fleet:
 
     def running(self):
         return [machine for machine in self.machines if machine.connection]
+
+    def ahead(self, machine):
+        """How far this daemon's time can be ahead of the true time. Leads do not spread."""
+        return max(machine.ahead(), min(FOLLOWS_BY, max(other.ahead() for other in self.running())))
 
     def fail(self, rule, text):
         self.trace.add(Failure(self.timeline.now(), rule, text))
@@ -176,7 +209,6 @@ class Fleet:
         for machine in self.running():
             machine.read_log()
         self.timeline.skip(seconds)
-        self.ahead = max(0, self.ahead - seconds * LEAD_DECAY)
 
     def _tick(self):
         self.timeline.skip(TICK)
@@ -220,6 +252,19 @@ class Fleet:
             if not machine.node.is_running() or time.monotonic() > until:
                 self.abort("refused", f"{machine.name} does not start: {machine.node.log_tail(3)}")
             time.sleep(0.01)
+
+    def wait_for_correction(self, machines):
+        """The daemons learn that their dates are ahead. Each may restart once, which would close its connections."""
+        for machine in machines:
+            machine.disconnect()
+        until = self.timeline.now() + CORRECTION_TAKES
+        while self.timeline.now() < until:
+            self.pass_time(0.5)
+            for machine in machines:
+                machine.wait_for_answer()
+        for machine in machines:
+            self.wait_for_start(machine)
+            machine.corrected_at = self.timeline.now()
 
     def wait_until_ready(self, machines):
         for machine in machines:

@@ -4,7 +4,7 @@ import math
 import re
 
 import exemptions
-from month.trace import DAY, QUEUE, Audit, Condition, End, Failure, Notice, Write, when
+from month.trace import DAY, IN_STEP, QUEUE, Audit, Condition, End, Failure, Notice, Write, when
 
 TOLERANCE = 1.0  # Seconds by which right clocks may differ.
 NOTICE_DELAY = 30  # Seconds for which a node may report a condition that has ended.
@@ -115,7 +115,8 @@ def can_lose(later, earlier):
 
 def excuse_losers(report, audit, losers, winner):
     for loser in losers:
-        limit = exemptions.OLD_DATE_WRITE if loser.behind else exemptions.CLOSE_WRITES
+        limit = (exemptions.OLD_DATE_WRITE if loser.behind else
+                 exemptions.AHEAD_WRITE if winner.ahead > IN_STEP else exemptions.CLOSE_WRITES)
         has_aged = not loser.behind and audit.at - loser.at > JOURNAL_KEEPS
         if id(loser) not in report.excused[limit] and loser.key not in audit.journal and not has_aged:
             return "lost", f"is {winner.value}, and no conflict journal has {describe(loser)}"
@@ -177,9 +178,6 @@ def check_nodes(report):
 # ---- warnings -----------------------------------------------------------------------------------
 def check_notices(report):
     conditions = report.trace.all(Condition)
-    for condition in conditions:
-        if condition.kind == "apart":
-            report.excuse(exemptions.APART, condition)
     for notice in report.trace.all(Notice):
         present = [one for one in conditions if one.at <= notice.at <= (one.until or math.inf) + NOTICE_DELAY]
         if cause := cause_of(notice, present):
@@ -201,10 +199,10 @@ def cause_of(notice, conditions):
             return "a member is unreachable"
         case _, "horizon" if holds("away", named, PURGE_WARNING_AFTER) and not holds("away", {notice.host}):
             return "an absent member holds back purges"
-        case "log", "clock" if holds("apart", {*named, notice.host}):
-            return "a clock is over a week behind"
-        case "log", "catch-up" if any(one.kind == "apart" and notice.host in (one.host, "office") for one in conditions):
-            return "hosts that are apart cannot catch up"
+        case "log", "clock" if holds("ahead", {*named, notice.host}):
+            return "a clock was ahead"
+        case "log", _ if "restarting to continue" in notice.text and holds("ahead", {notice.host}):
+            return "a clock was ahead"
         case _, "identity" | "membership" | "member" | "roster" | "sync" | "catch-up" if holds("returning", {*named, notice.host}):
             return "a removed host returns"
         # A member knows the removed host only by its address.

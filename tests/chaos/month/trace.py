@@ -3,6 +3,7 @@ import dataclasses
 import json
 
 HOUR, DAY = 3600, 86_400
+IN_STEP = 60  # Nodes whose times differ by more seconds are apart.
 STOCK, QUEUE = "stock", "jobs"
 
 
@@ -51,7 +52,7 @@ class Condition:
     """A state of a host that can justify a warning."""
     at: float
     host: str
-    # away (off, suspended or offline), apart (over a week behind), new (has not met all members), returning (takes a new id),
+    # away (off, suspended or offline), ahead (by over a minute), new (has not met all members), returning (takes a new id),
     # filling (has a small disk, during the closure and on the day after) or removed (as absent; lasts from its last audit until its return)
     kind: str
     until: float | None = None

@@ -99,4 +99,4 @@ class Workload:
 
     def _record(self, machine, began, kind, key, value, replaced=None):
         took = self.fleet.timeline.now() - began
-        self.fleet.trace.add(Write(began, machine.name, kind, key, value, replaced, machine.behind, self.fleet.ahead + took))
+        self.fleet.trace.add(Write(began, machine.name, kind, key, value, replaced, machine.behind, self.fleet.ahead(machine) + took))
