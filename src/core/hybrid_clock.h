@@ -1,8 +1,8 @@
 #pragma once
 // Node time, and the hybrid logical clock on top of it. Stamps, cuts and TTLs all use this clock.
 //
-// Node time follows the node's date (date.h) forward, but never back. While it is ahead of the
-// date, it advances with the monotonic clock at a quarter of its speed.
+// Node time follows the node's date (stability/date.h) forward, but never back. While it is ahead
+// of the date, it advances with the monotonic clock at a quarter of its speed.
 
 #include <cstdint>
 #include <optional>

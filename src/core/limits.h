@@ -41,9 +41,6 @@ inline constexpr std::int64_t clock_close_ms = 2'000;
 inline constexpr std::int64_t clock_near_ms = 10 * 60'000;
 // How long a date counts as right after NTP has vouched for it.
 inline constexpr std::int64_t clock_source_ms = 60 * 60'000;
-// How far a date jumps forward without any source. A host without a real-time clock is behind by
-// however long it was switched off.
-inline constexpr std::int64_t clock_catch_up_ms = 7 * 86'400'000LL;
 // While node time is ahead of the date, it runs this many times slower.
 inline constexpr std::int64_t clock_lead_slowdown = 4;
 // A node waits out a lead of up to a day. A larger one is an accident.

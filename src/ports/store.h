@@ -78,7 +78,7 @@ enum class Meta : std::uint8_t {
   incarnation,      // 8 bytes: this node's membership incarnation, raised at every start.
   discard_dead_at,  // 8 bytes: the next start discards keys that were dead then: store/discard.h.
   clock_lease,      // 8 bytes: the bound above every stored stamp and every cut sent.
-  clock,            // core::SavedClock
+  clock,            // stability::SavedClock
   roster,           // membership/roster.h
   horizon,          // 8 bytes.
   completeness,     // 8 bytes.

@@ -1,7 +1,6 @@
 #include "stability/clock_rules.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "core/guards.h"
 #include "core/limits.h"
@@ -31,7 +30,7 @@ bool may_catch_up(const OwnClock& ours, const HeardClock& theirs) {
   // One of the two may be about to hear from NTP, or from a member that has.
   if (theirs.apart_for < clock_in_step_ms) return false;
   // This node cannot have been off for much longer than the member has been running.
-  if (theirs.date.ms - ours.time > theirs.date.age_ms() + core::limits::clock_catch_up_ms)
+  if (theirs.date.ms - ours.time > theirs.date.age_ms() + limits::clock_catch_up_ms)
     return false;
   const auto seniority = theirs.date.age_ms() - ours.date.age_ms();
   const auto needed =
@@ -59,7 +58,8 @@ DateRule decide_date(const OwnClock& ours, const HeardClock& theirs) {
   if (is_invited && later_by > clock_near_ms) return inviter;
 
   // Months of drift could add up to this much, too.
-  const bool have_run_together = theirs.date.epoch_ms == ours.date.epoch_ms && theirs.has_agreed_lately;
+  const bool have_run_together =
+      theirs.date.epoch_ms == ours.date.epoch_ms && theirs.has_agreed_lately;
   if (have_run_together && std::abs(later_by) > clock_near_ms) return take_if(later_by > 0, pause);
 
   if (have_source != has_source) {
@@ -81,7 +81,7 @@ DateRule decide_date(const OwnClock& ours, const HeardClock& theirs) {
 }
 
 // Such a member cannot go back. If it is only a little ahead, the others have to follow it.
-core::Date date_of_release_0_4(const OwnClock& ours, std::int64_t time, bool is_synchronised) {
+Date date_of_release_0_4(const OwnClock& ours, std::int64_t time, bool is_synchronised) {
   const auto ahead_by = time - ours.time;
   const bool is_nearby =
       ours.date.has_source() && -clock_close_ms <= ahead_by && ahead_by <= clock_near_ms;

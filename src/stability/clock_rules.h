@@ -2,33 +2,33 @@
 // What a node does about the clock of a member. The host with the wrong clock pays, and nothing
 // that has left a node is taken back.
 //
-// Each node has a date, which may go back (core/date.h), and node time, which only waits for the
-// date (core/hybrid_clock.h). decide_date() says whose date wins. The other functions concern node
-// time. All times are milliseconds.
+// Each node has a date, which may go back (stability/date.h), and node time, which only waits for
+// the date (core/hybrid_clock.h). decide_date() says whose date wins. The other functions concern
+// node time. All times are milliseconds.
 
 #include <cstdint>
 
-#include "core/date.h"
+#include "stability/date.h"
 
 namespace starling::stability {
 
 struct OwnClock {
   std::int64_t time = 0;  // Node time.
-  core::Date date{};
+  Date date{};
   std::int64_t wall = 0;
   std::int64_t floor = 0;         // Node time cannot go back below this without losing something.
   std::int64_t confirmed_at = 0;  // Members may hold this node's records up to here.
   bool is_confirmed = false;
   bool is_joiner = false;
   bool follows_ntp = false;     // The source of the date is on this host.
-  bool expects_source = false;  // See core::DateKeeper.
+  bool expects_source = false;  // See DateTracker.
 
   std::int64_t lead() const { return time - date.ms; }
 };
 
 struct HeardClock {
   std::int64_t time = 0;
-  core::Date date{};
+  Date date{};
   bool is_inviter = false;
   bool has_agreed_lately = false;  // By our monotonic clock, which stands still during a pause.
   // A delayed message looks early, but the delays of several messages differ. This is how long the
@@ -54,7 +54,7 @@ enum class DateRule : std::uint8_t {
 DateRule decide_date(const OwnClock& ours, const HeardClock& theirs);
 
 // The clock of a member on release 0.4, which sends only its node time.
-core::Date date_of_release_0_4(const OwnClock& ours, std::int64_t time, bool is_synchronised);
+Date date_of_release_0_4(const OwnClock& ours, std::int64_t time, bool is_synchronised);
 
 // Whether this node moves its node time forward to the member's.
 bool follows_time(const OwnClock& ours, const HeardClock& theirs);

@@ -29,6 +29,9 @@ inline constexpr std::int64_t clock_in_step_ms = 60'000;
 inline constexpr std::int64_t clock_steady_ms = 5'000;
 // How far a node without a source follows one that has. A time server that is further off is wrong.
 inline constexpr std::int64_t clock_source_jump_ms_max = 365 * 86'400'000LL;
+// How far a date jumps forward without any source. A host without a real-time clock is behind by
+// however long it was switched off.
+inline constexpr std::int64_t clock_catch_up_ms = 7 * 86'400'000LL;
 // Without a source, a date that has run this much longer than another outranks it.
 inline constexpr std::int64_t clock_seniority_ms = 86'400'000;
 

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "core/by_space.h"
-#include "core/date.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/range.h"
+#include "stability/date.h"
 #include "store/encoding/history_row.h"
 #include "types/key_metadata.h"
 #include "types/stub.h"
@@ -17,13 +17,13 @@ namespace {
 
 constexpr std::size_t part_records = 4096;
 
-core::Result<core::SavedClock> read_clock(const ports::Store& store) {
+core::Result<stability::SavedClock> read_clock(const ports::Store& store) {
   const auto lease = store.read_meta(ports::Meta::clock_lease);
   if (!lease) return std::unexpected(lease.error());
   const auto saved = store.read_meta(ports::Meta::clock);
   if (!saved) return std::unexpected(saved.error());
-  return core::SavedClock::decode(saved->value_or(core::Bytes{}),
-                                  {core::from_little_endian(lease->value_or(core::Bytes{}))});
+  return stability::SavedClock::decode(saved->value_or(core::Bytes{}),
+                                       {core::from_little_endian(lease->value_or(core::Bytes{}))});
 }
 
 class SetAside {

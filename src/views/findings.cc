@@ -7,12 +7,11 @@
 #include <optional>
 #include <ranges>
 
-#include "core/date.h"
 #include "core/hybrid_clock.h"
 #include "core/key.h"
-#include "core/span_text.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
+#include "stability/date.h"
 #include "views/pairs.h"
 
 namespace starling::views {
@@ -36,7 +35,7 @@ std::string plural(std::uint64_t count, std::string_view one, std::string_view m
   return std::to_string(count) + " " + std::string{count == 1 ? one : many};
 }
 
-using core::span_text;
+using node::span_text;
 
 std::string span_text(core::Duration duration) {
   return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
@@ -535,7 +534,7 @@ std::string wall_error_text(const std::string& host, std::int64_t error_ms) {
 std::string lead_text(const Status& status) {
   return "node time is " + span_text(status.date_lead_ms) +
          " ahead, because a clock was; it will be right again in " +
-         span_text(core::end_of_lead_ms(status.date_lead_ms));
+         node::wait_text(stability::end_of_lead_ms(status.date_lead_ms));
 }
 
 std::optional<HealthFinding> clock(const Facts& facts) {

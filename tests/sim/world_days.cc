@@ -65,7 +65,7 @@ void World::wait_out_leads() {
         lead_ms = std::max(lead_ms, status.clock_lead_ms);
     }
     if (lead_ms <= core::limits::clock_close_ms) return;
-    skip(1ms * core::end_of_lead_ms(lead_ms));
+    skip(1ms * stability::end_of_lead_ms(lead_ms));
   }
 }
 

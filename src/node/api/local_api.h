@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "core/bytes.h"
-#include "core/date.h"
 #include "core/ids.h"
 #include "core/key.h"
 #include "core/range.h"
@@ -32,6 +31,7 @@
 #include "replica/state/key_watches.h"
 #include "replica/state/refusal.h"
 #include "replica/write/collection.h"
+#include "stability/date.h"
 
 namespace starling::node {
 
@@ -271,7 +271,7 @@ class RecordAccess {
   // The time in HLC milliseconds with which an expiry is compared.
   virtual std::uint64_t now_ms() const = 0;
   // That time and the node's date, which convert between TTLs and expiries.
-  virtual core::NodeTime node_time() const = 0;
+  virtual stability::NodeTime node_time() const = 0;
 };
 
 // The properties of a call that the node must know before the body runs.

@@ -1,9 +1,6 @@
 #include "node/api/status.h"
 
-#include <cstdlib>
-
-#include "core/date.h"
-#include "core/span_text.h"
+#include "stability/date.h"
 
 namespace starling::node {
 namespace {
@@ -21,6 +18,20 @@ std::string progress_text(const FirstSyncProgress& progress) {
          std::to_string(100 * records / *expected) + " %)";
 }
 
+}
+
+std::string span_text(std::int64_t ms) {
+  const auto seconds = ms / 1000;
+  if (seconds < 120) return std::to_string(seconds) + " s";
+  if (seconds < 120 * 60) return std::to_string(seconds / 60) + " min";
+  if (seconds < 48 * 3600) return std::to_string(seconds / 3600) + " h";
+  return std::to_string(seconds / 86400) + " days";
+}
+
+std::string wait_text(std::int64_t ms) {
+  const auto minutes = ms / 60'000;
+  if (minutes < 120 || minutes >= 48 * 60 || minutes % 60 == 0) return span_text(ms);
+  return span_text(ms) + " " + std::to_string(minutes % 60) + " min";
 }
 
 std::string Status::first_sync_text() const {
@@ -68,19 +79,23 @@ std::string Status::why_not_ready() const {
 }
 
 bool ClockGap::ends_by_itself() const {
+  const bool is_worth_waiting =
+      core::limits::clock_jump_ms < lead_ms && lead_ms <= core::limits::clock_lead_ms_max;
   const auto ahead_ms = is_ours ? -ms : ms;
-  return ahead_ms > 0 && ahead_ms - lead_ms <= core::limits::clock_near_ms &&
-         lead_ms > core::limits::clock_jump_ms;
+  return is_worth_waiting && ahead_ms > 0 && ahead_ms - lead_ms <= core::limits::clock_near_ms;
 }
 
 std::string ClockGap::text(const std::string& member) const {
   const auto wrong = is_ours ? "this host" : member;
   const auto right = is_ours ? member : "this node";
-  const auto distance = core::span_text(std::abs(ms));
+  const auto distance = span_text(std::abs(ms));
   if (ends_by_itself()) {
     return "the clock on " + wrong + " was ahead, so its node is still " + distance + " ahead of " +
-           right + "; it will be in sync again in " +
-           core::span_text(core::end_of_lead_ms(lead_ms));
+           right + "; it will be in sync again in " + wait_text(stability::end_of_lead_ms(lead_ms));
+  }
+  if (lead_ms > core::limits::clock_lead_ms_max) {
+    return "the clock on " + wrong + " was ahead, so its node is still " + distance + " ahead of " +
+           right + ", which is too much to wait for; their data will differ until it goes back";
   }
   const bool is_ahead = is_ours == (ms < 0);
   return "the time on " + wrong + " is " + distance + (is_ahead ? " ahead of " : " behind ") +

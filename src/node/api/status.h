@@ -106,6 +106,11 @@ enum class Obstacle : std::uint8_t {
 // A clause that calls the member "it"; empty for `none`.
 std::string_view text_of(Obstacle obstacle);
 
+// "90 s", "80 min", "32 h" or "3 days", rounded down. `ms` is not negative.
+std::string span_text(std::int64_t ms);
+// The same for a wait, which must not be understated by much: "2 h 40 min".
+std::string wait_text(std::int64_t ms);
+
 // This node and a member are apart: their node times differ too much to replicate.
 struct ClockGap {
   std::int64_t ms = 0;   // The member's node time minus ours.
@@ -248,7 +253,7 @@ struct Status {
   std::optional<CatchUpStall> stall{};
   core::Hlc hlc;
   std::int64_t clock_lead_ms = 0;  // Node time minus the wall clock.
-  std::int64_t date_lead_ms = 0;   // Node time minus the date: see core/date.h.
+  std::int64_t date_lead_ms = 0;   // Node time minus the date: see stability/date.h.
   bool has_time_source = false;
   bool is_clock_confirmed = false;      // See stability/clock_rules.h.
   core::Cut cut;                        // Newest applied.

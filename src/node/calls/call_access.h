@@ -95,7 +95,7 @@ class CallAccess final : public RecordAccess {
   void keep_answer() override { keeps_answer_ = true; }
   std::uint64_t live_records(core::Space database) const override;
   std::uint64_t now_ms() const override { return transaction_.now_ms(); }
-  core::NodeTime node_time() const override { return transaction_.node_time(); }
+  stability::NodeTime node_time() const override { return transaction_.node_time(); }
 
  private:
   bool is_part() const { return terms_.waiting != nullptr && terms_.waiting->is_part; }

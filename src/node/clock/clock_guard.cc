@@ -2,12 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <utility>
 #include <variant>
 
 #include "core/hex.h"
-#include "core/span_text.h"
 #include "node/limits.h"
 #include "stability/limits.h"
 
@@ -15,7 +13,6 @@ namespace starling::node {
 namespace {
 
 using namespace std::chrono_literals;
-using core::span_text;
 using core::limits::clock_close_ms;
 using core::limits::clock_jump_ms;
 using core::limits::clock_near_ms;
@@ -33,7 +30,7 @@ std::uint64_t if_positive(std::int64_t ms) { return ms > 0 ? static_cast<std::ui
 
 }
 
-core::NodeTime ClockGuard::Heard::time_at(core::Instant now) const {
+stability::NodeTime ClockGuard::Heard::time_at(core::Instant now) const {
   const auto passed_ms = (now - at) / 1ms;
   return {time.after(passed_ms), time.date_ms + passed_ms};
 }
@@ -126,7 +123,7 @@ void ClockGuard::remember(core::NodeId peer, core::Hlc reading, const ClockState
   const auto now = clock_.instant();
   const auto ours = clock_.node_time();
   const auto time_ms = ms_of(reading);
-  const core::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
+  const stability::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
   if (state.has_evidence()) {
     auto& evidence = evidence_[peer];
     evidence.vouched_ms = at_most(theirs.date_ms, state.vouched_ms);
@@ -177,14 +174,15 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
     return std::nullopt;
   theirs.date = {.ms = time.date_ms, .epoch_ms = std::min(time.date_ms, evidence->second.epoch_ms)};
   const auto agreed_at = evidence->second.agreed_at;
-  theirs.has_agreed_lately = agreed_at && (clock_.instant() - *agreed_at) / 1ms < core::limits::clock_source_ms;
+  theirs.has_agreed_lately =
+      agreed_at && (clock_.instant() - *agreed_at) / 1ms < core::limits::clock_source_ms;
   // A datagram from before a correction can arrive after the evidence for that correction.
   if (heard.state.has_source)
     theirs.date.vouched_ms = std::min(time.date_ms, evidence->second.vouched_ms);
   return theirs;
 }
 
-void ClockGuard::take_date(core::NodeId peer, const core::Date& date, DateRule rule) {
+void ClockGuard::take_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
   const auto later_by = date.ms - clock_.date().ms;
   if (std::abs(later_by) > clock_jump_ms) {
     auto text = "this node now uses the date of " + name_of(peer) + ", which is " +
@@ -240,7 +238,7 @@ void ClockGuard::poll() {
     for (const auto peer : shared_.links.up()) joining_.on_other_roster(peer);
   }
   ask_for_readings();
-  update_standing();
+  update_verdict();
 }
 
 // An earlier date counts only after several readings. A metered link could take a minute for them,
@@ -278,22 +276,24 @@ std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {
                   .has_source = (is_ours ? ours.date : theirs->date).has_source()};
 }
 
-void ClockGuard::update_standing() {
+void ClockGuard::update_verdict() {
   // The restart ends the lead, so an alarm would announce a wait that does not come.
   if (shared_.replica.storage.is_renewing()) return;
-  auto standing = Standing::in_step;
+  auto verdict = Verdict::in_step;
   std::string text = "this node's clock no longer disagrees with any member's";
   for (const auto& [peer, heard] : heard_) {
     const auto gap = gap_to(peer);
     if (shared_.links.is_up(peer)) shared_.links.set_apart(peer, gap.has_value());
-    if (!gap || standing == Standing::off) continue;
-    standing = gap->is_ours ? Standing::off : Standing::member_is_off;
+    if (!gap || verdict == Verdict::off) continue;
+    // The member may be just about to restart at the right time.
+    if (!gap->is_ours && heard.at - *heard.apart_since < limits::clock_questions_for) continue;
+    verdict = gap->is_ours ? Verdict::off : Verdict::member_is_off;
     text = gap->text(name_of(peer)) + "; run starling doctor";
   }
-  if (std::exchange(standing_, standing) == standing) return;
-  const auto severity = standing == Standing::off             ? core::Severity::alarm
-                        : standing == Standing::member_is_off ? core::Severity::warning
-                                                              : core::Severity::info;
+  if (std::exchange(verdict_, verdict) == verdict) return;
+  const auto severity = verdict == Verdict::off             ? core::Severity::alarm
+                        : verdict == Verdict::member_is_off ? core::Severity::warning
+                                                            : core::Severity::info;
   shared_.out.at_once(core::Notice{severity, "clock", std::move(text)});
 }
 

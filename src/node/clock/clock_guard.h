@@ -39,22 +39,22 @@ class ClockGuard {
   // not heard lately.
   std::optional<std::int64_t> wall_offset_ms(core::NodeId peer) const;
   // At the last poll(), this node was apart from a member, and its own time was the wrong one.
-  bool is_off() const { return standing_ == Standing::off; }
+  bool is_off() const { return verdict_ == Verdict::off; }
 
  private:
-  enum class Standing : std::uint8_t { in_step, member_is_off, off };
+  enum class Verdict : std::uint8_t { in_step, member_is_off, off };
 
   // The last message of a peer.
   struct Heard {
     core::Instant at{};
-    core::NodeTime time{};
+    stability::NodeTime time{};
     ClockState state{};
     std::int64_t wall_offset_ms = 0;
     std::int64_t steady_offset_ms = 0;  // Of the dates, in all messages since `steady_since`.
     core::Instant steady_since{};
     std::optional<core::Instant> apart_since{};
 
-    core::NodeTime time_at(core::Instant now) const;
+    stability::NodeTime time_at(core::Instant now) const;
   };
   // What a peer has last told of its date.
   struct Evidence {
@@ -73,12 +73,12 @@ class ClockGuard {
   void remember(core::NodeId peer, core::Hlc reading, const ClockState& state);
   // As the peer's clock reads now. None if this node lacks the evidence for its date.
   std::optional<stability::HeardClock> clock_of(core::NodeId peer) const;
-  void take_date(core::NodeId peer, const core::Date& date, stability::DateRule rule);
+  void take_date(core::NodeId peer, const stability::Date& date, stability::DateRule rule);
   void confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs);
   void rewind_if_due();
   void go_back_to(std::int64_t time_ms);
   void ask_for_readings();
-  void update_standing();
+  void update_verdict();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
   std::string name_of(core::NodeId peer) const;
@@ -94,7 +94,7 @@ class ClockGuard {
   core::Instant ntp_seen_at_{};                   // The last check that has shown an update by NTP.
   core::Instant asked_at_{};
   bool had_lead_ = false;  // At the last poll().
-  Standing standing_ = Standing::in_step;
+  Verdict verdict_ = Verdict::in_step;
 };
 
 }

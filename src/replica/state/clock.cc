@@ -13,14 +13,14 @@ core::Hlc with_lease(core::Hlc reading) {
   return std::max(reading, core::Hlc::from_ms(end_ms));
 }
 
-core::SavedClock saved_in(const Persisted& persisted) {
-  return core::SavedClock::decode(persisted.clock, persisted.clock_lease);
+stability::SavedClock saved_in(const Persisted& persisted) {
+  return stability::SavedClock::decode(persisted.clock, persisted.clock_lease);
 }
 
 }
 
 Clock::Clock(const Persisted& persisted)
-    : keeper_{saved_in(persisted)},
+    : tracker_{saved_in(persisted)},
       hybrid_{std::max({persisted.clock_lease, persisted.horizon, persisted.completeness,
                         persisted.acknowledged})},
       lease_{persisted.clock_lease},
@@ -31,7 +31,7 @@ void Clock::set_now(core::Now now) {
   if (first_reading_ && now.instant == now_.instant && now.wall == now_.wall) return;
   const auto passed_ms = (now.instant - std::exchange(now_, now).instant) / 1ms;
   const auto before = node_time();
-  keeper_.advance(now);
+  tracker_.advance(now);
   if (!first_reading_) {
     hybrid_.advance(core::hlc_of({date().ms}), now.instant);
     first_reading_ = hlc();
@@ -47,17 +47,17 @@ void Clock::set_now(core::Now now) {
 
 void Clock::set_synchronised(bool is_synchronised) {
   const auto before = node_time();
-  keeper_.set_synchronised(is_synchronised);
+  tracker_.set_synchronised(is_synchronised);
   follow_date(before);
 }
 
-void Clock::take_date(const core::Date& theirs) {
+void Clock::take_date(const stability::Date& theirs) {
   const auto before = node_time();
-  keeper_.take(theirs);
+  tracker_.take(theirs);
   follow_date(before);
 }
 
-void Clock::follow_date(core::NodeTime expected) {
+void Clock::follow_date(stability::NodeTime expected) {
   hybrid_.advance(core::hlc_of({date().ms}), now_.instant);
   if (date().ms - expected.ms > core::limits::clock_jump_ms) {
     is_confirmed_ = false;
@@ -88,9 +88,9 @@ bool Clock::renew_lease() {
   return std::exchange(has_unsaved_date_, false) || before != std::pair{lease_, floor_};
 }
 
-core::SavedClock Clock::saved() const {
-  core::SavedClock saved{.confirmed_at = confirmed_at_, .floor = floor_};
-  keeper_.save_to(saved);
+stability::SavedClock Clock::saved() const {
+  stability::SavedClock saved{.confirmed_at = confirmed_at_, .floor = floor_};
+  tracker_.save_to(saved);
   return saved;
 }
 

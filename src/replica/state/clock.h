@@ -6,7 +6,7 @@
 //   members ─────────────────take_date────┘          │
 //           ─────────────────follow──────────────────┘
 //
-// See core/date.h and core/hybrid_clock.h. node/clock/clock_guard.h decides whom to follow.
+// See stability/date.h and core/hybrid_clock.h. node/clock/clock_guard.h decides whom to follow.
 
 #include <algorithm>
 #include <chrono>
@@ -14,10 +14,10 @@
 #include <optional>
 #include <utility>
 
-#include "core/date.h"
 #include "core/hybrid_clock.h"
 #include "core/time.h"
 #include "replica/state/options.h"
+#include "stability/date.h"
 
 namespace starling::replica {
 
@@ -38,7 +38,9 @@ class Clock {
   }
   // Node time. It never goes back within a process.
   core::Hlc hlc() const { return hybrid_.reading(); }
-  core::NodeTime node_time() const { return {static_cast<std::int64_t>(hlc().ms()), date().ms}; }
+  stability::NodeTime node_time() const {
+    return {static_cast<std::int64_t>(hlc().ms()), date().ms};
+  }
   // Node time minus the wall clock. It is negative if the wall clock is known to be fast.
   std::int64_t ahead_of_wall_ms() const {
     return node_time().ms - static_cast<std::int64_t>(core::hlc_of(now_.wall).ms());
@@ -68,15 +70,15 @@ class Clock {
   core::Hlc committed() const { return std::max(floor_, committed_); }
   // Raises the lease and the floor as needed. If it returns true, persist lease() and saved().
   bool renew_lease();
-  core::SavedClock saved() const;
+  stability::SavedClock saved() const;
 
   // ---- the date ---------------------------------------------------------------------------------
-  const core::Date& date() const { return keeper_.date(); }
-  bool follows_ntp() const { return keeper_.follows_ntp(); }
-  bool expects_source() const { return keeper_.expects_source(); }
+  const stability::Date& date() const { return tracker_.date(); }
+  bool follows_ntp() const { return tracker_.follows_ntp(); }
+  bool expects_source() const { return tracker_.expects_source(); }
   void set_synchronised(bool is_synchronised);
-  void take_date(const core::Date& theirs);
-  void share_epoch(std::int64_t epoch_ms) { keeper_.share_epoch(epoch_ms); }
+  void take_date(const stability::Date& theirs);
+  void share_epoch(std::int64_t epoch_ms) { tracker_.share_epoch(epoch_ms); }
   // Whether the date has jumped back since the last call.
   bool take_has_gone_back() { return std::exchange(has_gone_back_, false); }
 
@@ -103,9 +105,9 @@ class Clock {
 
  private:
   // `expected` is what the clock would read without a jump.
-  void follow_date(core::NodeTime expected);
+  void follow_date(stability::NodeTime expected);
 
-  core::DateKeeper keeper_;
+  stability::DateTracker tracker_;
   core::HybridClock hybrid_;
   core::Hlc lease_;
   core::Hlc floor_;

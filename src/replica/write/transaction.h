@@ -78,7 +78,7 @@ class Transaction {
   // The newest version of a record that the run has read is not in the store yet.
   bool has_read_unwritten() const { return has_read_unwritten_; }
   std::uint64_t now_ms() const { return now_ms_; }
-  core::NodeTime node_time() const { return {static_cast<std::int64_t>(now_ms_), date_ms_}; }
+  stability::NodeTime node_time() const { return {static_cast<std::int64_t>(now_ms_), date_ms_}; }
   // A run that needs more for its elements is refused: see memory_for().
   std::size_t memory_max() const;
   // The size of the keys and values of the changes.

@@ -1,7 +1,5 @@
 #include "resp/data/expiry.h"
 
-#include <cstdlib>
-
 #include "core/limits.h"
 #include "resp/dispatch/command.h"
 #include "resp/limits.h"

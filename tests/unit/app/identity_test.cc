@@ -4,6 +4,7 @@
 
 #include "core/little_endian.h"
 #include "membership/roster.h"
+#include "stability/date.h"
 #include "support/memory_store.h"
 #include "support/rosters.h"
 
@@ -49,14 +50,14 @@ TEST_CASE(
     home.put(ports::Meta::tree, "with the newest stamps");
     home.put(name, core::little_endian(100));
     home.put(ports::Meta::clock_lease, core::little_endian(900));
-    home.put(ports::Meta::clock, core::SavedClock{.floor = {300}, .fast_by_ms = 5}.encode());
+    home.put(ports::Meta::clock, stability::SavedClock{.floor = {300}, .fast_by_ms = 5}.encode());
     home.put(ports::Meta::acknowledged, core::little_endian(800));
     const auto recalled = recall_identity(home.store)->persisted;
     CHECK(recalled.tree.empty());
     CHECK(recalled.clock_lease == core::Hlc{resumes_at});
     CHECK(recalled.acknowledged == core::Hlc{resumes_at});
-    CHECK(core::SavedClock::decode(recalled.clock, {}) ==
-          core::SavedClock{.floor = {resumes_at}, .fast_by_ms = 5});
+    CHECK(stability::SavedClock::decode(recalled.clock, {}) ==
+          stability::SavedClock{.floor = {resumes_at}, .fast_by_ms = 5});
   }
 }
 

@@ -41,8 +41,8 @@ Persisted with_lease(core::Hlc lease = {}) {
   return persisted;
 }
 
-core::SavedClock saved_by(const FakeHost& host) {
-  return core::SavedClock::decode(host.store.meta.at(ports::Meta::clock), {});
+stability::SavedClock saved_by(const FakeHost& host) {
+  return stability::SavedClock::decode(host.store.meta.at(ports::Meta::clock), {});
 }
 
 // A receiver limits these times to the date of the message.
@@ -88,7 +88,7 @@ struct Listener : FakeHost {
     pass(0s);
   }
   core::Duration lead() { return 1ms * node.status(now).clock_lead_ms; }
-  bool has_alarm() const { return has_noticed("run starling doctor"); }
+  bool has_alarm() const { return has_noticed("the wrong date is corrected"); }
   AdminResult follow(const std::string& member) {
     deliver(LocalFollowClock{make_reply_to(++tickets), member});
     return std::get<AdminResult>(*reply_to(tickets));
@@ -217,9 +217,8 @@ TEST_CASE("a node that has written while ahead serves clients, and says when it 
   host.keep_hearing(0s, with_source);
   CHECK(host.starts_anew.empty());
   CHECK(answer(host.set("k", "w")) == "OK");
-  CHECK(host.node.status(host.now).why_not_ready() ==
-        "the clock on this host was ahead, so its node is still 59 min ahead of n2; it will be in "
-        "sync again in 79 min");
+  CHECK(host.node.status(host.now).readiness == Readiness::clock_off);
+  CHECK(host.has_noticed("still 59 min ahead of n2; it will be in sync again in 79 min"));
   host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
   CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
   // Release 0.4 would follow a time that claims either of these.
@@ -315,8 +314,9 @@ TEST_CASE("frames that have waited through a suspend raise no alarm, and silence
   host.pass(30s);
   CHECK_FALSE(host.has_alarm());
   host.keep_hearing(-9h);
+  host.keep_hearing(-9h);
   CHECK(host.has_alarm());
-  host.pass(1min);
+  host.pass(91s);
   CHECK(host.has_noticed("clock no longer disagrees"));
 }
 

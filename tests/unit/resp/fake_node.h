@@ -109,7 +109,7 @@ class FakeNode final : public node::RecordAccess {
   std::size_t bytes_to_write() const override { return bytes_; }
   std::uint64_t live_records(core::Space database) const override;
   std::uint64_t now_ms() const override { return now; }
-  core::NodeTime node_time() const override {
+  stability::NodeTime node_time() const override {
     return {static_cast<std::int64_t>(now), static_cast<std::int64_t>(now - date_lead_ms)};
   }
 

@@ -17,7 +17,7 @@ constexpr std::int64_t noon = 1'700'000'000'000;
 
 enum Source : bool { no_source, with_source };
 
-core::Date date_at(std::int64_t offset, Source has_source, std::int64_t age) {
+Date date_at(std::int64_t offset, Source has_source, std::int64_t age) {
   return {noon + offset, has_source ? noon + offset : 0, noon + offset - age};
 }
 

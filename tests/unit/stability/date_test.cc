@@ -1,10 +1,10 @@
-#include "core/date.h"
+#include "stability/date.h"
 
 #include <doctest/doctest.h>
 
 #include "core/little_endian.h"
 
-namespace starling::core::date_test {
+namespace starling::stability::date_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -13,44 +13,44 @@ constexpr std::int64_t noon_ms = 1'700'000'000'000;
 
 // A host whose wall clock is off by `error`.
 struct Host {
-  explicit Host(Duration error_at_boot = {}) : error{error_at_boot} { pass(0s); }
+  explicit Host(core::Duration error_at_boot = {}) : error{error_at_boot} { pass(0s); }
 
-  void pass(Duration time) {
+  void pass(core::Duration time) {
     do {
-      const auto part = std::min<Duration>(time, 5min);
+      const auto part = std::min<core::Duration>(time, 5min);
       time -= part;
       suspend(part);
     } while (time > 0s);
   }
-  void suspend(Duration time) {
+  void suspend(core::Duration time) {
     passed += time;
-    keeper.advance({Instant{passed}, {noon_ms + (passed + error) / 1ms}});
+    tracker.advance({core::Instant{passed}, {noon_ms + (passed + error) / 1ms}});
   }
-  void set_error(Duration next) {
+  void set_error(core::Duration next) {
     error = next;
     pass(0s);
   }
   void correct() {
     set_error(0s);
-    keeper.set_synchronised(true);
+    tracker.set_synchronised(true);
   }
-  void restart(Duration off_for, Duration error_at_boot) {
+  void restart(core::Duration off_for, core::Duration error_at_boot) {
     SavedClock saved;
-    keeper.save_to(saved);
-    keeper = DateKeeper{SavedClock::decode(saved.encode(), {})};
+    tracker.save_to(saved);
+    tracker = DateTracker{SavedClock::decode(saved.encode(), {})};
     passed += off_for;
     set_error(error_at_boot);
   }
   // The date of a member that has NTP.
-  Date date_ahead_by(Duration offset) const {
+  Date date_ahead_by(core::Duration offset) const {
     const auto ms = noon_ms + (passed + offset) / 1ms;
     return {ms, ms, 1};
   }
-  Duration date_error() const { return 1ms * (keeper.date().ms - noon_ms) - passed; }
+  core::Duration date_error() const { return 1ms * (tracker.date().ms - noon_ms) - passed; }
 
-  DateKeeper keeper{{}};
-  Duration passed{};
-  Duration error;
+  DateTracker tracker{{}};
+  core::Duration passed{};
+  core::Duration error;
 };
 
 }
@@ -69,11 +69,11 @@ TEST_CASE("without a source, the date follows the wall clock forward, and runs s
 TEST_CASE("NTP takes the date back, and a large jump begins a new epoch") {
   Host host{1h};
   host.pass(20s);
-  CHECK(host.keeper.date().age_ms() == 20'000);
+  CHECK(host.tracker.date().age_ms() == 20'000);
   host.correct();
   CHECK(host.date_error() == 0s);
-  CHECK(host.keeper.date().age_ms() == 0);
-  CHECK(host.keeper.date().has_source());
+  CHECK(host.tracker.date().age_ms() == 0);
+  CHECK(host.tracker.date().has_source());
 }
 
 TEST_CASE(
@@ -82,9 +82,9 @@ TEST_CASE(
   host.correct();
   host.set_error(24h);
   host.pass(59min);
-  CHECK(host.keeper.date().has_source());
+  CHECK(host.tracker.date().has_source());
   host.pass(2h);
-  CHECK_FALSE(host.keeper.date().has_source());
+  CHECK_FALSE(host.tracker.date().has_source());
   CHECK(host.date_error() == 0s);
 }
 
@@ -92,18 +92,18 @@ TEST_CASE("a long suspend ends the source") {
   Host host;
   host.correct();
   host.suspend(11min);
-  CHECK_FALSE(host.keeper.date().has_source());
-  CHECK(host.keeper.expects_source());
+  CHECK_FALSE(host.tracker.date().has_source());
+  CHECK(host.tracker.expects_source());
   host.suspend(7 * 24h);
-  CHECK_FALSE(host.keeper.expects_source());
+  CHECK_FALSE(host.tracker.expects_source());
 }
 
 TEST_CASE("the later date of another time server holds for an hour, or until our NTP steps") {
   Host host;
   host.correct();
-  host.keeper.take(host.date_ahead_by(3min));
+  host.tracker.take(host.date_ahead_by(3min));
   host.pass(59min);
-  host.keeper.set_synchronised(true);
+  host.tracker.set_synchronised(true);
   CHECK(host.date_error() == 3min);
   SUBCASE("an hour") { host.pass(1min); }
   SUBCASE("a step") {
@@ -136,7 +136,7 @@ TEST_CASE("a clock that was fast at one boot is expected to be fast at the next"
 
 TEST_CASE("an error of over a day is remembered only while it lasts") {
   Host host{72h};
-  host.keeper.take(host.date_ahead_by(0s));
+  host.tracker.take(host.date_ahead_by(0s));
   host.restart(1s, 72h);
   CHECK(host.date_error() == 0s);
   host.correct();
@@ -145,8 +145,8 @@ TEST_CASE("an error of over a day is remembered only while it lasts") {
 }
 
 TEST_CASE("the floor and date of a store of release 0.4 are its lease") {
-  const auto lease = Hlc::from_ms(900);
-  CHECK(SavedClock::decode(little_endian(7), lease) == SavedClock{{7}, lease, 900});
+  const auto lease = core::Hlc::from_ms(900);
+  CHECK(SavedClock::decode(core::little_endian(7), lease) == SavedClock{{7}, lease, 900});
   CHECK(SavedClock::decode({}, lease) == SavedClock{{}, lease, 900});
 }
 

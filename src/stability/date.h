@@ -1,5 +1,5 @@
 #pragma once
-// A node's estimate of the true time. Unlike node time (hybrid_clock.h), the date may go back.
+// A node's estimate of the true time. Unlike node time (core/hybrid_clock.h), the date may go back.
 //
 //   the date has                 it follows
 //   NTP on this host             the wall clock
@@ -7,7 +7,7 @@
 //   no source                    the wall clock forwards, less the amount by which that was fast
 //
 // A date has a source for an hour after NTP has vouched for it, on this host or on a member.
-// stability/clock_rules.h decides when a node takes a member's date.
+// clock_rules.h decides when a node takes a member's date.
 
 #include <algorithm>
 #include <cstdint>
@@ -18,7 +18,7 @@
 #include "core/stamp.h"
 #include "core/time.h"
 
-namespace starling::core {
+namespace starling::stability {
 
 // A date, and the evidence for it. All fields are milliseconds since 1970.
 struct Date {
@@ -28,7 +28,9 @@ struct Date {
   // Since when it has run without a start, a long suspend or a jump, on some member.
   std::int64_t epoch_ms = 0;
 
-  bool has_source() const { return vouched_ms != 0 && ms - vouched_ms < limits::clock_source_ms; }
+  bool has_source() const {
+    return vouched_ms != 0 && ms - vouched_ms < core::limits::clock_source_ms;
+  }
   std::int64_t age_ms() const { return ms - epoch_ms; }
 
   friend bool operator==(const Date&, const Date&) = default;
@@ -36,25 +38,25 @@ struct Date {
 
 // What a node remembers of its clock across a restart, besides the lease.
 struct SavedClock {
-  Hlc confirmed_at{};  // Node time when a member last agreed with it.
-  Hlc floor{};         // Above all stored stamps and promised cuts.
+  core::Hlc confirmed_at{};  // Node time when a member last agreed with it.
+  core::Hlc floor{};         // Above all stored stamps and promised cuts.
   std::int64_t date_ms = 0;
   std::int64_t fast_by_ms = 0;    // How far the wall clock will probably be ahead at the next boot.
   std::int64_t source_at_ms = 0;  // The last date that had a source.
 
   // Five numbers of 8 bytes. Release 0.4 stored only the first, so its floor and date are `lease`.
-  Bytes encode() const;
-  static SavedClock decode(BytesView bytes, Hlc lease);
+  core::Bytes encode() const;
+  static SavedClock decode(core::BytesView bytes, core::Hlc lease);
 
   friend bool operator==(const SavedClock&, const SavedClock&) = default;
 };
 
-class DateKeeper {
+class DateTracker {
  public:
-  explicit DateKeeper(const SavedClock& saved);
+  explicit DateTracker(const SavedClock& saved);
 
   // Call it before anything else, and whenever time has passed.
-  void advance(Now now);
+  void advance(core::Now now);
   // Whether NTP vouches for the wall clock. A step or a long suspend withdraws that.
   void set_synchronised(bool is_synchronised);
   // Continues with the date of a member.
@@ -76,18 +78,18 @@ class DateKeeper {
     outvoted,  // A member has another time server, which is ahead of ours.
   };
 
-  void start(Now now);
-  void run_for(Duration passed);
+  void start(core::Now now);
+  void run_for(core::Duration passed);
   void follow_wall_clock();
   void step_to(std::int64_t ms);
   void measure_wall_clock();
   std::int64_t wall_ms() const;
 
   Date date_;
-  Duration fraction_{};  // Of a millisecond, which `date_` omits.
+  core::Duration fraction_{};  // Of a millisecond, which `date_` omits.
   Ntp ntp_ = Ntp::absent;
-  std::optional<Now> now_;
-  Now started_{};
+  std::optional<core::Now> now_;
+  core::Now started_{};
   std::int64_t fast_by_ms_;  // Of the wall clock as it is now.
   std::int64_t fast_at_boot_ms_;
   // The clock had been corrected before this process began, which says nothing about a boot.
@@ -105,19 +107,19 @@ struct NodeTime {
   // The node time after this duration. A duration that is not positive ends in the past.
   std::int64_t after(std::int64_t duration_ms) const {
     if (duration_ms <= 0) return ms + duration_ms;
-    const auto slowed = (duration_ms - 1) / limits::clock_lead_slowdown + 1;
+    const auto slowed = (duration_ms - 1) / core::limits::clock_lead_slowdown + 1;
     return std::max(ms + slowed, date_ms + duration_ms);
   }
   // The inverse of after().
   std::int64_t until(std::int64_t deadline_ms) const {
     if (deadline_ms <= ms) return deadline_ms - ms;
-    return std::min((deadline_ms - ms) * limits::clock_lead_slowdown, deadline_ms - date_ms);
+    return std::min((deadline_ms - ms) * core::limits::clock_lead_slowdown, deadline_ms - date_ms);
   }
 };
 
 // How long it takes until a lead has worn off.
 constexpr std::int64_t end_of_lead_ms(std::int64_t lead_ms) {
-  return lead_ms * limits::clock_lead_slowdown / (limits::clock_lead_slowdown - 1);
+  return lead_ms * core::limits::clock_lead_slowdown / (core::limits::clock_lead_slowdown - 1);
 }
 
 }

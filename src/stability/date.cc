@@ -1,13 +1,13 @@
-#include "core/date.h"
+#include "stability/date.h"
 
 #include <chrono>
-#include <cstdlib>
 #include <utility>
 
 #include "core/hybrid_clock.h"
 #include "core/little_endian.h"
+#include "stability/limits.h"
 
-namespace starling::core {
+namespace starling::stability {
 namespace {
 
 using namespace std::chrono_literals;
@@ -16,43 +16,43 @@ using namespace std::chrono_literals;
 // so members that follow each other cannot drift away from all their wall clocks.
 constexpr std::int64_t slew_divisor = 1000;
 
-std::int64_t ms_of(Hlc time) { return static_cast<std::int64_t>(time.ms()); }
+std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms()); }
 
 }
 
-Bytes SavedClock::encode() const {
-  auto bytes = little_endian(confirmed_at.value) + little_endian(floor.value);
+core::Bytes SavedClock::encode() const {
+  auto bytes = core::little_endian(confirmed_at.value) + core::little_endian(floor.value);
   for (const auto ms : {date_ms, fast_by_ms, source_at_ms})
-    bytes += little_endian(static_cast<std::uint64_t>(ms));
+    bytes += core::little_endian(static_cast<std::uint64_t>(ms));
   return bytes;
 }
 
-SavedClock SavedClock::decode(BytesView bytes, Hlc lease) {
+SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
   const auto number = [&](std::size_t place) {
-    return from_little_endian(bytes.substr(8 * place, 8));
+    return core::from_little_endian(bytes.substr(8 * place, 8));
   };
   const auto ms = [&](std::size_t place) {
-    return static_cast<std::int64_t>(std::min(number(place), Hlc::ms_max));
+    return static_cast<std::int64_t>(std::min(number(place), core::Hlc::ms_max));
   };
   if (bytes.size() < 5 * 8) return {{number(0)}, lease, ms_of(lease)};
   return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4)};
 }
 
-DateKeeper::DateKeeper(const SavedClock& saved)
+DateTracker::DateTracker(const SavedClock& saved)
     : date_{.ms = saved.date_ms},
       fast_by_ms_{saved.fast_by_ms},
       fast_at_boot_ms_{saved.fast_by_ms},
       source_at_ms_{saved.source_at_ms} {}
 
-void DateKeeper::start(Now now) {
+void DateTracker::start(core::Now now) {
   now_ = started_ = now;
-  was_corrected_earlier_ = wall_ms() - fast_by_ms_ < date_.ms - limits::clock_close_ms;
+  was_corrected_earlier_ = wall_ms() - fast_by_ms_ < date_.ms - core::limits::clock_close_ms;
   if (was_corrected_earlier_) fast_by_ms_ = 0;
   follow_wall_clock();
   date_.epoch_ms = date_.ms;
 }
 
-void DateKeeper::advance(Now now) {
+void DateTracker::advance(core::Now now) {
   if (!now_) return start(now);
   const auto wall_before_ms = wall_ms();
   const auto passed = now.instant - std::exchange(*now_, now).instant;
@@ -60,12 +60,12 @@ void DateKeeper::advance(Now now) {
 
   const auto step_ms = wall_ms() - wall_before_ms - passed / 1ms;
   // Only the next check tells whether NTP has made this step.
-  if (std::abs(step_ms) > limits::clock_close_ms) ntp_ = Ntp::absent;
-  if (step_ms < -limits::clock_close_ms)
+  if (std::abs(step_ms) > core::limits::clock_close_ms) ntp_ = Ntp::absent;
+  if (step_ms < -core::limits::clock_close_ms)
     fast_by_ms_ = std::max<std::int64_t>(0, fast_by_ms_ + step_ms);
 
   // The kernel takes the length of a suspend from the real-time clock, which may be wrong.
-  const bool was_suspended = passed / 1ms > limits::clock_near_ms;
+  const bool was_suspended = passed / 1ms > core::limits::clock_near_ms;
   if (was_suspended) {
     ntp_ = Ntp::absent;
     date_.vouched_ms = 0;
@@ -74,20 +74,20 @@ void DateKeeper::advance(Now now) {
   if (was_suspended) date_.epoch_ms = date_.ms;
 }
 
-void DateKeeper::run_for(Duration passed) {
+void DateTracker::run_for(core::Duration passed) {
   fraction_ += date_.has_source() ? passed : passed - passed / slew_divisor;
-  date_.ms = ms_of(hlc_of({date_.ms + fraction_ / 1ms}));
+  date_.ms = ms_of(core::hlc_of({date_.ms + fraction_ / 1ms}));
   fraction_ %= 1ms;
 }
 
-void DateKeeper::set_synchronised(bool is_synchronised) {
+void DateTracker::set_synchronised(bool is_synchronised) {
   if (!is_synchronised) ntp_ = Ntp::absent;
   if (is_synchronised && ntp_ == Ntp::absent) ntp_ = Ntp::followed;
   follow_wall_clock();
 }
 
-void DateKeeper::follow_wall_clock() {
-  const bool agrees = wall_ms() >= date_.ms - limits::clock_close_ms;
+void DateTracker::follow_wall_clock() {
+  const bool agrees = wall_ms() >= date_.ms - core::limits::clock_close_ms;
   if (ntp_ == Ntp::outvoted && (agrees || !date_.has_source())) ntp_ = Ntp::followed;
 
   if (ntp_ == Ntp::followed) {
@@ -100,46 +100,50 @@ void DateKeeper::follow_wall_clock() {
   measure_wall_clock();
 }
 
-void DateKeeper::take(const Date& theirs) {
+void DateTracker::take(const Date& theirs) {
   if (ntp_ == Ntp::followed) ntp_ = Ntp::outvoted;
-  const bool is_far = std::abs(theirs.ms - date_.ms) > limits::clock_near_ms;
-  date_ = {theirs.ms, theirs.vouched_ms, std::min(theirs.ms, is_far ? theirs.epoch_ms : date_.epoch_ms)};
+  const bool is_far = std::abs(theirs.ms - date_.ms) > core::limits::clock_near_ms;
+  date_ = {theirs.ms, theirs.vouched_ms,
+           std::min(theirs.ms, is_far ? theirs.epoch_ms : date_.epoch_ms)};
   fraction_ = {};
   measure_wall_clock();
 }
 
-void DateKeeper::step_to(std::int64_t ms) {
-  const bool is_jump = std::abs(ms - date_.ms) > limits::clock_jump_ms;
+void DateTracker::step_to(std::int64_t ms) {
+  const bool is_jump = std::abs(ms - date_.ms) > core::limits::clock_jump_ms;
   date_.epoch_ms = is_jump ? ms : std::min(ms, date_.epoch_ms);
   date_.ms = ms;
   fraction_ = {};
 }
 
-void DateKeeper::measure_wall_clock() {
+void DateTracker::measure_wall_clock() {
   if (!date_.has_source()) return;
   source_at_ms_ = date_.ms;
-  const auto significant = [](std::int64_t ms) { return ms > limits::clock_close_ms ? ms : 0; };
+  const auto significant = [](std::int64_t ms) {
+    return ms > core::limits::clock_close_ms ? ms : 0;
+  };
   fast_by_ms_ = significant(wall_ms() - date_.ms);
 
   // A hardware clock that holds local time is fast again at the next boot, although NTP has
   // corrected the wall clock. A larger error was an accident, and will not recur.
   const auto uptime_ms = (now_->instant - started_.instant) / 1ms;
-  const auto at_start_ms = ms_of(hlc_of(started_.wall)) + uptime_ms - date_.ms;
-  const auto recurring_ms = at_start_ms <= limits::clock_lead_ms_max ? significant(at_start_ms) : 0;
+  const auto at_start_ms = ms_of(core::hlc_of(started_.wall)) + uptime_ms - date_.ms;
+  const auto recurring_ms =
+      at_start_ms <= core::limits::clock_lead_ms_max ? significant(at_start_ms) : 0;
   const auto measured_ms = std::max(fast_by_ms_, recurring_ms);
   if (measured_ms > 0 || !was_corrected_earlier_) fast_at_boot_ms_ = measured_ms;
 }
 
-bool DateKeeper::expects_source() const {
+bool DateTracker::expects_source() const {
   return source_at_ms_ != 0 && date_.ms - source_at_ms_ < limits::clock_catch_up_ms;
 }
 
-void DateKeeper::save_to(SavedClock& saved) const {
+void DateTracker::save_to(SavedClock& saved) const {
   saved.date_ms = date_.ms;
   saved.fast_by_ms = fast_at_boot_ms_;
   saved.source_at_ms = source_at_ms_;
 }
 
-std::int64_t DateKeeper::wall_ms() const { return ms_of(hlc_of(now_->wall)); }
+std::int64_t DateTracker::wall_ms() const { return ms_of(core::hlc_of(now_->wall)); }
 
 }
