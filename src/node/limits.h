@@ -21,7 +21,9 @@ inline constexpr auto clock_reading_counts_for = 90s;
 inline constexpr auto clock_evidence_pause = 5min;
 // A node asks a member whose date is far off for further readings: how often, and for how long.
 inline constexpr auto clock_question_pause = 2s;
-inline constexpr auto clock_questions_for = 8s;
+inline constexpr auto clock_questions_for = 12s;
+// A member that is ahead has restarted at the right time by then, if it can.
+inline constexpr auto clock_warning_after = 8s;
 // A node that goes back to a member's time keeps records up to this much later. Members go on
 // writing while it restarts, and their records do not belong on its rescue list.
 inline constexpr std::int64_t set_aside_margin_ms = 200;

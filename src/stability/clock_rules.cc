@@ -30,8 +30,7 @@ bool may_catch_up(const OwnClock& ours, const HeardClock& theirs) {
   // One of the two may be about to hear from NTP, or from a member that has.
   if (theirs.apart_for < clock_in_step_ms) return false;
   // This node cannot have been off for much longer than the member has been running.
-  if (theirs.date.ms - ours.time > theirs.date.age_ms() + limits::clock_catch_up_ms)
-    return false;
+  if (theirs.date.ms - ours.time > theirs.date.age_ms() + limits::clock_catch_up_ms) return false;
   const auto seniority = theirs.date.age_ms() - ours.date.age_ms();
   const auto needed =
       ours.expects_source ? limits::clock_seniority_ms : -limits::clock_seniority_ms;

@@ -373,7 +373,9 @@ TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue f
     while (written < goal) write_hash(writer, 10, 3'600'000);
     fleet.run_for(5ms);
   }
-  CHECK(status(shop).metadata_entries - before.metadata_entries < stubs());
+  // A peer's backlog arrives a whole send window at a time. All of it is over three times as much.
+  const std::uint64_t factor = writer == office ? 2 : 1;
+  CHECK(status(shop).metadata_entries - before.metadata_entries < factor * stubs());
   fleet.host(shop).slow_down(false);
   CHECK(fleet.run_until([&] { return status(shop).keys[0] == written - overdue - large; }, 1min));
 }

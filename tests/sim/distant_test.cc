@@ -131,7 +131,8 @@ TEST_CASE_FIXTURE(
 
 TEST_CASE_FIXTURE(Cluster, "a distant member whose frontier stands still does not count as equal") {
   fleet.alter_frame = [](std::size_t, node::Frame& frame) {
-    if (auto* const full = std::get_if<gossip::FullHeartbeat>(&frame.body)) full->frontier = {};
+    if (auto* const full = std::get_if<gossip::FullHeartbeat>(&frame.body))
+      full->frontier = full->compared = {};
   };
   fleet.run_for(125s);
   CHECK(view_of(0).is_equal());

@@ -285,8 +285,7 @@ void ClockGuard::update_verdict() {
     const auto gap = gap_to(peer);
     if (shared_.links.is_up(peer)) shared_.links.set_apart(peer, gap.has_value());
     if (!gap || verdict == Verdict::off) continue;
-    // The member may be just about to restart at the right time.
-    if (!gap->is_ours && heard.at - *heard.apart_since < limits::clock_questions_for) continue;
+    if (!gap->is_ours && heard.at - *heard.apart_since < limits::clock_warning_after) continue;
     verdict = gap->is_ours ? Verdict::off : Verdict::member_is_off;
     text = gap->text(name_of(peer)) + "; run starling doctor";
   }

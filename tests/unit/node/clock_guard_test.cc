@@ -142,16 +142,16 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("an idle node renews its lease once for each heartbeat, which waits for that sync") {
+TEST_CASE("until it rests, a node renews its lease once for each heartbeat, which waits for that") {
   FakePair pair;
   pair.start();
-  pair.pass(30s);
+  pair.pass(15s);
   std::set<core::Hlc> leases;
-  for (int second = 0; second < 80; ++second) {
+  for (int second = 0; second < 40; ++second) {
     pair.pass(1s);
     leases.insert(stored(pair.a, ports::Meta::clock_lease));
   }
-  CHECK(leases.size() <= 11);
+  CHECK(leases.size() <= 6);
 
   const auto has_heartbeat = [&] {
     return std::ranges::any_of(pair.a.datagrams,

@@ -97,8 +97,8 @@ TEST_CASE_FIXTURE(MeteredPair, "a metered link is probed only to the partner of 
 
 TEST_CASE_FIXTURE(MeteredPair, "a clock that is apart is reported in seconds on a metered link") {
   b.now.wall.ms += 3'600'000;
-  pass(10s);
-  CHECK(a.has_noticed("behind that of"));
+  pass(15s);
+  CHECK(a.has_noticed("until the wrong date is corrected"));
 }
 
 }

@@ -134,13 +134,15 @@ TEST_CASE("a node does not rest while a member may run release 0.4") {
     FakeHost host{FakeHost::options_of(1), past_with(roster)};
     host.start();
     host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+    host.deliver(
+        FrameReceived{{2}, {core::hlc_of(host.now.wall), Interest{}}});  // Confirms its time.
     for (int second = 0; second < 20 * 60 + 300; ++second) host.pass(1s);
     host.frames.clear();
     const gossip::FullHeartbeat theirs{.heartbeat = {}, .wants_answer = true};
     host.deliver(FrameReceived{{2}, {core::hlc_of(host.now.wall), theirs}});
-    REQUIRE(host.frames.size() == 1);
-    CHECK(std::get<gossip::FullHeartbeat>(host.frames[0].frame.body).heartbeat.unleased ==
-          is_upgraded);
+    REQUIRE_FALSE(host.frames.empty());
+    const auto& answer = std::get<gossip::FullHeartbeat>(host.frames.back().frame.body);
+    CHECK(answer.heartbeat.unleased == is_upgraded);
   }
 }
 

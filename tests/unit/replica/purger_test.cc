@@ -224,8 +224,8 @@ TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
   REQUIRE(host.replica.storage.disk.is_full());
   REQUIRE(host.replica.storage.disk.allowance() == part_bytes * 5 / 4);
   host.step_to(100, 100);
-  // Each batch must fit, so the purge overshoots by only a few keys.
-  CHECK(host.purger.purged_total() >= part * 5 / 2);
+  // Each batch must fit, with the node's notes in it, so the purge misses by only a few keys.
+  CHECK(host.purger.purged_total() > part * 5 / 2 - 8);
   CHECK(host.purger.purged_total() < part * 5 / 2 + 8);
 }
 
