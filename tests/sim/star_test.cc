@@ -355,7 +355,10 @@ TEST_CASE("the hosts of a site keep comparing with a shop that only the office r
     auto& host = fleet.host(number);
     return host.status()->completeness.ms() + 32'000 < host.node_time().ms();
   };
-  CHECK_FALSE(fleet.run_until([&] { return std::ranges::any_of(site, lags); }, 5min));
+  for (std::size_t minute = 0; minute < 5; ++minute) {
+    fleet.write(0, minute);  // The frontiers of hosts that rest stand still.
+    CHECK_FALSE(fleet.run_until([&] { return std::ranges::any_of(site, lags); }, 1min));
+  }
 }
 
 TEST_CASE("a host that cannot dial out does not make the office a spoke") {

@@ -693,6 +693,9 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
 bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now) {
   if (!core::is_element(given.key)) return core::space_of(given.key) == core::siblings;
   if (given.record.head.is_dead_when_made()) return true;
+  // A host reinstates the TTL record of an overwritten counter if the resets arrive after it.
+  if (core::is_ttl_record(given.key) && given.record.head.kind == core::ChangeKind::ttl_limit)
+    return true;
   const auto contents = contents_of(host);
   const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
   if (base == contents.end() || !base->second.head.tombstone) return false;
