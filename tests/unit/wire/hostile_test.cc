@@ -196,16 +196,16 @@ TEST_CASE("random bytes are refused") {
   }
 }
 
-// The layout of a frame with a Descend, in words: 0 table, 1 root pointer, 2 to 5 frame, 6 and 7
-// message, 8 to 11 numbers, 12 and 13 pointers to the divisions and the ranges, 14 and 15 the tags
+// The layout of a frame with a Descend, in words: 0 table, 1 root pointer, 2 to 9 frame, 10 and 11
+// message, 12 to 15 numbers, 16 and 17 pointers to the divisions and the ranges, 18 and 19 the tags
 // of these lists, then two pointers for each range.
 TEST_CASE("malicious pointers are refused without large allocations") {
   const auto refused = [](const Bytes& bytes) {
     const auto decoded = measured(frame_from, bytes);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
-  constexpr std::size_t ranges_at = 13;
-  constexpr std::size_t first_range_at = 16;
+  constexpr std::size_t ranges_at = 17;
+  constexpr std::size_t first_range_at = 20;
   const auto descend = [](std::vector<core::Range> ranges) {
     return encode_frame(
         {{1}, reconcile::Message{reconcile::Descend{{}, {}, 1, {}, std::move(ranges)}}});
