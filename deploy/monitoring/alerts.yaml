@@ -23,7 +23,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not been ready for 30 minutes"
-          description: The node is still in its first sync, or the other members have forgotten it.
+          description: The node is still in its first sync, its time is wrong, or the other members have forgotten it.
           runbook: |
             To see the reason and the progress, run: starling doctor
             A first sync over a slow link can take hours. Investigate if the record count is not increasing.
@@ -83,12 +83,12 @@ groups:
       - alert: ClocksApart
         expr: starling_members_apart > 0
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "The times of {{ $labels.instance }} and another member are more than a minute apart"
           description: Both nodes accept writes, but their data cannot converge, and no deletes are purged.
           runbook: |
-            To see which member it is, run: starling doctor
+            Both nodes raise this alert. To see whose clock is wrong, run: starling doctor
             If it says when the node will be in sync again, you only need to wait.
             Otherwise, check the date on both hosts and correct whichever is wrong: timedatectl status
             If the times still differ, see: starling node clock --help

@@ -26,6 +26,9 @@ std::string type_of(std::string_view name) {
 HttpAnswer readiness(const AdminSources& sources) {
   if (sources.is_draining()) return {.status = 503, .body = "draining\n"};
   const auto status = sources.measure().node;
+  // Such a node is no worse off than one in a partition, and a lead can last for hours.
+  if (status.readiness == node::Readiness::clock_off)
+    return {.body = "ready, but not in sync: " + status.why_not_ready() + "\n"};
   if (!status.is_ready()) return {.status = 503, .body = status.why_not_ready() + "\n"};
   return {.body = "ready\n"};
 }

@@ -73,7 +73,7 @@ Status Node::status(core::Now now, Members members) {
   status.uptime = clock_.uptime();
   const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
   status.readiness = readiness_.readiness();
-  if (clock_guard_.is_off() && (status.is_ready() || status.is_catching_up()))
+  if (clock_guard_.may_be_off() && (status.is_ready() || status.is_catching_up()))
     status.readiness = Readiness::clock_off;
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();

@@ -89,14 +89,12 @@ std::string ClockGap::text(const std::string& member) const {
   const auto wrong = is_ours ? "this host" : member;
   const auto right = is_ours ? member : "this node";
   const auto distance = span_text(std::abs(ms));
-  if (ends_by_itself()) {
-    return "the clock on " + wrong + " was ahead, so its node is still " + distance + " ahead of " +
-           right + "; it will be in sync again in " + wait_text(stability::end_of_lead_ms(lead_ms));
-  }
-  if (lead_ms > core::limits::clock_lead_ms_max) {
-    return "the clock on " + wrong + " was ahead, so its node is still " + distance + " ahead of " +
-           right + ", which is too much to wait for; their data will differ until it goes back";
-  }
+  const auto lead = "the clock on " + wrong + " was ahead, so its node is still " + distance +
+                    " ahead of " + right;
+  if (ends_by_itself())
+    return lead + "; it will be in sync again in " + wait_text(stability::end_of_lead_ms(lead_ms));
+  if (lead_ms > core::limits::clock_lead_ms_max)
+    return lead + ", which is too much to wait for; their data will differ until it goes back";
   const bool is_ahead = is_ours == (ms < 0);
   return "the time on " + wrong + " is " + distance + (is_ahead ? " ahead of " : " behind ") +
          right + (has_source ? ", according to its time server" : ", and it has no time server") +

@@ -237,6 +237,10 @@ void ClockGuard::poll() {
   if (std::exchange(had_lead_, has_lead) && !has_lead && joining_.is_joiner()) {
     for (const auto peer : shared_.links.up()) joining_.on_other_roster(peer);
   }
+  // Until it is confirmed again, this node sends no roots, and a metered link may stay silent.
+  if (std::exchange(was_confirmed_, clock_.is_confirmed()) && !was_confirmed_) {
+    for (const auto peer : shared_.links.up()) ask_for_reading(peer);
+  }
   ask_for_readings();
   update_verdict();
 }
@@ -252,8 +256,24 @@ void ClockGuard::ask_for_readings() {
     if (!shared_.links.is_up(peer)) continue;
     asked_at_ = now;
     if (std::abs(heard.time_at(now).date_ms - ours.date_ms) > clock_in_step_ms)
-      shared_.out.at_once(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
+      ask_for_reading(peer);
   }
+}
+
+void ClockGuard::ask_for_reading(core::NodeId peer) {
+  if (joining_.hears(peer))
+    shared_.out.at_once(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
+}
+
+bool ClockGuard::may_be_off() const {
+  if (is_off()) return true;
+  if (clock_.is_confirmed()) return false;
+  const auto ours = own_clock();
+  return std::ranges::any_of(heard_, [&](const auto& one) {
+    const auto theirs = clock_of(one.first);
+    if (!theirs || std::abs(theirs->time - ours.time) <= clock_in_step_ms) return false;
+    return stability::blame(ours, *theirs) == stability::Blame::ours;
+  });
 }
 
 std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {

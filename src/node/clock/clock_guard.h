@@ -40,6 +40,8 @@ class ClockGuard {
   std::optional<std::int64_t> wall_offset_ms(core::NodeId peer) const;
   // At the last poll(), this node was apart from a member, and its own time was the wrong one.
   bool is_off() const { return verdict_ == Verdict::off; }
+  // Also true in the seconds that this verdict takes, unless a member has confirmed the time.
+  bool may_be_off() const;
 
  private:
   enum class Verdict : std::uint8_t { in_step, member_is_off, off };
@@ -78,6 +80,7 @@ class ClockGuard {
   void rewind_if_due();
   void go_back_to(std::int64_t time_ms);
   void ask_for_readings();
+  void ask_for_reading(core::NodeId peer);
   void update_verdict();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
@@ -93,7 +96,8 @@ class ClockGuard {
   core::Duration error_bound_{};                  // At that check.
   core::Instant ntp_seen_at_{};                   // The last check that has shown an update by NTP.
   core::Instant asked_at_{};
-  bool had_lead_ = false;  // At the last poll().
+  bool had_lead_ = false;  // These two: at the last poll().
+  bool was_confirmed_ = false;
   Verdict verdict_ = Verdict::in_step;
 };
 

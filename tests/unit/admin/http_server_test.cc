@@ -60,6 +60,8 @@ TEST_CASE("the probes distinguish alive from ready") {
         "its first sync is running: 5 of about 20 records (25 %)\n");
   fixture.status.readiness = node::Readiness::forgotten;
   CHECK(fixture.get("/readyz").first == "503");
+  fixture.status.readiness = node::Readiness::clock_off;
+  CHECK(fixture.get("/readyz").first == "200");
   fixture.status.is_disk_full = true;
   fixture.status.readiness = node::Readiness::ready;
   CHECK(fixture.get("/readyz").first == "200");

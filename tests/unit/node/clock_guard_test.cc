@@ -226,6 +226,20 @@ TEST_CASE("a node that has written while ahead serves clients, and says when it 
   CHECK_FALSE((told.is_confirmed || told.is_synchronised));
 }
 
+TEST_CASE("the first message of a member with a source ends the readiness of a node that is ahead") {
+  for (const bool has_source : {true, false}) {
+    Listener host;
+    host.step_wall(1h);
+    host.pass(1min);
+    REQUIRE(host.node.status(host.now).is_ready());
+    host.hear(0s, has_source ? with_source : without_source);
+    CHECK(host.node.status(host.now).is_ready() != has_source);
+    if (!has_source) continue;
+    host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
+    CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
+  }
+}
+
 TEST_CASE("a host that is two days ahead takes a new id once its date is corrected") {
   FakePair pair;
   pair.start();

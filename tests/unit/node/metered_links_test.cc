@@ -95,9 +95,9 @@ TEST_CASE_FIXTURE(MeteredPair, "a metered link is probed only to the partner of 
   CHECK(is_b_alive() != is_partner);
 }
 
-TEST_CASE_FIXTURE(MeteredPair, "a clock that is apart is reported after one metered heartbeat") {
+TEST_CASE_FIXTURE(MeteredPair, "a clock that is apart is reported in seconds on a metered link") {
   b.now.wall.ms += 3'600'000;
-  pass(35s);  // The node that has jumped sends no roots, so it first has to hear the other.
+  pass(15s);
   CHECK(a.has_noticed("until the wrong date is corrected"));
 }
 
