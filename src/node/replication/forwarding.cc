@@ -12,8 +12,9 @@ namespace starling::node {
 
 using gossip::Route;
 
+// By the date, because a hub with a lead would otherwise find all writes of its spokes too old.
 core::Hlc Forwarding::oldest_forwarded() const {
-  const auto now_ms = shared_.clock.hlc().ms();
+  const auto now_ms = static_cast<std::uint64_t>(shared_.clock.date().ms);
   return core::Hlc::from_ms(now_ms - std::min(now_ms, limits::forwarded_age_ms_max));
 }
 
