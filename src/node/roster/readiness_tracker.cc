@@ -137,7 +137,9 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   // A session only pauses the count: a node that is stuck opens one short session after another.
   catch_up_->stalled_for += now - catch_up_->idle_at.value_or(now);
   catch_up_->idle_at = repairs.is_open ? std::nullopt : std::optional{now};
-  if (has_received || !storage_.is_loaded()) catch_up_->stalled_for = {};
+  // Hosts that have booted together without a source wait a minute for one before they compare.
+  const bool awaits_source = !shared_.clock.is_confirmed() && shared_.clock.is_trusted();
+  if (has_received || !storage_.is_loaded() || awaits_source) catch_up_->stalled_for = {};
   if (has_received || expects_records()) catch_up_->expected_at = now;
   if (now >= catch_up_->expected_at + catch_up_idle_timeout)
     return end_catch_up(info,
