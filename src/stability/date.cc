@@ -20,11 +20,19 @@ std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms())
 
 }
 
+// NTP normally corrects the hardware clock, too, and a wrong guess puts the date behind by the
+// whole error. So one boot is enough only for an error that does little harm.
+std::int64_t BootError::expected_lead_ms() const {
+  const auto expected_max =
+      is_repeated ? core::limits::clock_lead_ms_max : limits::clock_guessed_error_ms_max;
+  return 0 < ms && ms <= expected_max ? ms : 0;
+}
+
 core::Bytes SavedClock::encode() const {
   auto bytes = core::little_endian(confirmed_at.value) + core::little_endian(floor.value);
-  for (const auto ms : {date_ms, fast_by_ms, source_at_ms})
+  for (const auto ms : {date_ms, fast_by_ms, source_at_ms, boot_error.ms})
     bytes += core::little_endian(static_cast<std::uint64_t>(ms));
-  return bytes;
+  return bytes + core::little_endian(boot_error.is_repeated ? 1 : 0);
 }
 
 SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
@@ -34,20 +42,26 @@ SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
   const auto ms = [&](std::size_t place) {
     return static_cast<std::int64_t>(std::min(number(place), core::Hlc::ms_max));
   };
-  if (bytes.size() < 5 * 8) return {{number(0)}, lease, ms_of(lease)};
-  return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4)};
+  if (bytes.size() < 7 * 8) return {{number(0)}, lease, ms_of(lease)};
+  constexpr auto ms_max = static_cast<std::int64_t>(core::Hlc::ms_max);
+  const auto error_ms = std::clamp(static_cast<std::int64_t>(number(5)), -ms_max, ms_max);
+  return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4), {error_ms, number(6) != 0}};
 }
 
 DateTracker::DateTracker(const SavedClock& saved)
-    : date_{.ms = saved.date_ms},
+    : saved_{saved},
+      date_{.ms = saved.date_ms},
       fast_by_ms_{saved.fast_by_ms},
       fast_at_boot_ms_{saved.fast_by_ms},
+      boot_error_{saved.boot_error},
       source_at_ms_{saved.source_at_ms} {}
 
 void DateTracker::start(core::Now now) {
   now_ = started_ = now;
   was_corrected_earlier_ = wall_ms() - fast_by_ms_ < date_.ms - core::limits::clock_close_ms;
   if (was_corrected_earlier_) fast_by_ms_ = 0;
+  is_probably_behind_ = boot_error_.ms < -core::limits::clock_near_ms &&
+                        wall_ms() < saved_.date_ms + limits::clock_restart_ms_max;
   follow_wall_clock();
   date_.epoch_ms = date_.ms;
 }
@@ -103,6 +117,7 @@ void DateTracker::follow_wall_clock() {
 void DateTracker::take(const Date& theirs) {
   if (ntp_ == Ntp::followed) ntp_ = Ntp::outvoted;
   const bool is_far = std::abs(theirs.ms - date_.ms) > core::limits::clock_near_ms;
+  if (is_far) is_probably_behind_ = false;
   date_ = {theirs.ms, theirs.vouched_ms,
            std::min(theirs.ms, is_far ? theirs.epoch_ms : date_.epoch_ms)};
   fraction_ = {};
@@ -119,19 +134,27 @@ void DateTracker::step_to(std::int64_t ms) {
 void DateTracker::measure_wall_clock() {
   if (!date_.has_source()) return;
   source_at_ms_ = date_.ms;
-  const auto significant = [](std::int64_t ms) {
-    return ms > core::limits::clock_close_ms ? ms : 0;
-  };
-  fast_by_ms_ = significant(wall_ms() - date_.ms);
+  is_probably_behind_ = false;
+  const auto error_ms = wall_ms() - date_.ms;
+  fast_by_ms_ = error_ms > core::limits::clock_close_ms ? error_ms : 0;
+  measure_boot_error();
+  fast_at_boot_ms_ = std::max(fast_by_ms_, boot_error_.expected_lead_ms());
+}
 
-  // A hardware clock that holds local time is fast again at the next boot, although NTP has
-  // corrected the wall clock. A larger error was an accident, and will not recur.
+// A process cannot tell whether it is the first since a boot, except by how long the node was off.
+void DateTracker::measure_boot_error() {
   const auto uptime_ms = (now_->instant - started_.instant) / 1ms;
-  const auto at_start_ms = ms_of(core::hlc_of(started_.wall)) + uptime_ms - date_.ms;
-  const auto recurring_ms =
-      at_start_ms <= core::limits::clock_lead_ms_max ? significant(at_start_ms) : 0;
-  const auto measured_ms = std::max(fast_by_ms_, recurring_ms);
-  if (measured_ms > 0 || !was_corrected_earlier_) fast_at_boot_ms_ = measured_ms;
+  const auto started_ms = date_.ms - uptime_ms;
+  const auto error_ms = ms_of(core::hlc_of(started_.wall)) - started_ms;
+  const bool has_booted =
+      !was_corrected_earlier_ && started_ms - saved_.date_ms > limits::clock_restart_ms_max;
+  const auto& before = saved_.boot_error;
+  if (std::abs(error_ms) <= core::limits::clock_close_ms) {
+    boot_error_ = has_booted ? BootError{} : before;
+    return;
+  }
+  const bool is_same = std::abs(error_ms - before.ms) <= core::limits::clock_near_ms;
+  boot_error_ = {.ms = error_ms, .is_repeated = is_same && (has_booted || before.is_repeated)};
 }
 
 bool DateTracker::expects_source() const {
@@ -142,6 +165,7 @@ void DateTracker::save_to(SavedClock& saved) const {
   saved.date_ms = date_.ms;
   saved.fast_by_ms = fast_at_boot_ms_;
   saved.source_at_ms = source_at_ms_;
+  saved.boot_error = boot_error_;
 }
 
 std::int64_t DateTracker::wall_ms() const { return ms_of(core::hlc_of(now_->wall)); }

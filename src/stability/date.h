@@ -36,6 +36,17 @@ struct Date {
   friend bool operator==(const Date&, const Date&) = default;
 };
 
+// How wrong the wall clock was at the last boot, as a source has shown afterwards.
+struct BootError {
+  std::int64_t ms = 0;       // Positive if the clock was ahead.
+  bool is_repeated = false;  // The boot before it had the same error.
+
+  // How far the clock will probably be ahead at the next boot, even if NTP corrects it now.
+  std::int64_t expected_lead_ms() const;
+
+  friend bool operator==(const BootError&, const BootError&) = default;
+};
+
 // What a node remembers of its clock across a restart, besides the lease.
 struct SavedClock {
   core::Hlc confirmed_at{};  // Node time when a member last agreed with it.
@@ -43,8 +54,9 @@ struct SavedClock {
   std::int64_t date_ms = 0;
   std::int64_t fast_by_ms = 0;    // How far the wall clock will probably be ahead at the next boot.
   std::int64_t source_at_ms = 0;  // The last date that had a source.
+  BootError boot_error{};
 
-  // Five numbers of 8 bytes. Release 0.4 stored only the first, so its floor and date are `lease`.
+  // Seven numbers of 8 bytes. Release 0.4 stored only the first, so its floor and date are `lease`.
   core::Bytes encode() const;
   static SavedClock decode(core::BytesView bytes, core::Hlc lease);
 
@@ -68,6 +80,8 @@ class DateTracker {
   bool follows_ntp() const { return ntp_ == Ntp::followed; }
   // Whether the date has had a source within the last week, and so will probably get one again.
   bool expects_source() const;
+  // The host seems to have no real-time clock, and nothing has shown how long it was off.
+  bool is_probably_behind() const { return is_probably_behind_; }
   // Fills in the fields that concern the date.
   void save_to(SavedClock& saved) const;
 
@@ -83,8 +97,10 @@ class DateTracker {
   void follow_wall_clock();
   void step_to(std::int64_t ms);
   void measure_wall_clock();
+  void measure_boot_error();
   std::int64_t wall_ms() const;
 
+  SavedClock saved_;  // By the previous process.
   Date date_;
   core::Duration fraction_{};  // Of a millisecond, which `date_` omits.
   Ntp ntp_ = Ntp::absent;
@@ -92,8 +108,10 @@ class DateTracker {
   core::Now started_{};
   std::int64_t fast_by_ms_;  // Of the wall clock as it is now.
   std::int64_t fast_at_boot_ms_;
+  BootError boot_error_;
   // The clock had been corrected before this process began, which says nothing about a boot.
   bool was_corrected_earlier_ = false;
+  bool is_probably_behind_ = false;
   std::int64_t source_at_ms_;
 };
 

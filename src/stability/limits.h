@@ -32,6 +32,12 @@ inline constexpr std::int64_t clock_source_jump_ms_max = 365 * 86'400'000LL;
 // How far a date jumps forward without any source. A host without a real-time clock is behind by
 // however long it was switched off.
 inline constexpr std::int64_t clock_catch_up_ms = 7 * 86'400'000LL;
+// The largest error of one boot that is expected again at the next: an hour, as after a change to
+// or from summer time, and some drift.
+inline constexpr std::int64_t clock_guessed_error_ms_max = 70 * 60'000;
+// A start this soon after the last saved date may be a mere restart. An idle node saves its date
+// every ten minutes.
+inline constexpr std::int64_t clock_restart_ms_max = 20 * 60'000;
 // Without a source, a date that has run this much longer than another outranks it.
 inline constexpr std::int64_t clock_seniority_ms = 86'400'000;
 

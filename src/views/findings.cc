@@ -537,6 +537,14 @@ std::string lead_text(const Status& status) {
          node::wait_text(stability::end_of_lead_ms(status.date_lead_ms));
 }
 
+// Empty unless the node subtracts an earlier error from the wall clock, without a source to check.
+std::string assumed_error_text(const Status& status) {
+  const auto assumed_ms = status.date_lead_ms - status.clock_lead_ms;
+  if (status.has_time_source || assumed_ms <= core::limits::clock_jump_ms) return {};
+  return "this node assumes that the clock on this host is still " + span_text(assumed_ms) +
+         " ahead, as it was earlier; if it is not, new TTLs end that much early";
+}
+
 std::optional<HealthFinding> clock(const Facts& facts) {
   const auto& status = facts.node;
   if (const auto* const member = member_apart(status)) {
@@ -556,6 +564,10 @@ std::optional<HealthFinding> clock(const Facts& facts) {
   if (status.date_lead_ms > core::limits::clock_jump_ms)
     return HealthFinding{"clock", Level::warning, lead_text(status),
                          "wait; TTLs that were set earlier last longer until then"};
+  if (auto text = assumed_error_text(status); !text.empty()) {
+    return HealthFinding{"clock", Level::warning, std::move(text),
+                         "let this host reach its time server, or a member that has one"};
+  }
   const auto judged = judge(Check::clock, facts);
   if (status.members.size() <= 1)
     return HealthFinding{"clock", Level::ok, "no other clock to compare with"};
@@ -985,6 +997,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
 std::string clock_problem_text(const node::Status& status) {
   if (const auto* const member = member_apart(status)) return member->clock_gap->text(member->name);
   if (status.date_lead_ms > core::limits::clock_jump_ms) return lead_text(status);
+  if (!status.has_time_source) return assumed_error_text(status);
   const auto error_ms = wall_error_ms(status).value_or(0);
   return std::abs(error_ms) > core::limits::clock_close_ms ? wall_error_text("this host", error_ms)
                                                            : "";

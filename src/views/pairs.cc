@@ -14,8 +14,7 @@ struct PairCause {
 
 PairCause cause_of(node::PairHindrance hindrance) {
   if (hindrance == node::PairHindrance::clock) {
-    return {"this node's clock is too far ahead of the second node's",
-            "see the clock check"};
+    return {"this node's clock is too far ahead of the second node's", "see the clock check"};
   }
   return {"the second node is low on disk space",
           "free up space on that host, or delete keys (DEL takes effect even though it is not "

@@ -329,6 +329,53 @@ TEST_CASE_FIXTURE(Shops, "an hour ahead at each boot delays only the writes of t
   CHECK(fleet.rewinds == 0);
 }
 
+TEST_CASE_FIXTURE(Shops, "a shop that was hours ahead once trusts its clock at the next boot") {
+  boot({2}, 8h, days{1});
+  fleet.run_for(20s);
+  correct(2);
+  check_all_right();
+  fleet.split(2);
+  boot({2}, 0s, days{1});
+  renew_session(2, 4h);
+  fleet.split(0);
+  check_all_right();
+  CHECK(session_ttl(0) > 230min);
+}
+
+TEST_CASE_FIXTURE(Shops, "an office that waits for its lead to end forwards the shops' writes") {
+  fleet.split(1);
+  boot({0}, 8h);
+  fleet.write(0, 1);
+  correct(0);
+  fleet.split(0);
+  fleet.run_for(1min);
+  REQUIRE_FALSE(is_ready(0));
+  renew_session(1, 1h);
+  fleet.run_for(5s);
+  CHECK(session_ttl(2) > 59min);
+}
+
+TEST_CASE("a till without a real-time clock follows the other one while their shop is offline") {
+  Shops shops{3, 0};
+  shops.boot({2}, -9h, 9h);
+  shops.fleet.run_for(20s);
+  shops.correct(2);
+  shops.check_all_right();
+
+  shops.fleet.split(1);
+  for (const std::size_t till : {1U, 2U}) {
+    shops.fleet.lose_power(till);
+    shops.fleet.host(till).set_has_ntp(false);
+  }
+  shops.skip(9h);
+  shops.step(2, -9h);
+  for (const std::size_t till : {1U, 2U}) shops.fleet.start(till);
+  shops.fleet.run_for(90s);
+  CHECK(shops.is_off_by(2, 0s));
+  shops.renew_session(1, 1h);
+  CHECK(shops.session_ttl(2) > 59min);
+}
+
 TEST_CASE(
     "the writes of a host that was a day ahead arrive within 4/3 of that, also after reboots") {
   Shops shops{2};

@@ -226,7 +226,8 @@ TEST_CASE("a node that has written while ahead serves clients, and says when it 
   CHECK_FALSE((told.is_confirmed || told.is_synchronised));
 }
 
-TEST_CASE("the first message of a member with a source ends the readiness of a node that is ahead") {
+TEST_CASE(
+    "the first message of a member with a source ends the readiness of a node that is ahead") {
   for (const bool has_source : {true, false}) {
     Listener host;
     host.step_wall(1h);

@@ -134,6 +134,39 @@ TEST_CASE("a clock that was fast at one boot is expected to be fast at the next"
   CHECK(host.date_error() == 0s);
 }
 
+TEST_CASE("an error of hours is expected again only after two boots in a row") {
+  Host host{8h};
+  // A rewind restarts the process, which is not a second boot.
+  host.tracker.take(host.date_ahead_by(0s));
+  host.restart(1s, 8h);
+  host.correct();
+  SUBCASE("NTP has corrected the hardware clock") {
+    host.restart(24h, 0s);
+    CHECK(host.date_error() == 0s);
+  }
+  SUBCASE("something sets it wrong again") {
+    host.restart(24h, 8h);
+    CHECK(host.date_error() == 8h);
+    host.correct();
+    host.restart(1s, 0s);
+    host.correct();
+    host.restart(24h, 8h);
+    CHECK(host.date_error() == 0s);
+  }
+}
+
+TEST_CASE("a host that has booted behind doubts a date that has not moved since its shutdown") {
+  Host host{-9h};
+  CHECK_FALSE(host.tracker.is_probably_behind());
+  host.correct();
+  host.restart(9h, -9h);
+  CHECK(host.tracker.is_probably_behind());
+  host.correct();
+  CHECK_FALSE(host.tracker.is_probably_behind());
+  host.restart(9h, 0s);
+  CHECK_FALSE(host.tracker.is_probably_behind());
+}
+
 TEST_CASE("an error of over a day is remembered only while it lasts") {
   Host host{72h};
   host.tracker.take(host.date_ahead_by(0s));
