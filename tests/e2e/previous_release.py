@@ -1,9 +1,11 @@
 """Upgrades a cluster from the real release 0.4.0, host by host, while it has expired data and one member is off.
 
-    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten]
+    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten | fast-first | fast-last]
 
 Nothing may be lost. What release 0.4 can live with starts immediately. The rest starts once the member that was off has been
 upgraded or forgotten, and `doctor` names it until then. The test skips time, and needs the right to mount.
+
+In the last two stories, one host's clock is five minutes fast instead, and that host is upgraded first or last.
 """
 import contextlib
 import functools
@@ -22,13 +24,17 @@ from fast_time import FastTime  # noqa: E402
 from namespaces import Namespaces  # noqa: E402
 from node import are_in_sync  # noqa: E402
 from resp import ReplyError  # noqa: E402
+from rolling_upgrade import Writer, check_writes, let_write, upgrade  # noqa: E402
+from shifted_clock import SECOND_NS, Clock  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
+from support import BIN  # noqa: E402
 
 MIB, HOUR, DAY = 1 << 20, 3600, 86_400
 BUDGET = MIB // 4
 SESSIONS, SESSION_BYTES = 200, 10_000
 VALUES = SESSIONS * SESSION_BYTES  # Of the strings, and again of the hashes.
 END = 7_258_118_400  # The year 2200.
+CLOCK_ERROR = 300
 WAITING = "the upgrade to release 0.5 is waiting for "
 checks = Checks()
 
@@ -280,8 +286,53 @@ def play(old_programs, ending):
                     return
 
 
-ENDINGS = ("upgraded", "forgotten")
-if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(ENDINGS):
+def roll_with_fast_clock(old_programs, story):
+    """Only the fast host lacks NTP. Release 0.4 follows it, so every host is ahead when it is upgraded."""
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        fast = FastTime(pathlib.Path(folder))
+        cluster = Cluster(pathlib.Path(folder, "cluster"), 3, bin_folder=old_programs)
+        nodes = checks.nodes = cluster.nodes
+        wrong = nodes[0 if story == "fast-first" else -1]
+        for node in nodes:
+            node.folder.mkdir(parents=True)
+            clock = Clock(node.folder)
+            clock.set_ahead(CLOCK_ERROR * SECOND_NS if node is wrong else 0)
+            clock.set_synchronised(node is not wrong)
+            node.wrapper = fast.timeline.wrapper(clock)
+
+        def leads():
+            true_time = time.time() + fast.timeline.skipped[0] / SECOND_NS
+            return [node.time_ms() / 1000 - true_time for node in nodes]
+
+        with cluster:
+            ids = [node.status()["id"] for node in nodes]
+            equal({node.status()["version"] for node in nodes}, {"0.4.0"})
+            fast.wait_until(cluster, lambda: min(leads()) > CLOCK_ERROR - 2, 120, "release 0.4 follows the fast clock")
+            wrong.redis("SET", "counter", 0, "EXAT", END)
+            doomed = [f"deleted by {node.name}" for node in nodes]
+            wrong.redis("MSET", *(word for key in doomed for word in (key, "v")))
+            cluster.wait_equal()
+            writers = [Writer(node) for node in nodes]
+            let_write(writers)
+            for node, writer, key in zip(nodes, writers, doomed):
+                with checks.case(f"{story}: {node.name} is upgraded, and all hosts take writes"):
+                    upgrade(writer, BIN)
+                    equal(node.redis("DEL", key), 1)
+                    let_write(writers)
+                    node.cli("check", "--all", "--within", "90s", check=True)
+            with checks.case(f"{story}: all hosts return to the right time once NTP prevails, an hour later"):
+                for _ in range(7):  # A skip of over ten minutes would count as a suspend.
+                    fast.timeline.skip(500)
+                    fast.sleep(cluster, 5)
+                fast.wait_until(cluster, lambda: max(map(abs, leads())) < 2, 120 + CLOCK_ERROR * 4 / 3, lambda: f"leads of {leads()} s")
+                let_write(writers)
+            with checks.case(f"{story}: every host has its id, and every write and delete"):
+                # An absolute expiry is converted when it is set and when it is read, each time by up to the clock's error.
+                check_writes(cluster, writers, ids, expiry_error_ms=(2 * CLOCK_ERROR + 2) * 1000)
+
+
+STORIES = {"upgraded": play, "forgotten": play, "fast-first": roll_with_fast_clock, "fast-last": roll_with_fast_clock}
+if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(STORIES):
     sys.exit(__doc__)
-side_by_side(checks, *(functools.partial(play, pathlib.Path(sys.argv[1]).resolve(), ending) for ending in sys.argv[2:] or ENDINGS))
+side_by_side(checks, *(functools.partial(STORIES[name], pathlib.Path(sys.argv[1]).resolve(), name) for name in sys.argv[2:] or STORIES))
 checks.end()

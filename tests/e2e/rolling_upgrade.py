@@ -69,6 +69,21 @@ def upgrade(writer, programs):
         node.start().wait_ready(120)
 
 
+def check_writes(cluster, writers, ids, expiry_error_ms=0):
+    """Stops the writers. Every host must have its id, and exactly what they have left."""
+    for writer in writers:
+        assert writer.is_alive(), f"a write on {writer.node.name} has failed"
+        writer.ends.set()
+        writer.join()
+    states, expected = cluster.wait_equal(), expected_of(writers)
+    equal([(state["id"], state["rescued_records"]) for state in states], [(one, 0) for one in ids])
+    for node in cluster.nodes:
+        found = {key: (value, END * 1000 if abs(end - END * 1000) <= expiry_error_ms else end)
+                 for key, (value, end) in contents(node.redis_port).items()}
+        equal([key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)], [], f"wrong on {node.name}")
+        check_tree(node)
+
+
 def roll(checks, folder):
     with Cluster(folder, HOSTS) as cluster:
         old_programs, new_programs = cluster.bin_folder, cluster.bin_folder / "next"
@@ -95,13 +110,4 @@ def roll(checks, folder):
                 let_write(writers)
                 node.cli("check", "--all", "--within", "90s", check=True)
         with checks.case("every host has its id, and every write and delete"):
-            for writer in writers:
-                assert writer.is_alive(), f"a write on {writer.node.name} has failed"
-                writer.ends.set()
-                writer.join()
-            states, expected = cluster.wait_equal(), expected_of(writers)
-            equal([(state["id"], state["rescued_records"]) for state in states], [(one, 0) for one in ids])
-            for node in cluster.nodes:
-                found = contents(node.redis_port)
-                equal([key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)], [], f"wrong on {node.name}")
-                check_tree(node)
+            check_writes(cluster, writers, ids)

@@ -21,8 +21,8 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   test e2e NAME [OPTION...] run one end-to-end test, such as: test e2e kill --kills 100
   test suite NAME [OPTION...]
                             run one suite (contract, golden, model, mutants, property, sim) with doctest options
-  test upgrade [ENDING]     build the previous release, and upgrade a cluster from it while a member is off
-                            (upgraded, forgotten); STARLING_PREVIOUS_BIN selects its published programs instead
+  test upgrade [STORY...]   build the previous release, and upgrade a cluster from it (upgraded, forgotten, fast-first,
+                            fast-last); STARLING_PREVIOUS_BIN selects its published programs instead
   test manifests            check deploy/kubernetes against the Kubernetes schemas from PyPI
   test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
   test valkey [UNIT...]     run Valkey's tests, such as pubsub, against a node
