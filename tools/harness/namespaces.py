@@ -13,7 +13,7 @@ from support import HarnessError, run, wait_until
 
 NETWORK = "10.96.0"
 GATEWAY = f"{NETWORK}.1"  # The caller's own address on the switch.
-BEHIND_NAT, ROUTER = "192.168.1.10", "192.168.1.1"  # The same behind every router.
+BEHIND_NAT, SECOND_BEHIND_NAT, ROUTER = "192.168.1.10", "192.168.1.11", "192.168.1.1"  # The same behind every router.
 
 
 def make_switch(name):
@@ -84,20 +84,23 @@ def make_router(address, inner_switch):
 
 
 class NamespaceNode(Namespace, Node):
-    """Runs with the daemon's default listeners. Behind NAT, `number` selects the router's public address."""
+    """Runs with the daemon's default listeners. Behind NAT, `number` selects the router's public address.
+    `beside` is a node behind NAT whose router this one shares."""
 
-    def __init__(self, cluster, index, name, number, is_behind_nat=False, disk_mib=None):
-        Node.__init__(self, cluster, index, name, BEHIND_NAT if is_behind_nat else f"{NETWORK}.{number}")
+    def __init__(self, cluster, index, name, number, is_behind_nat=False, disk_mib=None, beside=None):
+        Node.__init__(self, cluster, index, name, SECOND_BEHIND_NAT if beside else BEHIND_NAT if is_behind_nat else f"{NETWORK}.{number}")
         Namespace.__init__(self)
         self.cleanup = cluster.backend.cleanup
         self.cleanup.callback(self.close)
-        self.router, self.gateway, switch = None, GATEWAY, "switch"
-        if is_behind_nat:
-            self.gateway, switch = ROUTER, f"inner{number}"
-            self.router = make_router(f"{NETWORK}.{number}", switch)
+        self.router, self.gateway, self.switch = None, GATEWAY, "switch"
+        if beside:
+            self.router, self.gateway, self.switch = beside.router, ROUTER, beside.switch
+        elif is_behind_nat:
+            self.gateway, self.switch = ROUTER, f"inner{number}"
+            self.router = make_router(f"{NETWORK}.{number}", self.switch)
             self.cleanup.callback(self.router.close)
-            self.cleanup.callback(run, "ip", "link", "del", switch, check=False)
-        self.cable = self.plug("eth0", switch)
+            self.cleanup.callback(run, "ip", "link", "del", self.switch, check=False)
+        self.cable = self.plug("eth0", self.switch)
         self.set_address(self.address, self.gateway)
         if disk_mib:
             self.data_dir = self.folder / "disk/data"

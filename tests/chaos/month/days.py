@@ -15,7 +15,7 @@ from namespaces import Namespaces
 from resp import ReplyError
 from shifted_clock import Timeline
 
-HOSTS_MIN = 5  # The office, three shops with a part to play, and the new shop.
+HOSTS_MIN = 5  # The office, three shops with a part to play, and the new shop. The second host of a shop does not count.
 SMALL_DISK_MIB = 128
 QUIET_DAYS = 31  # The hosts stay on without customers for longer than the default tombstone window.
 CLOSED_MIN, CLOSED_DEFAULT = 14, 21  # By then the heads of dead records exceed their budget, but not twice.
@@ -36,6 +36,7 @@ class Calendar:
         self.new_shop = self.closed.stop - 6
         self.suspends = (4, self.closed.stop - 3)
         self.ahead = {3: True, 5: False, self.last - 1: True}  # A shop boots hours ahead. Whether it sells before the correction.
+        self.long_offline = self.last - 1  # Long enough for the two hosts of that shop to confirm each other's date.
         self.long = self.last - 4
         self.purges = (1, 3, 6, 8, self.closed.stop, self.last - 2, self.last)  # A quiet month follows, and then a purge.
 
@@ -88,6 +89,7 @@ class Month:
                       for number in range(1, hosts - 1)]
         self.removal_waits = 0
         self.worker, self.laptop, self.seasonal = self.shops[:3]
+        self.shops.append(fleet.add_beside(self.worker))
         self.worker.node.settings["queues.allow_pops"] = [""]
 
     def play(self, is_quiet):
@@ -166,25 +168,25 @@ class Month:
 
     def _open(self, day, shops):
         """The shops boot, and sell. Their routers come up, and only later does NTP answer."""
-        for shop in shops:
-            # After its closure, the shop first sells offline. If it was removed, it restarts as soon as it hears that.
-            shop.set_online(self.dice.random() < 0.5 and self.now() - shop.stopped_at < 2 * DAY)
-            shop.boot(self._choose_clock_error(day, shop))
-            if shop.lead > IN_STEP:
-                shop.note("ahead", True)
-                shop.set_online(False)  # It would otherwise restart while its application is connected.
-            self._count("boots before the router", not shop.is_online)
+        sites = [shop.site for shop in shops if shop is shop.site[0]]
+        for site in sites:
+            self._boot_site(day, site)
         if not self.office.connection:
             self._boot_office()
-        self.fleet.wait_until_ready([self.office, *shops])
+        for shop in shops:
+            self.fleet.wait_for_start(shop)
+        # Two hosts of one site serve clients, but without NTP they need a minute to catch up with each other.
+        self.fleet.wait_until_ready([self.office, *(site[0] for site in sites if len(site) == 1)])
         ahead = [shop for shop in shops if "ahead" in shop.conditions]
         for shop in shops:
             self.workload.store_defaults(shop)
-        idle = [shop for shop in ahead if not self.calendar.ahead.get(day, shop is self.laptop or self.dice.random() < 0.5)]
+        idle = [shop for site in sites if site[0] in ahead and not self._sells_while_ahead(day, site) for shop in site]
         self._correct(idle)
         for shop in idle:
             self._expect_no_lead(shop)
         self._sell(rounds=2, pause=3)
+        if day == self.calendar.long_offline:
+            self._confirm_wrong_date(self.worker.site)
         ahead = [shop for shop in ahead if shop not in idle]
         self._correct(ahead)
         removed = [shop for shop in shops if not self._is_member(shop)]
@@ -201,6 +203,28 @@ class Month:
             shop.get_time_from_ntp()
         if ahead:
             self._wait_out_leads(ahead)
+
+    def _boot_site(self, day, site):
+        """The hosts of a site have the same hardware, and therefore the same clock error."""
+        first = site[0]
+        # After its closure, the shop first sells offline. If it was removed, it restarts as soon as it hears that.
+        first.set_online(self.dice.random() < 0.5 and self.now() - first.stopped_at < 2 * DAY)
+        clock_error = self._choose_clock_error(day, first)
+        for shop in site:
+            shop.boot(clock_error)
+            if shop.lead > IN_STEP:
+                shop.note("ahead", True)
+                shop.set_online(False)  # It would otherwise restart while its application is connected.
+        self._count("boots before the router", not first.is_online)
+
+    def _sells_while_ahead(self, day, site):
+        return self.calendar.ahead.get(day, self.laptop in site or self.dice.random() < 0.5)
+
+    def _confirm_wrong_date(self, site):
+        """These hosts are ahead and offline. After waiting a minute for NTP, they replicate with each other."""
+        self._sell(rounds=3, pause=IN_STEP / 2)
+        self.fleet.wait_until_equal(site)
+        self._count("wrong dates that two hosts have confirmed")
 
     def _correct(self, shops):
         """These shops are ahead. Their routers come up, and they learn the date from NTP or from the office."""
@@ -263,7 +287,7 @@ class Month:
     # ---- business hours -----------------------------------------------------------------------
     def _trade(self, day):
         if day == self.calendar.new_shop:
-            self.shops.append(self.fleet.add(f"shop{len(self.shops) + 1}", is_behind_nat=True))
+            self.shops.append(self.fleet.add(f"shop{len(self.shops)}", is_behind_nat=True))
             self._join(self.shops[-1], self.dice.choice((0, -90 * DAY)))
         if day in self.calendar.suspends:
             self._suspend(self.laptop)

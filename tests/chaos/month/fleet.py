@@ -23,6 +23,7 @@ WAIT_MAX = 600
 LEAD_DECAY = 3 / 4  # Seconds of a lead that wear off in each second.
 FOLLOWS_BY = 2  # Seconds by which a node follows a member that has a lead.
 CORRECTION_TAKES = 20  # Seconds until a daemon has acted on a date from NTP or from a member.
+GUESSED_ERROR_MAX = 70 * 60  # A daemon expects a larger error again only after two boots in a row.
 SAVES_TIME_EVERY = 602  # An idle daemon saves its time in its first turn after each full ten minutes.
 LIBC = ctypes.CDLL(None)
 LOG_FIELD = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
@@ -43,6 +44,7 @@ class Machine:
         self.log = open(node.log_path, errors="replace")
         self.connection = None  # Only while the daemon answers.
         self.is_online = True
+        self.site = [self]  # The hosts behind its router.
         self.conditions = {}
         self.audited_at = None  # The daemon was linked until at least this time.
         self.stopped_at = 0.0
@@ -50,6 +52,7 @@ class Machine:
         self.lead = 0.0  # How far it was ahead at the boot.
         self.corrected_at = math.inf  # From then on, the lead wears off.
         self.fast_by = 0.0  # The error that the daemon expects of the wall clock at the next boot.
+        self.boot_error = 0.0  # The error at the last boot.
 
     def note(self, kind, holds):
         """Begins or ends a Condition."""
@@ -71,8 +74,9 @@ class Machine:
         now = self.timeline.now()
         subtracts = clock_error - self.fast_by >= self.stopped_at - now
         error = clock_error - self.fast_by if subtracts else clock_error
-        if subtracts or clock_error > 0:
-            self.fast_by = max(clock_error, 0)
+        if subtracts or clock_error != 0:
+            is_expected_again = clock_error <= GUESSED_ERROR_MAX or clock_error == self.boot_error
+            self.fast_by, self.boot_error = max(clock_error, 0) if is_expected_again else 0, clock_error
         self.behind = min(max(-error, 0), now - self.audited_at + SAVES_TIME_EVERY)
         self.lead, self.corrected_at = max(error, 0), math.inf
 
@@ -101,8 +105,9 @@ class Machine:
         """Switches a shop's router on or off. Packets are dropped silently."""
         if is_online != self.is_online:
             self.node.router.iptables(f"{'-D' if is_online else '-I'} FORWARD -j DROP")
-        self.is_online = is_online
-        self.note("away", not (is_online and self.connection))
+        for machine in self.site:
+            machine.is_online = is_online
+            machine.note("away", not (is_online and machine.connection))
 
     def power_off(self, how):
         self.disconnect()
@@ -182,6 +187,14 @@ class Fleet:
         node = self.site.add(name, 11 + len(self.machines), is_behind_nat=is_behind_nat, disk_mib=disk_mib)
         self.machines.append(Machine(node, self.timeline, self.trace))
         return self.machines[-1]
+
+    def add_beside(self, first):
+        """Adds a second host to the site of `first`."""
+        node = self.site.add(f"{first.name}b", 11 + len(self.machines), beside=first.node)
+        second = Machine(node, self.timeline, self.trace)
+        first.site = second.site = [first, second]
+        self.machines.append(second)
+        return second
 
     def running(self):
         return [machine for machine in self.machines if machine.connection]

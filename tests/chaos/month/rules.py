@@ -12,7 +12,7 @@ JOURNAL_KEEPS = 7 * DAY  # The next audit may come after a whole tombstone windo
 PURGE_WARNING_AFTER = 540  # The daemon's ten minutes count from the last acknowledgement.
 REMOVED_AFTER = 2 * DAY  # No night is that long.
 SHARES_MAX = 2  # Records of one host for one counter.
-HOST = re.compile(r"\b(?:office|shop\d+)\b")
+HOST = re.compile(r"\b(?:office|shop\d+b?)\b")
 
 
 class Report:
