@@ -236,10 +236,12 @@ void World::check_purges() {
   const auto horizon = purgeable_until();
   // Node time runs slower while it is ahead of the wall clock, so one skip may fall short.
   const auto node_time = [this] { return std::chrono::milliseconds{at(0).node_time().ms()}; };
-  for (const auto end = node_time() + plan_.knobs.keep_deletes; node_time() < end;)
-    skip(end - node_time());
+  const auto end = node_time() + plan_.knobs.keep_deletes;
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
-  timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
+  do {
+    while (node_time() < end) skip(end - node_time());
+    timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
+  } while (node_time() < end);  // Hosts that were ahead together may have gone back after the skip.
   // With a window, the rounds of acknowledgements may begin only now.
   const core::Duration rounds = plan_.window() == Window::none ? 0s : quiet_for + step;
   const auto timeout = timeline_.time() + rounds + purge_delay_if_metered() +
