@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/little_endian.h"
+#include "stability/limits.h"
 
 namespace starling::node {
 namespace {
@@ -138,7 +139,9 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   catch_up_->stalled_for += now - catch_up_->idle_at.value_or(now);
   catch_up_->idle_at = repairs.is_open ? std::nullopt : std::optional{now};
   // Hosts that have booted together without a source wait a minute for one before they compare.
-  const bool awaits_source = !shared_.clock.is_confirmed() && shared_.clock.is_trusted();
+  const auto& clock = shared_.clock;
+  const bool awaits_source = !clock.is_confirmed() && clock.expects_source() &&
+                             clock.date().age_ms() < stability::limits::clock_in_step_ms;
   if (has_received || !storage_.is_loaded() || awaits_source) catch_up_->stalled_for = {};
   if (has_received || expects_records()) catch_up_->expected_at = now;
   if (now >= catch_up_->expected_at + catch_up_idle_timeout)
