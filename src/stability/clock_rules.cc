@@ -127,7 +127,10 @@ Blame blame(const OwnClock& ours, const HeardClock& theirs) {
 }
 
 bool should_rewind(const OwnClock& ours) {
-  return !ours.is_confirmed && ours.time - std::max(ours.date.ms, ours.floor) > clock_in_step_ms;
+  if (ours.is_confirmed) return false;
+  // A restart closes all connections and discards the history, so it has to end most of the wait.
+  const auto gain = ours.time - std::max(ours.date.ms, ours.floor);
+  return gain > clock_in_step_ms && 2 * gain > ours.lead();
 }
 
 bool must_set_aside(const OwnClock& ours, const HeardClock& theirs) {

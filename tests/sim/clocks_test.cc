@@ -321,7 +321,7 @@ TEST_CASE_FIXTURE(Shops, "an hour ahead at each boot delays only the writes of t
       run_quickly(75min);
       CHECK_FALSE(is_ready(2));
       CHECK(is_ready(0));
-      CHECK(view(0, 2).clock_gap.value().text("n2").ends_with("in sync again in 4 min"));
+      CHECK(view(0, 2).clock_gap.value().text("n2").ends_with("in sync again in 5 min"));
       run_quickly(5min);
     }
     check_all_right();
@@ -392,7 +392,7 @@ TEST_CASE(
   shops.check_ttl_keeps_length(1);
   shops.run_quickly(16h);
   shops.check_all_right();
-  CHECK(shops.fleet.rewinds == 1);  // By the ten minutes in which it wrote nothing.
+  CHECK(shops.fleet.rewinds == 0);
 }
 
 TEST_CASE("two tills that have confirmed their lead stay in step while it wears off") {

@@ -164,13 +164,20 @@ TEST_CASE("the wrong time is the one with a lead, else without a source, else th
   CHECK(blame(ours(with_source), theirs(day, with_source)) == Blame::probably_ours);
 }
 
-TEST_CASE("a node rewinds if that gains a minute, and sets writes aside only for over a day") {
+TEST_CASE("a node rewinds if that gains a minute, and removes most of its lead") {
+  for (const auto& [lead, least_gain] : {std::pair{minute + 2, minute + 1}, {day, day / 2 + 1}}) {
+    auto node = ours(with_source);
+    node.time += lead;
+    node.floor = node.time - least_gain;
+    CHECK(should_rewind(node));
+    ++node.floor;
+    CHECK_FALSE(should_rewind(node));
+  }
+}
+
+TEST_CASE("a node sets writes aside only for a lead of over a day") {
   auto node = ours(with_source);
   node.time += day;
-  node.floor = node.time - minute;
-  CHECK_FALSE(should_rewind(node));
-  --node.floor;
-  CHECK(should_rewind(node));
   CHECK_FALSE(must_set_aside(node, theirs(0, with_source)));
   node.time += hour;
   CHECK(must_set_aside(node, theirs(0, with_source)));
