@@ -511,30 +511,36 @@ std::string offset_text(std::int64_t offset_ms) {
          (offset_ms > 0 ? " ahead of" : " behind");
 }
 
-// Prefers a member that shows this node's own time to be wrong. Null if no member is apart.
-const MemberStatus* member_apart(const Status& status) {
-  const MemberStatus* found = nullptr;
-  for (const auto& member : status.members) {
-    if (member.clock_gap && (found == nullptr || member.clock_gap->is_ours)) found = &member;
-  }
-  return found;
-}
-
 // This host's wall clock minus the true time; none without a source.
 std::optional<std::int64_t> wall_error_ms(const Status& status) {
   if (!status.has_time_source) return std::nullopt;
   return status.date_lead_ms - status.clock_lead_ms;
 }
 
+// The later of two sources wins, so a clock that is a few minutes behind may be the correct one.
+bool may_be_outvoted(std::int64_t error_ms) {
+  return -core::limits::clock_near_ms <= error_ms && error_ms < -core::limits::clock_close_ms;
+}
+
 std::string wall_error_text(const std::string& host, std::int64_t error_ms) {
   return "the clock on " + host + " is " + offset_text(error_ms) +
-         " the time that NTP gives the cluster";
+         (may_be_outvoted(error_ms) ? " the cluster's time"
+                                    : " the time that NTP gives the cluster");
+}
+
+std::string advice_about_wall_error(std::int64_t error_ms) {
+  const std::string advice =
+      "run NTP on that host; check it with chronyc tracking or timedatectl status";
+  if (!may_be_outvoted(error_ms)) return advice;
+  return advice +
+         ". If its time is right, another member's clock is ahead, or was within the last hour: "
+         "starling members shows the offsets";
 }
 
 std::string lead_text(const Status& status) {
   return "node time is " + span_text(status.date_lead_ms) +
          " ahead, because a clock was; it will be right again in " +
-         node::wait_text(stability::end_of_lead_ms(status.date_lead_ms));
+         span_text(stability::end_of_lead_ms(status.date_lead_ms));
 }
 
 // Empty unless the node subtracts an earlier error from the wall clock, without a source to check.
@@ -547,7 +553,7 @@ std::string assumed_error_text(const Status& status) {
 
 std::optional<HealthFinding> clock(const Facts& facts) {
   const auto& status = facts.node;
-  if (const auto* const member = member_apart(status)) {
+  if (const auto* const member = status.member_apart()) {
     const auto& gap = *member->clock_gap;
     const auto name = called(*member, status);
     const auto where = gap.is_ours ? "" : " on " + name;
@@ -558,8 +564,10 @@ std::optional<HealthFinding> clock(const Facts& facts) {
     }
     return HealthFinding{
         "clock", gap.is_ours ? Level::failure : Level::warning, gap.text(name),
-        "wait; its writes will arrive then. If timedatectl status" + where +
-            " shows \"RTC in local TZ: yes\", run timedatectl set-local-rtc 0 there"};
+        "wait; its writes will arrive then. Meanwhile, new keys with a short TTL look expired on "
+        "that "
+        "node. If timedatectl status" +
+            where + " shows \"RTC in local TZ: yes\", run timedatectl set-local-rtc 0 there"};
   }
   if (status.date_lead_ms > core::limits::clock_jump_ms)
     return HealthFinding{"clock", Level::warning, lead_text(status),
@@ -587,10 +595,10 @@ std::optional<HealthFinding> clock(const Facts& facts) {
   if (const auto ours = wall_error_ms(status)) {
     const auto theirs = offset + *ours;
     const bool is_ours = std::abs(*ours) > std::abs(theirs);
-    return HealthFinding{
-        "clock", Level::warning,
-        wall_error_text(is_ours ? "this host" : name, is_ours ? *ours : theirs),
-        "run NTP on that host; check it with chronyc tracking or timedatectl status"};
+    const auto error_ms = is_ours ? *ours : theirs;
+    return HealthFinding{"clock", Level::warning,
+                         wall_error_text(is_ours ? "this host" : name, error_ms),
+                         advice_about_wall_error(error_ms)};
   }
   return HealthFinding{
       "clock", Level::warning,
@@ -995,7 +1003,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
 }
 
 std::string clock_problem_text(const node::Status& status) {
-  if (const auto* const member = member_apart(status)) return member->clock_gap->text(member->name);
+  if (auto text = status.clock_text(); !text.empty()) return text;
   if (status.date_lead_ms > core::limits::clock_jump_ms) return lead_text(status);
   if (!status.has_time_source) return assumed_error_text(status);
   const auto error_ms = wall_error_ms(status).value_or(0);

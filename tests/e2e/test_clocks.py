@@ -101,8 +101,8 @@ def old_dates(cluster, timeline, clock):
         wait_until(lambda: office.redis("PEXPIRETIME", "session") > deadline, 10, "a later deadline")
         equal(office.redis("GET", "till"), b"open")
         about(lead(shop), 9 * HOUR)
-        contains(shop.cli("status").stdout, "the clock on this host is", "h behind the time that NTP gives")
-        contains(office.cli("doctor").stdout, "the clock on edge-b is", "h behind the time that NTP gives")
+        contains(shop.cli("status").stdout, "the clock on this host is", " behind the time that NTP gives")
+        contains(office.cli("doctor").stdout, "the clock on edge-b is", " behind the time that NTP gives")
     with checks.case("absolute times refer to the host's clock"):
         absolute_times(shop)
 

@@ -23,15 +23,12 @@ std::string progress_text(const FirstSyncProgress& progress) {
 std::string span_text(std::int64_t ms) {
   const auto seconds = ms / 1000;
   if (seconds < 120) return std::to_string(seconds) + " s";
-  if (seconds < 120 * 60) return std::to_string(seconds / 60) + " min";
-  if (seconds < 48 * 3600) return std::to_string(seconds / 3600) + " h";
-  return std::to_string(seconds / 86400) + " days";
-}
-
-std::string wait_text(std::int64_t ms) {
-  const auto minutes = ms / 60'000;
-  if (minutes < 120 || minutes >= 48 * 60 || minutes % 60 == 0) return span_text(ms);
-  return span_text(ms) + " " + std::to_string(minutes % 60) + " min";
+  const auto minutes = (seconds + 30) / 60;
+  if (minutes < 120) return std::to_string(minutes) + " min";
+  const auto hours = minutes / 60;
+  if (hours >= 48) return std::to_string((hours + 12) / 24) + " days";
+  if (minutes % 60 == 0) return std::to_string(hours) + " h";
+  return std::to_string(hours) + " h " + std::to_string(minutes % 60) + " min";
 }
 
 std::string Status::first_sync_text() const {
@@ -92,7 +89,7 @@ std::string ClockGap::text(const std::string& member) const {
   const auto lead = "the clock on " + wrong + " was ahead, so its node is still " + distance +
                     " ahead of " + right;
   if (ends_by_itself())
-    return lead + "; it will be in sync again in " + wait_text(stability::end_of_lead_ms(lead_ms));
+    return lead + "; it will be in sync again in " + span_text(stability::end_of_lead_ms(lead_ms));
   if (lead_ms > core::limits::clock_lead_ms_max)
     return lead + ", which is too much to wait for; their data will differ until it goes back";
   const bool is_ahead = is_ours == (ms < 0);
@@ -101,10 +98,16 @@ std::string ClockGap::text(const std::string& member) const {
          "; their data will differ until the wrong date is corrected";
 }
 
-std::string Status::clock_text() const {
+const MemberStatus* Status::member_apart() const {
+  const MemberStatus* found = nullptr;
   for (const auto& member : members) {
-    if (member.clock_gap && member.clock_gap->is_ours) return member.clock_gap->text(member.name);
+    if (member.clock_gap && (found == nullptr || member.clock_gap->is_ours)) found = &member;
   }
+  return found;
+}
+
+std::string Status::clock_text() const {
+  if (const auto* const member = member_apart()) return member->clock_gap->text(member->name);
   return readiness == Readiness::clock_off ? "its time differs from that of a member" : "";
 }
 

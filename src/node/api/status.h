@@ -106,10 +106,8 @@ enum class Obstacle : std::uint8_t {
 // A clause that calls the member "it"; empty for `none`.
 std::string_view text_of(Obstacle obstacle);
 
-// "90 s", "80 min", "32 h" or "3 days", rounded down. `ms` is not negative.
+// "90 s", "80 min", "2 h 40 min" or "3 days". `ms` is not negative.
 std::string span_text(std::int64_t ms);
-// The same for a wait, which must not be understated by much: "2 h 40 min".
-std::string wait_text(std::int64_t ms);
 
 // This node and a member are apart: their node times differ too much to replicate.
 struct ClockGap {
@@ -352,7 +350,9 @@ struct Status {
   }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
-  // A clause about the member that shows this node's time to be wrong; empty if none does.
+  // Prefers a member that shows this node's own time to be wrong. Null if no member is apart.
+  const MemberStatus* member_apart() const;
+  // A clause about that member; empty if there is none, and this node's time is not in doubt.
   std::string clock_text() const;
   // A clause that starts with "cannot catch up" and gives the cause; empty without a `stall`.
   std::string stall_text() const;

@@ -218,7 +218,7 @@ TEST_CASE("a node that has written while ahead serves clients, and says when it 
   CHECK(host.starts_anew.empty());
   CHECK(answer(host.set("k", "w")) == "OK");
   CHECK(host.node.status(host.now).readiness == Readiness::clock_off);
-  CHECK(host.has_noticed("still 59 min ahead of n2; it will be in sync again in 79 min"));
+  CHECK(host.has_noticed("still 60 min ahead of n2; it will be in sync again in 80 min"));
   host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
   CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
   // Release 0.4 would follow a time that claims either of these.
@@ -239,6 +239,16 @@ TEST_CASE(
     host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
     CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
   }
+}
+
+TEST_CASE("AWAIT fails on a node that has met only a member with a lead, which cannot repair it") {
+  Listener host;
+  auto with_lead = with_source;
+  with_lead.lead_ms = hour_ms;
+  for (int round = 0; round < 2; ++round) host.keep_hearing(1h, with_lead);
+  host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
+  CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
+  CHECK(host.has_noticed("the clock on n2 was ahead"));
 }
 
 TEST_CASE("a host that is two days ahead takes a new id once its date is corrected") {

@@ -88,6 +88,23 @@ TEST_CASE("nothing is wrong with a healthy node, also with one that is alone") {
   }
 }
 
+TEST_CASE("a clock that is minutes behind the cluster is not said to contradict NTP") {
+  auto from = healthy();
+  from.node.has_time_source = true;
+  from.node.clock_lead_ms = 300'000;
+  from.node.members[2].offset_ms = 300'000;
+  const auto finding = worst_of(from, "clock");
+  CHECK(finding.text == "the clock on this host is 5 min behind the cluster's time");
+  CHECK(finding.fix.contains("another member's clock is ahead"));
+}
+
+TEST_CASE("a node without a source says that it subtracts an earlier error from its clock") {
+  auto from = healthy();
+  from.node.clock_lead_ms = -3'600'000;
+  CHECK(worst_of(from, "clock").text.contains("assumes that the clock on this host is still"));
+  CHECK(clock_problem_text(from.node) == worst_of(from, "clock").text);
+}
+
 TEST_CASE("each fault changes exactly its own lines, and each names what helps") {
   using M = Measurements;
   CHECK(changed_by([](M& m) { m.node.refuses_writes = "its disk is full"; }) == "node");
