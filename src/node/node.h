@@ -160,8 +160,7 @@ class Node {
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }
   void on(LocalWait&& event) { rumours_.on_wait(event); }
   void on(LocalAwait&& event) {
-    const bool has_clock_problem = clock_guard_.may_be_off() || clock_guard_.is_cut_off();
-    bounds_.on_await(std::move(event), sessions_.is_stale() || has_clock_problem);
+    bounds_.on_await(std::move(event), sessions_.is_stale() || clock_guard_.may_be_off());
   }
   void on(LocalWhy&& event) { key_reports_.on_why(std::move(event)); }
   void on(LocalSurvey&& event) { surveys_.on_local(std::move(event)); }

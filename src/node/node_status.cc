@@ -73,8 +73,9 @@ Status Node::status(core::Now now, Members members) {
   status.uptime = clock_.uptime();
   const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
   status.readiness = readiness_.readiness();
-  if (clock_guard_.may_be_off() && (status.is_ready() || status.is_catching_up()))
-    status.readiness = Readiness::clock_off;
+  if (status.is_ready() && clock_guard_.may_be_off()) status.readiness = Readiness::clock_off;
+  // Only the verdict ends a catch-up: until then the node may still go back, and then repair.
+  if (status.is_catching_up() && clock_guard_.is_off()) status.readiness = Readiness::clock_off;
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();

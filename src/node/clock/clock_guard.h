@@ -42,8 +42,6 @@ class ClockGuard {
   bool is_off() const { return verdict_ == Verdict::off; }
   // Also true in the seconds that this verdict takes, unless a member has confirmed the time.
   bool may_be_off() const;
-  // Since its start, a long suspend or a jump, this node has met only members that are apart.
-  bool is_cut_off() const { return verdict_ != Verdict::in_step && !clock_.is_confirmed(); }
 
  private:
   enum class Verdict : std::uint8_t { in_step, member_is_off, off };

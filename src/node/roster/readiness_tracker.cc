@@ -141,6 +141,7 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   // Hosts that have booted together without a source wait a minute for one before they compare.
   const auto& clock = shared_.clock;
   const bool awaits_source = !clock.is_confirmed() && clock.expects_source() &&
+                             !clock.date().has_source() &&
                              clock.date().age_ms() < stability::limits::clock_in_step_ms;
   if (has_received || !storage_.is_loaded() || awaits_source) catch_up_->stalled_for = {};
   if (has_received || expects_records()) catch_up_->expected_at = now;

@@ -241,14 +241,11 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("AWAIT fails on a node that has met only a member with a lead, which cannot repair it") {
+TEST_CASE("a node that has booted ahead keeps catching up until it knows whether it can go back") {
   Listener host;
-  auto with_lead = with_source;
-  with_lead.lead_ms = hour_ms;
-  for (int round = 0; round < 2; ++round) host.keep_hearing(1h, with_lead);
-  host.deliver(LocalAwait{host.make_reply_to(++host.tickets), core::all_keys()});
-  CHECK(std::get<Awaited>(*host.reply_to(host.tickets)).outcome == Awaited::Outcome::stale);
-  CHECK(host.has_noticed("the clock on n2 was ahead"));
+  host.step_wall(1h);
+  host.hear(0s, with_source);
+  CHECK(host.node.status(host.now).is_catching_up());
 }
 
 TEST_CASE("a host that is two days ahead takes a new id once its date is corrected") {
