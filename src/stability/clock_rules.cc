@@ -32,9 +32,9 @@ bool may_catch_up(const OwnClock& ours, const HeardClock& theirs) {
   // This node cannot have been off for much longer than the member has been running.
   if (theirs.date.ms - ours.time > theirs.date.age_ms() + limits::clock_catch_up_ms) return false;
   const auto seniority = theirs.date.age_ms() - ours.date.age_ms();
-  // A node that has no reason to doubt its date would rather wait for its source.
-  const bool prefers_own = ours.expects_source && !ours.is_probably_behind;
-  const auto needed = prefers_own ? limits::clock_seniority_ms : -limits::clock_seniority_ms;
+  // A host without a real-time clock waits, too: it cannot tell whether the member is ahead.
+  const auto needed =
+      ours.expects_source ? limits::clock_seniority_ms : -limits::clock_seniority_ms;
   return core::meets(core::Guard::ahead_alone, seniority > needed);
 }
 

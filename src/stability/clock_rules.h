@@ -21,8 +21,7 @@ struct OwnClock {
   bool is_confirmed = false;
   bool is_joiner = false;
   bool follows_ntp = false;     // The source of the date is on this host.
-  bool expects_source = false;  // These two: see DateTracker.
-  bool is_probably_behind = false;
+  bool expects_source = false;  // See DateTracker.
 
   std::int64_t lead() const { return time - date.ms; }
 };

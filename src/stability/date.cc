@@ -25,7 +25,7 @@ std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms())
 std::int64_t BootError::expected_lead_ms() const {
   const auto expected_max =
       is_repeated ? core::limits::clock_lead_ms_max : limits::clock_guessed_error_ms_max;
-  return 0 < ms && ms <= expected_max ? ms : 0;
+  return ms <= expected_max ? ms : 0;
 }
 
 core::Bytes SavedClock::encode() const {
@@ -43,9 +43,7 @@ SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
     return static_cast<std::int64_t>(std::min(number(place), core::Hlc::ms_max));
   };
   if (bytes.size() < 7 * 8) return {{number(0)}, lease, ms_of(lease)};
-  constexpr auto ms_max = static_cast<std::int64_t>(core::Hlc::ms_max);
-  const auto error_ms = std::clamp(static_cast<std::int64_t>(number(5)), -ms_max, ms_max);
-  return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4), {error_ms, number(6) != 0}};
+  return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4), {ms(5), number(6) != 0}};
 }
 
 DateTracker::DateTracker(const SavedClock& saved)
@@ -60,8 +58,6 @@ void DateTracker::start(core::Now now) {
   now_ = started_ = now;
   was_corrected_earlier_ = wall_ms() - fast_by_ms_ < date_.ms - core::limits::clock_close_ms;
   if (was_corrected_earlier_) fast_by_ms_ = 0;
-  is_probably_behind_ = boot_error_.ms < -core::limits::clock_near_ms &&
-                        wall_ms() < saved_.date_ms + limits::clock_restart_ms_max;
   follow_wall_clock();
   date_.epoch_ms = date_.ms;
 }
@@ -117,7 +113,6 @@ void DateTracker::follow_wall_clock() {
 void DateTracker::take(const Date& theirs) {
   if (ntp_ == Ntp::followed) ntp_ = Ntp::outvoted;
   const bool is_far = std::abs(theirs.ms - date_.ms) > core::limits::clock_near_ms;
-  if (is_far) is_probably_behind_ = false;
   date_ = {theirs.ms, theirs.vouched_ms,
            std::min(theirs.ms, is_far ? theirs.epoch_ms : date_.epoch_ms)};
   fraction_ = {};
@@ -134,22 +129,23 @@ void DateTracker::step_to(std::int64_t ms) {
 void DateTracker::measure_wall_clock() {
   if (!date_.has_source()) return;
   source_at_ms_ = date_.ms;
-  is_probably_behind_ = false;
   const auto error_ms = wall_ms() - date_.ms;
   fast_by_ms_ = error_ms > core::limits::clock_close_ms ? error_ms : 0;
   measure_boot_error();
   fast_at_boot_ms_ = std::max(fast_by_ms_, boot_error_.expected_lead_ms());
 }
 
-// A process cannot tell whether it is the first since a boot, except by how long the node was off.
 void DateTracker::measure_boot_error() {
   const auto uptime_ms = (now_->instant - started_.instant) / 1ms;
   const auto started_ms = date_.ms - uptime_ms;
   const auto error_ms = ms_of(core::hlc_of(started_.wall)) - started_ms;
-  const bool has_booted =
+  // The monotonic clock counts from the kernel's boot. A long absence counts as a boot, too.
+  const auto booted_ms = started_ms - started_.instant.time_since_epoch() / 1ms;
+  const bool was_off_long =
       !was_corrected_earlier_ && started_ms - saved_.date_ms > limits::clock_restart_ms_max;
+  const bool has_booted = booted_ms > saved_.date_ms || was_off_long;
   const auto& before = saved_.boot_error;
-  if (std::abs(error_ms) <= core::limits::clock_close_ms) {
+  if (error_ms <= core::limits::clock_close_ms) {
     boot_error_ = has_booted ? BootError{} : before;
     return;
   }

@@ -36,9 +36,9 @@ struct Date {
   friend bool operator==(const Date&, const Date&) = default;
 };
 
-// How wrong the wall clock was at the last boot, as a source has shown afterwards.
+// How far the wall clock was ahead at the last boot, as a source has shown afterwards.
 struct BootError {
-  std::int64_t ms = 0;       // Positive if the clock was ahead.
+  std::int64_t ms = 0;
   bool is_repeated = false;  // The boot before it had the same error.
 
   // How far the clock will probably be ahead at the next boot, even if NTP corrects it now.
@@ -80,8 +80,6 @@ class DateTracker {
   bool follows_ntp() const { return ntp_ == Ntp::followed; }
   // Whether the date has had a source within the last week, and so will probably get one again.
   bool expects_source() const;
-  // The host seems to have no real-time clock, and nothing has shown how long it was off.
-  bool is_probably_behind() const { return is_probably_behind_; }
   // Fills in the fields that concern the date.
   void save_to(SavedClock& saved) const;
 
@@ -111,7 +109,6 @@ class DateTracker {
   BootError boot_error_;
   // The clock had been corrected before this process began, which says nothing about a boot.
   bool was_corrected_earlier_ = false;
-  bool is_probably_behind_ = false;
   std::int64_t source_at_ms_;
 };
 

@@ -355,7 +355,7 @@ TEST_CASE_FIXTURE(Shops, "an office that waits for its lead to end forwards the 
   CHECK(session_ttl(2) > 59min);
 }
 
-TEST_CASE("a till without a real-time clock follows the other one while their shop is offline") {
+TEST_CASE("a till without a real-time clock does not follow a neighbour that has booted ahead") {
   Shops shops{3, 0};
   shops.boot({2}, -9h, 9h);
   shops.fleet.run_for(20s);
@@ -363,17 +363,16 @@ TEST_CASE("a till without a real-time clock follows the other one while their sh
   shops.check_all_right();
 
   shops.fleet.split(1);
-  for (const std::size_t till : {1U, 2U}) {
-    shops.fleet.lose_power(till);
-    shops.fleet.host(till).set_has_ntp(false);
-  }
+  for (const std::size_t till : {1U, 2U}) shops.fleet.lose_power(till);
   shops.skip(9h);
-  shops.step(2, -9h);
-  for (const std::size_t till : {1U, 2U}) shops.fleet.start(till);
+  shops.boot({1}, 8h);
+  shops.boot({2}, -9h);
   shops.fleet.run_for(90s);
-  CHECK(shops.is_off_by(2, 0s));
-  shops.renew_session(1, 1h);
-  CHECK(shops.session_ttl(2) > 59min);
+  CHECK(shops.error_of(2) < 0s);
+  for (const std::size_t till : {1U, 2U}) shops.correct(till);
+  shops.fleet.split(0);
+  shops.fleet.run_for(20s);
+  shops.check_all_right();
 }
 
 TEST_CASE(

@@ -49,8 +49,7 @@ stability::OwnClock ClockGuard::own_clock() const {
           .is_confirmed = clock_.is_confirmed(),
           .is_joiner = joining_.is_joiner(),
           .follows_ntp = clock_.follows_ntp(),
-          .expects_source = clock_.expects_source(),
-          .is_probably_behind = clock_.is_probably_behind()};
+          .expects_source = clock_.expects_source()};
 }
 
 // ---- this host's clock --------------------------------------------------------------------------

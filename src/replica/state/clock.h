@@ -76,7 +76,6 @@ class Clock {
   const stability::Date& date() const { return tracker_.date(); }
   bool follows_ntp() const { return tracker_.follows_ntp(); }
   bool expects_source() const { return tracker_.expects_source(); }
-  bool is_probably_behind() const { return tracker_.is_probably_behind(); }
   void set_synchronised(bool is_synchronised);
   void take_date(const stability::Date& theirs);
   void share_epoch(std::int64_t epoch_ms) { tracker_.share_epoch(epoch_ms); }

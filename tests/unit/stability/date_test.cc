@@ -24,7 +24,7 @@ struct Host {
   }
   void suspend(core::Duration time) {
     passed += time;
-    tracker.advance({core::Instant{passed}, {noon_ms + (passed + error) / 1ms}});
+    tracker.advance({core::Instant{passed - booted_at}, {noon_ms + (passed + error) / 1ms}});
   }
   void set_error(core::Duration next) {
     error = next;
@@ -50,6 +50,7 @@ struct Host {
 
   DateTracker tracker{{}};
   core::Duration passed{};
+  core::Duration booted_at{};
   core::Duration error;
 };
 
@@ -155,16 +156,15 @@ TEST_CASE("an error of hours is expected again only after two boots in a row") {
   }
 }
 
-TEST_CASE("a host that has booted behind doubts a date that has not moved since its shutdown") {
-  Host host{-9h};
-  CHECK_FALSE(host.tracker.is_probably_behind());
+TEST_CASE("a quick reboot with the correct time ends the expectation of an error") {
+  Host host{1h};
   host.correct();
-  host.restart(9h, -9h);
-  CHECK(host.tracker.is_probably_behind());
+  host.pass(1h);
+  host.booted_at = host.passed + 1min;
+  host.restart(2min, 0s);
   host.correct();
-  CHECK_FALSE(host.tracker.is_probably_behind());
-  host.restart(9h, 0s);
-  CHECK_FALSE(host.tracker.is_probably_behind());
+  host.restart(10h, 0s);
+  CHECK(host.date_error() == 0s);
 }
 
 TEST_CASE("an error of over a day is remembered only while it lasts") {
