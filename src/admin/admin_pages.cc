@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "admin/page_files.h"
-#include "views/json.h"
+#include "reports/json.h"
 
 namespace starling::admin {
 namespace {
@@ -46,17 +46,17 @@ HttpPages admin_pages(AdminSources given) {
   pages["/readyz"] = [sources] { return readiness(*sources); };
   pages["/healthz"] = [sources] {
     return json_answer(
-        views::health_json(sources->measure().node, sources->is_alive(), sources->is_draining()));
+        reports::health_json(sources->measure().node, sources->is_alive(), sources->is_draining()));
   };
   pages["/metrics"] = [sources] {
     return HttpAnswer{.content_type = "text/plain; version=0.0.4; charset=utf-8",
                       .body = sources->metrics()};
   };
   pages["/api/v1/status"] = [sources] {
-    return json_answer(views::status_json(sources->measure()));
+    return json_answer(reports::status_json(sources->measure()));
   };
   pages["/api/v1/members"] = [sources] {
-    return json_answer(views::members_json(sources->measure()));
+    return json_answer(reports::members_json(sources->measure()));
   };
   pages["/api/v1/monitor"] = [sources] { return json_answer(sources->monitor()); };
   pages["/api/v1/history"] = [sources] { return json_answer(sources->history()); };

@@ -11,12 +11,12 @@
 #include <string>
 
 #include "admin/http_server.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::admin {
 
 struct AdminSources {
-  std::function<views::Measurements()> measure;
+  std::function<reports::Measurements()> measure;
   std::function<std::string()> metrics;  // The whole page; the next two: JSON.
   std::function<std::string()> monitor;
   std::function<std::string()> history;

@@ -16,7 +16,7 @@ namespace {
 
 using policy::Anchor;
 
-views::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner) {
+reports::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner) {
   const auto [database, key, type, element] = name_at(position);
   return {database, key, types::name_of(type), element, core::Bytes{inner}};
 }
@@ -24,7 +24,7 @@ views::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner)
 // Takes all leaves in order. Collects the largest aligned subtrees on both sides of those shown.
 class RangeProof {
  public:
-  RangeProof(LeafHasher& hasher, views::EvidenceHead& head) : hasher_{hasher}, head_{head} {}
+  RangeProof(LeafHasher& hasher, reports::EvidenceHead& head) : hasher_{hasher}, head_{head} {}
 
   void add(core::BytesView position, core::BytesView inner, bool is_shown) {
     const auto leaf = hasher_.leaf(position, inner);
@@ -52,7 +52,7 @@ class RangeProof {
   }
 
   LeafHasher& hasher_;
-  views::EvidenceHead& head_;
+  reports::EvidenceHead& head_;
   identity::HashTree whole_ = hasher_.make_tree();
   identity::HashTree right_ = hasher_.make_tree();
   bool has_shown_ = false;
@@ -78,7 +78,7 @@ class EvidenceMaker {
     if (summary_.is_compared) {
       if (const auto read = read_values(); !read) return std::unexpected(read.error());
     }
-    auto lines = views::evidence_line(summary_) + views::evidence_line(head_) + anchor_lines;
+    auto lines = reports::evidence_line(summary_) + reports::evidence_line(head_) + anchor_lines;
     lines.reserve(lines.size() + bytes_);
     for (const auto& [position, item] : items_) lines += item.line;
     return lines;
@@ -202,9 +202,9 @@ class EvidenceMaker {
     return found->second;
   }
 
-  void set_line(Item& item, const views::EvidenceItem& shown) {
+  void set_line(Item& item, const reports::EvidenceItem& shown) {
     bytes_ -= item.line.size();
-    item.line = views::evidence_line(shown);
+    item.line = reports::evidence_line(shown);
     bytes_ += item.line.size();
   }
 
@@ -215,8 +215,8 @@ class EvidenceMaker {
   const core::Range range_ = core::range_of_prefix(request_.prefix, request_.database);
   std::vector<core::Cut> covered_;  // The hours of the chain, as long as they have the range.
   LeafHasher hasher_{source_.secret};
-  views::EvidenceHead head_{request_.database, request_.prefix};
-  views::EvidenceSummary summary_{hour_};
+  reports::EvidenceHead head_{request_.database, request_.prefix};
+  reports::EvidenceSummary summary_{hour_};
   std::map<core::Bytes, Item> items_;  // By position.
   std::size_t bytes_ = 0;
   bool goes_on_ = true;
@@ -227,11 +227,11 @@ core::Result<std::string> lines_of_anchors(const ports::Store& store,
                                            std::span<const Anchor> chain) {
   std::string lines;
   for (const auto& anchor : chain) {
-    std::optional shown = views::SignedAnchor{anchor.text()};
+    std::optional shown = reports::SignedAnchor{anchor.text()};
     if (&anchor == &chain.front() || &anchor == &chain.back())
       shown = find_signed(store, anchor.hour, anchor.witness, hash_text(anchor.text()));
     if (!shown) return core::fail(core::Errc::refused, "this node no longer has that anchor");
-    lines += views::evidence_line("anchor", *shown);
+    lines += reports::evidence_line("anchor", *shown);
   }
   auto hours = read_hours(*store.snapshot());
   if (!hours) return std::unexpected(hours.error());
@@ -241,7 +241,7 @@ core::Result<std::string> lines_of_anchors(const ports::Store& store,
     const auto other = find_signed(store, own.hour, witness, said.anchor);
     const auto anchor = other ? Anchor::parse(other->text) : std::nullopt;
     if (anchor && anchor->excluded == own.excluded && anchor->prefixes == own.prefixes)
-      lines += views::evidence_line("confirmation", *other);
+      lines += reports::evidence_line("confirmation", *other);
   }
   return lines;
 }

@@ -34,14 +34,14 @@ core::Bytes read_document(const ports::Store& store, core::Cut hour, const std::
   return is_usable(whole) ? whole->record.value : core::Bytes{};
 }
 
-std::optional<views::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
-                                               const std::string& witness,
-                                               const std::string& anchor_hash) {
+std::optional<reports::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
+                                                 const std::string& witness,
+                                                 const std::string& anchor_hash) {
   for (const auto& bytes : {read_document(store, hour, witness),
                             read_own_signed(*store.snapshot(), hour).value_or("")}) {
     const std::string text{identity::text_of_signed(bytes)};
     if (hash_text(text) != anchor_hash || !verified(bytes, hour, witness)) continue;
-    return views::SignedAnchor{
+    return reports::SignedAnchor{
         text, bytes.substr(1, identity::public_key_bytes),
         bytes.substr(1 + identity::public_key_bytes, identity::signature_bytes)};
   }
@@ -66,17 +66,18 @@ core::Result<std::string> signed_hours_since(const ports::Store& store, core::Wa
   auto hours = read_hours(*store.snapshot());
   if (!hours) return std::unexpected(hours.error());
   hours->erase(hours->begin(), hours->lower_bound(core::cut_of(core::hlc_of(since))));
-  std::vector<views::SignedAnchor> signatures;
+  std::vector<reports::SignedAnchor> signatures;
   std::size_t bytes = 0;
   for (const auto& [hour, tally] : *hours | std::views::reverse) {
     for (const auto& [witness, testimony] : tally.witnesses) {
       auto found = bytes < signature_bytes_max ? find_signed(store, hour, witness, testimony.anchor)
                                                : std::nullopt;
-      if (found && (bytes += views::evidence_line("anchor", *found).size()) <= signature_bytes_max)
+      if (found &&
+          (bytes += reports::evidence_line("anchor", *found).size()) <= signature_bytes_max)
         signatures.push_back(*std::move(found));
     }
   }
-  return views::signed_hours_json(*hours, signatures);
+  return reports::signed_hours_json(*hours, signatures);
 }
 
 }

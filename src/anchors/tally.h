@@ -11,7 +11,7 @@
 #include "policy/anchors.h"
 #include "policy/specification.h"
 #include "ports/store.h"
-#include "views/anchors_json.h"
+#include "reports/anchors_json.h"
 
 namespace starling::anchors {
 
@@ -20,15 +20,15 @@ core::Bytes read_document(const ports::Store& store, core::Cut hour, const std::
 
 // Finds a testimony's anchor in its document or the local table. Returns none if both copies are
 // missing or corrupt.
-std::optional<views::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
-                                               const std::string& witness,
-                                               const std::string& anchor_hash);
+std::optional<reports::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
+                                                 const std::string& witness,
+                                                 const std::string& anchor_hash);
 
 // Adds the witnesses' anchors that are missing from `tally`. Returns whether any were added.
 bool accept_anchors(const ports::Store& store, core::ClusterId cluster,
                     const policy::Anchoring& terms, core::Cut hour, policy::AnchoredHour& tally);
 
-// The hours from `since` on, as views::signed_hours_json: less than 3 MB without signatures. The
+// The hours from `since` on, as reports::signed_hours_json: less than 3 MB without signatures. The
 // newest hours get these, up to `signature_bytes_max`.
 core::Result<std::string> signed_hours_since(const ports::Store& store, core::WallTime since,
                                              std::size_t signature_bytes_max);

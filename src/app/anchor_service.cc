@@ -11,7 +11,7 @@
 #include "app/data_dir/identity.h"
 #include "core/hex.h"
 #include "identity/signed_text.h"
-#include "views/anchors_json.h"
+#include "reports/anchors_json.h"
 
 namespace starling::app {
 namespace {
@@ -338,7 +338,7 @@ void AnchorService::find_problem() {
     return say("this node cannot compute roots because it keeps no history",
                "remove history = \"0\" from its configuration, and restart it");
   for (const auto& key : terms().witnesses) {
-    if (views::member_with_key(parts_.node.roster(), key) != nullptr) continue;
+    if (reports::member_with_key(parts_.node.roster(), key) != nullptr) continue;
     return say(
         "the witness with key " + key.substr(0, 16) + " has left the cluster or changed its key",
         "starling audit anchors start");
@@ -352,7 +352,7 @@ void AnchorService::find_problem() {
                "starling check --all, and starling doctor on each witness");
   for (const auto& key : terms().witnesses) {
     if (!hours_ || !policy::has_stopped_signing(*hours_, {terms().since}, key)) continue;
-    return say("the witness " + views::member_with_key(parts_.node.roster(), key)->name +
+    return say("the witness " + reports::member_with_key(parts_.node.roster(), key)->name +
                    " has stopped signing",
                "starling doctor on that host; if it has a new id, forget the old one, and run "
                "starling audit anchors start");
@@ -360,7 +360,7 @@ void AnchorService::find_problem() {
   say("", "");
 }
 
-void AnchorService::measure(views::Daemon& daemon) const {
+void AnchorService::measure(reports::Daemon& daemon) const {
   auto& check = daemon.checks[policy::Check::anchors];
   if (!followed_) return void(check.about = "anchors are off: starling audit anchors start");
   daemon.anchors = metrics_;
@@ -378,12 +378,13 @@ void AnchorService::measure(views::Daemon& daemon) const {
 void AnchorService::answer(const node::OnReply& reply, const policy::AnchorRequest& request) {
   using enum policy::AnchorRequest::Kind;
   const auto& roster = parts_.node.roster();
-  if (request.kind == keys) return reply(node::AdminResult{true, views::member_keys_json(roster)});
+  if (request.kind == keys)
+    return reply(node::AdminResult{true, reports::member_keys_json(roster)});
   if (request.kind == hours) {
     return reply(node::AdminResult{
-        true, views::anchors_json(followed_ ? &*followed_ : nullptr,
-                                  hours_.value_or(policy::AnchoredHours{}), metrics_, roster,
-                                  parts_.node.circumstances().now)});
+        true, reports::anchors_json(followed_ ? &*followed_ : nullptr,
+                                    hours_.value_or(policy::AnchoredHours{}), metrics_, roster,
+                                    parts_.node.circumstances().now)});
   }
   if (std::exchange(is_proving_, true))
     return reply(node::AdminResult{

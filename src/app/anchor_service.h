@@ -16,7 +16,7 @@
 #include "node/node.h"
 #include "pacing/auto_rate.h"
 #include "policy/enforcer.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::app {
 
@@ -45,7 +45,7 @@ class AnchorService {
   bool is_passing() const { return is_passing_; }
 
   // Adds the metrics, and the check `anchors`.
-  void measure(views::Daemon& daemon) const;
+  void measure(reports::Daemon& daemon) const;
   void answer(const node::OnReply& reply, const policy::AnchorRequest& request);
 
  private:

@@ -42,10 +42,10 @@
 #include "net/worker_pool.h"
 #include "node/node.h"
 #include "observe/metrics_page.h"
+#include "reports/findings.h"
+#include "reports/pairs.h"
 #include "resp/resp_server.h"
 #include "store/takeover.h"
-#include "views/findings.h"
-#include "views/pairs.h"
 
 namespace starling::app {
 namespace {
@@ -69,7 +69,7 @@ struct Assembly::Impl final : resp::World {
 
   void submit(node::Event event) override;
   node::Status status() const override;
-  views::Measurements measure() const override;
+  reports::Measurements measure() const override;
   core::Now now() const override { return loop.now(); }
   const policy::Documents& documents() const override { return rules->documents(); }
   void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {
@@ -413,7 +413,7 @@ void Assembly::Impl::introduce() {
   for (const auto& advice : configuration.check_against_host()) notice(advice);
   if (secure_peers->credentials().restored_from) {
     notice({core::Severity::warning, "start",
-            std::string{"this node was restored from a backup: "} + views::restored_advice});
+            std::string{"this node was restored from a backup: "} + reports::restored_advice});
     audit->add({policy::AuditKind::event, loop.now().wall, "restore",
                 "this node was restored from a backup; earlier entries come from the node that "
                 "created the backup"});
@@ -560,8 +560,8 @@ std::vector<policy::PopRights> Assembly::Impl::pop_rights_of_others() const {
   return rights;
 }
 
-views::Measurements Assembly::Impl::measure() const {
-  views::Measurements measured{.node = status(), .daemon = {}};
+reports::Measurements Assembly::Impl::measure() const {
+  reports::Measurements measured{.node = status(), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
   daemon.data_dir = settings.data_dir;
@@ -577,11 +577,11 @@ views::Measurements Assembly::Impl::measure() const {
   daemon.rejected = {served.rejected.begin(), served.rejected.end()};
   daemon.unsupported = served.unsupported.recent(loop.now().instant);
   daemon.queues = served.queues;
-  views::compare_pop_rights(rules->documents().pops, measured);
+  reports::compare_pop_rights(rules->documents().pops, measured);
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = client_tls.certificate_ends();
   daemon.uncertified_address = client_tls.uncertified_address();
-  daemon.checks[policy::Check::pairs] = views::coherence_check(measured.node.pairs);
+  daemon.checks[policy::Check::pairs] = reports::coherence_check(measured.node.pairs);
   daemon.pairs = monitor.pairs();
   if (rules) daemon.rules_score = rules->score(measured.node.uptime);
   rules->votes().fill(measured, rules->documents());

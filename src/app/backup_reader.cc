@@ -30,7 +30,7 @@ class BackupReader final : public resp::World, public resp::Administration {
  private:
   void submit(node::Event event) override { driver_->deliver(std::move(event)); }
   node::Status status() const override { return node_->status(now()); }
-  views::Measurements measure() const override { return {status(), {}}; }
+  reports::Measurements measure() const override { return {status(), {}}; }
   core::Now now() const override { return loop_.now(); }
   const policy::Documents& documents() const override { return rules_->documents(); }
   void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {

@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "policy/enforcer.h"
-#include "views/pairs.h"
+#include "reports/pairs.h"
 
 namespace starling::app {
 namespace {
@@ -33,12 +33,12 @@ constexpr node::ClientId own_id{~std::uint64_t{0}};
 
 }
 
-std::string Monitor::json(const views::Measurements& measured, core::Now now,
-                          views::KeyNames names) const {
-  return views::monitor_json(measured, sights_, now, names);
+std::string Monitor::json(const reports::Measurements& measured, core::Now now,
+                          reports::KeyNames names) const {
+  return reports::monitor_json(measured, sights_, now, names);
 }
 
-void Monitor::on_time(const views::Measurements& measured, core::Now now) {
+void Monitor::on_time(const reports::Measurements& measured, core::Now now) {
   history_.sample(measured, now.wall);
   const auto& status = measured.node;
   std::erase_if(sights_.differences, [&](const auto& entry) {
@@ -82,7 +82,7 @@ void Monitor::survey_pairs(core::Instant now) {
   surveyed_at_ = now;
   const auto show = [this](const node::LocalReply& reply) {
     const auto* const report = std::get_if<node::MetricsReport>(&reply);
-    pairs_ = report != nullptr ? std::optional{views::fleet_pairs_of(*report)} : std::nullopt;
+    pairs_ = report != nullptr ? std::optional{reports::fleet_pairs_of(*report)} : std::nullopt;
   };
   callbacks_.submit(node::LocalSurvey{{{}, show}});
 }
@@ -123,7 +123,7 @@ void Monitor::take(const diff::Entry& entry) {
   ++found.keys;
   const bool has_elements = entry.a.elements + entry.b.elements > 0;
   const auto place = has_elements ? core::begin_of_elements(entry.key) : entry.key;
-  ++found.by_place[callbacks_.place_of(place, views::cells)];
+  ++found.by_place[callbacks_.place_of(place, reports::cells)];
   if (found.sample.size() < sample_max) found.sample.emplace_back(entry).elements.clear();
   if (found.oldest == core::Hlc{} || entry.changed < found.oldest) found.oldest = entry.changed;
 }

@@ -11,8 +11,8 @@
 
 #include "core/time.h"
 #include "node/api/event.h"
-#include "views/history.h"
-#include "views/monitor_json.h"
+#include "reports/history.h"
+#include "reports/monitor_json.h"
 
 namespace starling::app {
 
@@ -28,22 +28,22 @@ class Monitor {
   void show_rules(const policy::Enforcer& rules) { sights_.rules = &rules; }
 
   // About once a second.
-  void on_time(const views::Measurements& measured, core::Now now);
+  void on_time(const reports::Measurements& measured, core::Now now);
 
   // Call it for each request of a live view: comparisons run only for some seconds after that.
   void note_viewer(core::Instant now) { looked_at_ = now; }
-  std::string json(const views::Measurements& measured, core::Now now,
-                   views::KeyNames names = views::KeyNames::shown) const;
-  const views::History& history() const { return history_; }
+  std::string json(const reports::Measurements& measured, core::Now now,
+                   reports::KeyNames names = reports::KeyNames::shown) const;
+  const reports::History& history() const { return history_; }
 
   // None unless there was a survey lately.
-  const std::optional<views::FleetPairs>& pairs() const { return pairs_; }
+  const std::optional<reports::FleetPairs>& pairs() const { return pairs_; }
 
  private:
   struct Comparison {
     core::NodeId peer;
     core::Instant begun_at;
-    views::Difference found{};
+    reports::Difference found{};
   };
 
   bool uses_pairs(const node::Status& status) const;
@@ -54,14 +54,14 @@ class Monitor {
   void end(const diff::Page& last, core::Now now);
 
   Callbacks callbacks_;
-  views::Sights sights_;
-  views::History history_;
+  reports::Sights sights_;
+  reports::History history_;
   std::optional<core::Instant> looked_at_;
   std::optional<Comparison> comparison_;
   core::Instant next_comparison_at_{};
   std::uint64_t conflicts_listed_ = 0;  // The number of conflicts when they were last listed.
   bool has_listed_ = false;
-  std::optional<views::FleetPairs> pairs_;
+  std::optional<reports::FleetPairs> pairs_;
   std::optional<core::Instant> surveyed_at_;
 };
 

@@ -6,8 +6,8 @@
 
 #include "anchors/tally.h"
 #include "app/data_dir/backup.h"
-#include "views/report_json.h"
-#include "views/rules_json.h"
+#include "reports/report_json.h"
+#include "reports/rules_json.h"
 
 namespace starling::app {
 namespace {
@@ -24,10 +24,10 @@ void OperatorService::carry_out(const node::ReplyTo& reply_to, const resp::Admin
 std::string OperatorService::show(View view) {
   if (view == View::history) return parts_.monitor.history().json();
   if (view == View::rules)
-    return views::rules_json(parts_.rules.documents(), parts_.rules.enforcer(),
-                             parts_.node.status(parts_.loop.now()), parts_.loop.now());
+    return reports::rules_json(parts_.rules.documents(), parts_.rules.enforcer(),
+                               parts_.node.status(parts_.loop.now()), parts_.loop.now());
   if (view == View::monitor) parts_.monitor.note_viewer(parts_.loop.now().instant);
-  return monitor(views::KeyNames::shown);
+  return monitor(reports::KeyNames::shown);
 }
 
 // Key names are shown only where a visitor could just as well ask for the keys.
@@ -36,10 +36,10 @@ std::string OperatorService::public_monitor() {
   const bool is_open = !settings.resp.password && settings.resp.acl_file.empty() &&
                        (settings.admin.listen.is_loopback() || settings.resp.insecure_clients);
   parts_.monitor.note_viewer(parts_.loop.now().instant);
-  return monitor(is_open ? views::KeyNames::shown : views::KeyNames::hidden);
+  return monitor(is_open ? reports::KeyNames::shown : reports::KeyNames::hidden);
 }
 
-std::string OperatorService::monitor(views::KeyNames names) {
+std::string OperatorService::monitor(reports::KeyNames names) {
   auto measured = parts_.measure();
   for (const auto& link : parts_.links.links()) {
     if (link.round_trip) measured.daemon.round_trips.emplace(link.peer, *link.round_trip);
@@ -201,41 +201,41 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportReques
   const auto minutes = request.minutes;
   const bool is_full = request.is_full;
   const auto measured = parts_.measure();
-  const auto begun = views::begin_report({.measured = measured,
-                                          .history = parts_.monitor.history(),
-                                          .documents = parts_.rules.documents(),
-                                          .enforcer = parts_.rules.enforcer()},
-                                         minutes, parts_.loop.now());
+  const auto begun = reports::begin_report({.measured = measured,
+                                            .history = parts_.monitor.history(),
+                                            .documents = parts_.rules.documents(),
+                                            .enforcer = parts_.rules.enforcer()},
+                                           minutes, parts_.loop.now());
   const core::WallTime since{parts_.loop.now().wall.ms -
                              static_cast<std::int64_t>(minutes) * 60'000};
   parts_.auditor.note_hour();
   std::map<std::string, std::string> annexes;
   if (is_full && !request.verification.empty()) annexes["verification"] = request.verification;
   if (is_full) annexes["decisions"] = parts_.rules.votes().decisions_json(measured.node);
-  answer_from_worker(is_reporting_, reply_to.answer,
-                     [=, source = &parts_.store, snapshot = parts_.store.snapshot(),
-                      unwritten = parts_.audit.unwritten(),
-                      key = parts_.secure_peers.credentials().key]() mutable {
-                       using enum policy::AuditKind;
-                       policy::Observations observed;
-                       for (const auto kind : {violation, correction, metrics, event}) {
-                         if (auto read = observed.read(*snapshot, kind, since); !read)
-                           return node::AdminResult{false, read.error().detail};
-                       }
-                       for (const auto& entry : unwritten) observed.add(entry.second);
-                       observed.drop_before(since);
-                       if (is_full) {
-                         auto hours = anchors::signed_hours_since(*source, since,
-                                                                  reported_signature_bytes_max);
-                         if (!hours) return node::AdminResult{false, hours.error().detail};
-                         annexes["anchors"] = *std::move(hours);
-                       }
-                       const auto text = views::finish_report(begun, observed, annexes);
-                       const auto signature = key.sign(text, views::report_use);
-                       if (!signature) return node::AdminResult{false, signature.error().detail};
-                       return node::AdminResult{
-                           true, text + "\n" + views::signature_json(key.public_key(), *signature)};
-                     });
+  answer_from_worker(
+      is_reporting_, reply_to.answer,
+      [=, source = &parts_.store, snapshot = parts_.store.snapshot(),
+       unwritten = parts_.audit.unwritten(),
+       key = parts_.secure_peers.credentials().key]() mutable {
+        using enum policy::AuditKind;
+        policy::Observations observed;
+        for (const auto kind : {violation, correction, metrics, event}) {
+          if (auto read = observed.read(*snapshot, kind, since); !read)
+            return node::AdminResult{false, read.error().detail};
+        }
+        for (const auto& entry : unwritten) observed.add(entry.second);
+        observed.drop_before(since);
+        if (is_full) {
+          auto hours = anchors::signed_hours_since(*source, since, reported_signature_bytes_max);
+          if (!hours) return node::AdminResult{false, hours.error().detail};
+          annexes["anchors"] = *std::move(hours);
+        }
+        const auto text = reports::finish_report(begun, observed, annexes);
+        const auto signature = key.sign(text, reports::report_use);
+        if (!signature) return node::AdminResult{false, signature.error().detail};
+        return node::AdminResult{
+            true, text + "\n" + reports::signature_json(key.public_key(), *signature)};
+      });
 }
 
 void OperatorService::answer_from_worker(bool& is_busy, const node::OnReply& answer,

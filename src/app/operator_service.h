@@ -40,7 +40,7 @@ class OperatorService final : public resp::Administration {
     AnchorService& anchoring;
     JoinService& joins;
     TokenService& tokens;
-    std::function<views::Measurements()> measure;
+    std::function<reports::Measurements()> measure;
     std::function<core::Result<void>()> load_users;
     std::function<void(const core::Notice&)> notice;
     std::function<void(const core::Error&)> give_up;
@@ -69,7 +69,7 @@ class OperatorService final : public resp::Administration {
   void on(const node::ReplyTo& reply_to, const policy::AnchorRequest& request);
   void meet(node::LocalMeet request);
   void remove_unclaimed_backup();
-  std::string monitor(views::KeyNames names);
+  std::string monitor(reports::KeyNames names);
   void end_restore(node::LocalAdmin request);
   // If the command is guarded and has no permit, these reply with an error and return true.
   bool lacks_permit(const std::string& command, const node::OnReply& answer) const;

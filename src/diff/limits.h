@@ -38,7 +38,7 @@ inline constexpr std::size_t cells_max = 2048;
 inline constexpr std::size_t looked_keys_max = 512;
 // The longest context, and a share with the most runs and a shortened name.
 inline constexpr std::size_t looked_record_bytes_max = 24 * 1024;
-// Conflict rules do not combine larger values (views/combine.h).
+// Conflict rules do not combine larger values (reports/combine.h).
 inline constexpr std::size_t ruled_value_bytes_max = 256 * 1024;
 
 // ---- judging ------------------------------------------------------------------------------------

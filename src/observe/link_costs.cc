@@ -67,8 +67,8 @@ void LinkCosts::add(const pacing::TrafficByPeer& traffic,
   }
 }
 
-std::map<core::NodeId, views::LinkCost> LinkCosts::by_peer() const {
-  std::map<core::NodeId, views::LinkCost> costs;
+std::map<core::NodeId, reports::LinkCost> LinkCosts::by_peer() const {
+  std::map<core::NodeId, reports::LinkCost> costs;
   for (const auto& [peer, account] : accounts_) {
     const auto observed = account.estimate.observed();
     const bool is_typical = account.has_caught_up || observed >= catch_up_awaited;

@@ -12,7 +12,7 @@
 #include "core/time.h"
 #include "node/api/status.h"
 #include "pacing/traffic.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::observe {
 
@@ -43,7 +43,7 @@ class LinkCosts {
   void add(const pacing::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
            core::Instant now);
 
-  std::map<core::NodeId, views::LinkCost> by_peer() const;
+  std::map<core::NodeId, reports::LinkCost> by_peer() const;
   // Includes the traffic with former members, so it only grows.
   pacing::Traffic metered() const { return metered_; }
 

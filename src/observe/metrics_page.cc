@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "merkle/hash.h"
-#include "views/catalogue.h"
+#include "reports/catalogue.h"
 
 namespace starling::observe {
 namespace {
@@ -41,7 +41,7 @@ class Page {
         value;
     family.metric.push_back(std::move(made));
   }
-  void values(const std::string& label, const views::Named& values) {
+  void values(const std::string& label, const reports::Named& values) {
     for (const auto& [name, number] : values) value(static_cast<double>(number), {{label, name}});
   }
 
@@ -56,8 +56,8 @@ class Page {
   std::vector<MetricFamily> families_;
 };
 
-void add_catalogue(Page& page, const views::Measurements& from) {
-  for (const auto& metric : views::catalogue()) {
+void add_catalogue(Page& page, const reports::Measurements& from) {
+  for (const auto& metric : reports::catalogue()) {
     if (!metric.help.empty())
       page.begin_family(metric.family_name(), metric.help, metric.is_counter);
     const auto value = metric.read(from);
@@ -88,8 +88,8 @@ void add_clock_offsets(Page& page, const node::Status& status) {
   }
 }
 
-void add_link_costs(Page& page, const views::Measurements& from) {
-  std::vector<std::pair<const node::MemberStatus*, views::LinkCost>> busiest;
+void add_link_costs(Page& page, const reports::Measurements& from) {
+  std::vector<std::pair<const node::MemberStatus*, reports::LinkCost>> busiest;
   for (const auto& member : from.node.members) {
     const auto found = from.daemon.link_costs.find(member.id);
     if (found != from.daemon.link_costs.end()) busiest.emplace_back(&member, found->second);
@@ -134,7 +134,7 @@ void add_links(Page& page, const node::Status& status) {
 
 }
 
-std::string metrics_page(const views::Measurements& from) {
+std::string metrics_page(const reports::Measurements& from) {
   Page page;
   page.begin_family("starling_build_info", "Program version and digest version.", false);
   page.value(1, {{"version", from.daemon.version},

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <string>
 
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::observe {
 
@@ -13,6 +13,6 @@ namespace starling::observe {
 // have more than a thousand members. The members with the largest values are kept.
 inline constexpr std::size_t peers_labelled_max = 32;
 
-std::string metrics_page(const views::Measurements& from);
+std::string metrics_page(const reports::Measurements& from);
 
 }

@@ -4,7 +4,7 @@
 
 #include "core/little_endian.h"
 #include "fuzz/fuzzers.h"
-#include "views/combine.h"
+#include "reports/combine.h"
 #include "wire/codec.h"
 
 namespace starling::fuzz {
@@ -82,7 +82,7 @@ void Cluster::run_on_process(Process& process, const Line& line) {
   } else if (line[0] == "!rule") {
     const auto kind = core::conflict_rule_named(line[1]).value_or(core::ConflictRule::Kind::latest);
     const core::ConflictRules rules{{{core::begin_of_user_keys(line[2].substr(0, 8)), {kind}}},
-                                    views::combine};
+                                    reports::combine};
     process.deliver(node::Combine{std::make_shared<const core::ConflictRules>(rules)});
   } else if (!line[0].starts_with('!')) {
     process.send(client_, line.as_command());

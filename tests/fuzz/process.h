@@ -61,7 +61,7 @@ class Process final : resp::World, resp::Administration {
   bool is_loading() const override { return false; }
   bool has_caught_up() const override { return true; }
   core::Now now() const override { return now_; }
-  views::Measurements measure() const override { return {status(), {}}; }
+  reports::Measurements measure() const override { return {status(), {}}; }
   const policy::Documents& documents() const override { return documents_; }
   void carry_out(const node::ReplyTo& reply_to, const resp::AdminRequest&) override {
     unsupported_.push_back(reply_to.answer);

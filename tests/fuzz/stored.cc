@@ -10,12 +10,12 @@
 #include "merkle/hash.h"
 #include "merkle/saved_leaf.h"
 #include "policy/member_report.h"
+#include "reports/precedent_json.h"
 #include "store/encoding/conflict_row.h"
 #include "store/encoding/history_row.h"
 #include "store/encoding/key_layout.h"
 #include "store/encoding/stored_record.h"
 #include "types/share.h"
-#include "views/precedent_json.h"
 
 namespace starling::fuzz {
 namespace {
@@ -70,8 +70,8 @@ void decode_as_everything(core::BytesView text) {
   round_trip("counts", bytes, always(core::decode_by_space), core::encode_by_space);
   round_trip("trial", bytes, always(policy::decode_answer), by_policy);
   round_trip("member report", bytes, policy::decode_member_report, by_policy);
-  round_trip("precedent", bytes, views::parse_precedent, views::precedent_text);
-  round_trip("decision", bytes, views::parse_verdict, views::verdict_text);
+  round_trip("precedent", bytes, reports::parse_precedent, reports::precedent_text);
+  round_trip("decision", bytes, reports::parse_verdict, reports::verdict_text);
   round_trip(
       "manifest", bytes, [](auto from) { return app::parse_manifest(std::string{from}); },
       [](const auto& manifest) { return app::to_text(manifest); });

@@ -11,8 +11,8 @@
 #include "core/key.h"
 #include "ports/rescue_list.h"
 #include "replica/write/collection.h"
+#include "reports/combine.h"
 #include "sim/fleet.h"
-#include "views/combine.h"
 
 namespace starling::sim::offline_writes_test {
 namespace {
@@ -240,7 +240,7 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
   const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {fleet.host(shop).id()}};
   const auto rules = std::make_shared<const core::ConflictRules>(
-      core::ConflictRules{{{core::begin_of_user_keys("cart"), rule}}, views::combine});
+      core::ConflictRules{{{core::begin_of_user_keys("cart"), rule}}, reports::combine});
   // As the daemon does at each start.
   const auto declare_rules = [&](std::size_t host) {
     fleet.deliver(host, node::Combine{rules, ~std::uint64_t{0}});

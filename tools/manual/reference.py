@@ -222,7 +222,7 @@ def metrics_page(node):
         rows.append([f"`{name}`", "", json.loads(meaning)])
     missing = {f"`{name.split('{')[0]}`" for name in node.metrics()} - {row[0] for row in rows}
     assert not missing, f"/metrics has {missing}, which were not found in {path}"
-    return page("Metrics", f"src/views/catalogue.cc and {path}", METRICS, table(["Prometheus", "CLI and JSON (label)", "meaning"], rows))
+    return page("Metrics", f"src/reports/catalogue.cc and {path}", METRICS, table(["Prometheus", "CLI and JSON (label)", "meaning"], rows))
 
 
 def pages():

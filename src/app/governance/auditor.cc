@@ -4,7 +4,7 @@
 #include <cmath>
 #include <ranges>
 
-#include "views/catalogue.h"
+#include "reports/catalogue.h"
 
 namespace starling::app {
 namespace {
@@ -53,7 +53,7 @@ core::Result<void> Auditor::begin(const ports::Snapshot& store, core::WallTime n
   return recent_.read(store, violation, {now.ms - 24 * hour_ms});
 }
 
-void Auditor::on_time(const views::Measurements& measured, core::Now now) {
+void Auditor::on_time(const reports::Measurements& measured, core::Now now) {
   if (!measured.node.is_serving()) return;
   note_enforcer(now.wall);
   sample(measured, now.wall);
@@ -64,7 +64,7 @@ void Auditor::note_hour() {
   if (!hour_.values.empty()) log_.add(entry_of(hour_));
 }
 
-void Auditor::fill(views::Measurements& measured) const {
+void Auditor::fill(reports::Measurements& measured) const {
   measured.daemon.outlook = &outlook_;
   measured.daemon.checks[policy::Check::history] =
       policy::measure_history(measured.node, first_start_);
@@ -84,7 +84,7 @@ void Auditor::note_enforcer(core::WallTime now) {
   recent_.drop_before({now.ms - 24 * hour_ms});
 }
 
-void Auditor::sample(const views::Measurements& measured, core::WallTime now) {
+void Auditor::sample(const reports::Measurements& measured, core::WallTime now) {
   using enum HourlyMetric::Fold;
   if (now.ms / hour_ms != hour_.from.ms / hour_ms ||
       std::abs(now.ms - hour_.until.ms) > sample_pause_ms_max) {
@@ -93,10 +93,11 @@ void Auditor::sample(const views::Measurements& measured, core::WallTime now) {
   }
   hour_.until = now;
   for (const auto& [name, fold] : hourly_metrics) {
-    const auto& metric = views::metric_called(name);
+    const auto& metric = reports::metric_called(name);
     const auto read = metric.read(measured);
     if (!read) continue;
-    const bool is_whole = metric.unit == views::Unit::count || metric.unit == views::Unit::bytes;
+    const bool is_whole =
+        metric.unit == reports::Unit::count || metric.unit == reports::Unit::bytes;
     const std::int64_t value = std::llround(is_whole ? *read : *read * 1000);
     auto& kept = hour_.values.try_emplace(name, fold == sum ? 0 : value).first->second;
     kept = fold == least  ? std::min(kept, value)
@@ -117,7 +118,7 @@ void Auditor::add_to_series(const policy::HourMetrics& metrics) {
   }
 }
 
-void Auditor::look_ahead(const views::Measurements& measured, core::Now now) {
+void Auditor::look_ahead(const reports::Measurements& measured, core::Now now) {
   // Scoring reads the values of ten days. Within a minute, only the present value changes.
   const auto minute = now.wall.ms / 60'000;
   const bool is_scored = std::exchange(scored_minute_, minute) == minute;

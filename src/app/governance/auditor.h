@@ -8,7 +8,7 @@
 
 #include "app/governance/audit_log.h"
 #include "policy/outlook.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::app {
 
@@ -20,17 +20,17 @@ class Auditor {
   // Blocks. Reads what earlier processes have noted.
   core::Result<void> begin(const ports::Snapshot& store, core::WallTime now);
   // About once a second, after the enforcer.
-  void on_time(const views::Measurements& measured, core::Now now);
+  void on_time(const reports::Measurements& measured, core::Now now);
   // Notes the metrics of the running hour, as for a report or before a stop.
   void note_hour();
   // Adds the outlook, which lives as long as this object, and the check `history`.
-  void fill(views::Measurements& measured) const;
+  void fill(reports::Measurements& measured) const;
 
  private:
   void note_enforcer(core::WallTime now);
-  void sample(const views::Measurements& measured, core::WallTime now);
+  void sample(const reports::Measurements& measured, core::WallTime now);
   void add_to_series(const policy::HourMetrics& metrics);
-  void look_ahead(const views::Measurements& measured, core::Now now);
+  void look_ahead(const reports::Measurements& measured, core::Now now);
 
   AuditLog& log_;
   const policy::Enforcer& enforcer_;

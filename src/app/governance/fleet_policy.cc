@@ -14,10 +14,10 @@
 #include "core/range.h"
 #include "history/limits.h"
 #include "identity/signed_text.h"
-#include "views/combine.h"
-#include "views/findings.h"
-#include "views/precedent_json.h"
-#include "views/rules_json.h"
+#include "reports/combine.h"
+#include "reports/findings.h"
+#include "reports/precedent_json.h"
+#include "reports/rules_json.h"
 
 namespace starling::app {
 namespace {
@@ -58,7 +58,7 @@ void add_governed(policy::Documents& documents, core::BytesView key,
     documents.specifications[document->specification.id].insert_or_assign(
         document->specification.version, *document);
   } else if (parts.size() == 2 && parts[0] == "precedent") {
-    if (auto precedent = views::parse_precedent(text)) {
+    if (auto precedent = reports::parse_precedent(text)) {
       precedent->written = written;
       documents.precedents.emplace(parts[1], *std::move(precedent));
     }
@@ -102,7 +102,7 @@ void add(policy::Documents& documents, core::BytesView key, const core::Record& 
     auto& answers = documents.answers[std::string{parts[1]}];
     answers.emplace(node_of(parts[2]), policy::decode_answer(record.value));
   } else if (parts.size() == 2 && parts[0] == "verdict") {
-    if (auto verdict = views::parse_verdict(record.value)) {
+    if (auto verdict = reports::parse_verdict(record.value)) {
       documents.verdicts.push_back(*std::move(verdict));
     }
   } else if (parts.size() == 2 && parts[0] == "point") {
@@ -121,7 +121,7 @@ FleetPolicy::Answered on_success(std::string text, FleetPolicy::Answered answere
 // Members that add the same precedent before they hear of each other choose the same id.
 std::string free_id_for(policy::Precedent precedent, const policy::Precedents& known) {
   precedent.after.clear();
-  for (auto hash = identity::sha256(views::precedent_text(precedent));;
+  for (auto hash = identity::sha256(reports::precedent_text(precedent));;
        hash = identity::sha256(hash)) {
     auto id = core::to_hex(core::from_little_endian(hash)).substr(8);
     if (!known.contains(id)) return id;
@@ -205,7 +205,7 @@ core::Result<void> FleetPolicy::begin(core::Now now, core::NodeId self, core::By
   return {};
 }
 
-void FleetPolicy::on_time(const views::Measurements& measured, core::Now now) {
+void FleetPolicy::on_time(const reports::Measurements& measured, core::Now now) {
   const auto& status = measured.node;
   now_ = now;
   self_ = status.id;
@@ -261,7 +261,7 @@ void FleetPolicy::read() {
   if (is_reading_) after_reading_.clear();
 }
 
-policy::Facts FleetPolicy::facts_of(const views::Measurements& measured, core::Now now) const {
+policy::Facts FleetPolicy::facts_of(const reports::Measurements& measured, core::Now now) const {
   // Violations are reported by the host's date.
   auto facts = measured.facts({now.wall.ms - measured.node.clock_lead_ms});
   for (const auto& member : measured.node.members) {
@@ -386,7 +386,7 @@ Votes::Callbacks FleetPolicy::callbacks_of_votes() {
 
 VoteJob::Circumstances FleetPolicy::circumstances() const {
   // The facts refer to this, so the function that has them shares it.
-  const auto measured = std::make_shared<const views::Measurements>(callbacks_.measure());
+  const auto measured = std::make_shared<const reports::Measurements>(callbacks_.measure());
   const auto now = callbacks_.now();
   auto facts = facts_of(*measured, now);
   facts.damage_last_hour = damage_last_hour_;
@@ -483,7 +483,7 @@ void FleetPolicy::carry_out(policy::Action action, const std::string& text, core
 }
 
 void FleetPolicy::approve(const std::string& text, core::Now now, Answered answered) {
-  auto precedent = views::parse_precedent(text);
+  auto precedent = reports::parse_precedent(text);
   if (!precedent) return answered({false, "invalid conflict rule"});
   policy::inherit_preferences(documents_.precedents, *precedent, core::hlc_of(now.wall).ms());
   // A tool that sets up hosts again and again adds nothing.
@@ -503,7 +503,7 @@ void FleetPolicy::approve(const std::string& text, core::Now now, Answered answe
   }
   const auto id = free_id_for(*precedent, documents_.precedents);
   changes[policy::key_of_precedent(id)] =
-      policy::GovernedDocument{views::precedent_text(*precedent)};
+      policy::GovernedDocument{reports::precedent_text(*precedent)};
   change(std::move(changes), id, std::move(answered));
 }
 
@@ -517,7 +517,7 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);
   const policy::GovernedDocument ended{
-      views::precedent_text(precedent), {}, expiry(now.wall, ended_ms)};
+      reports::precedent_text(precedent), {}, expiry(now.wall, ended_ms)};
   change({{policy::key_of_precedent(id), ended}}, "conflict rule " + id + " was revoked",
          std::move(answered));
 }
@@ -525,7 +525,7 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
 void FleetPolicy::follow_precedents(core::Now now, std::uint64_t document_changes) {
   const auto now_ms = core::hlc_of(now.wall).ms();
   next_end_ms_ = policy::next_end(documents_.precedents, now_ms);
-  auto rules = policy::rules_of(documents_.precedents, views::combine, now_ms);
+  auto rules = policy::rules_of(documents_.precedents, reports::combine, now_ms);
   callbacks_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules)),
                                   document_changes});
 }
@@ -642,7 +642,7 @@ void FleetPolicy::watch_history_rules(const node::HistoryStatus& status) {
   if (std::erase_if(documents_.points, has_ended) + std::erase_if(documents_.erasures, has_ended) >
       0)
     follow_history_rules();
-  const auto known = std::exchange(lost_points_, views::lost_points(status));
+  const auto known = std::exchange(lost_points_, reports::lost_points(status));
   for (const auto& point : documents_.points) {
     if (!std::ranges::contains(lost_points_, point.cut) || std::ranges::contains(known, point.cut))
       continue;
@@ -705,7 +705,7 @@ void FleetPolicy::end_trials(const node::Status& status, core::Now now) {
       trial.answered({false, "the specification test expired or was deleted; try again"});
     } else {
       trial.answered(
-          {true, views::trial_json(document->second, documents_.answers[trial.id], status)});
+          {true, reports::trial_json(document->second, documents_.answers[trial.id], status)});
     }
     return true;
   });

@@ -20,7 +20,7 @@
 #include "policy/corrector.h"
 #include "policy/documents.h"
 #include "ports/store.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::app {
 
@@ -41,7 +41,7 @@ class FleetPolicy {
     std::function<void(const core::Notice&)> notice;
     // Blocks, on a worker: drops the history and the conflict journal up to this time.
     std::function<core::Result<void>(core::Hlc)> drop_past;
-    std::function<views::Measurements()> measure;
+    std::function<reports::Measurements()> measure;
     std::function<core::Now()> now;  // Here and in all arguments, `wall` is node time.
     std::function<core::ClusterId()> cluster;
     std::function<bool()> may_store;  // False: a write to the store would block, or is forbidden.
@@ -55,7 +55,7 @@ class FleetPolicy {
   // erasures. `welcomed`: see Votes::begin.
   core::Result<void> begin(core::Now now, core::NodeId self, core::BytesView welcomed);
   // About once a second.
-  void on_time(const views::Measurements& measured, core::Now now);
+  void on_time(const reports::Measurements& measured, core::Now now);
   // Call about once a second. Publishes `rights` if they differ from the stored document.
   void publish_pops(const policy::PopRights& rights, const node::Status& status, core::Now now);
 
@@ -107,7 +107,7 @@ class FleetPolicy {
   void publish(core::Now now);
   void answer_trials(const policy::Facts& facts, core::Now now);
   void end_trials(const node::Status& status, core::Now now);
-  policy::Facts facts_of(const views::Measurements& measured, core::Now now) const;
+  policy::Facts facts_of(const reports::Measurements& measured, core::Now now) const;
 
   net::WorkerPool& workers_;
   ports::Store& store_;

@@ -10,7 +10,7 @@
 #include "identity/signed_text.h"
 #include "policy/audit.h"
 #include "replica/state/max_ttl.h"
-#include "views/votes_json.h"
+#include "reports/votes_json.h"
 
 namespace starling::app {
 namespace {
@@ -114,7 +114,7 @@ VoteJob::Page VoteJob::list(const std::string& prefix, const std::string& from) 
   return page;
 }
 
-policy::Keys VoteJob::alive() const { return views::alive_keys(around_.status); }
+policy::Keys VoteJob::alive() const { return reports::alive_keys(around_.status); }
 
 std::string VoteJob::objection_to(const policy::DocumentChanges& changes) const {
   const auto obstacle = obstacle_to(changes);
@@ -190,7 +190,7 @@ VoteJob::Text VoteJob::show(const std::string& digits) {
       return followed && one.second.under.contains(followed->voters) &&
              one.second.basis != followed->hash;
     });
-    return views::voters_json(followed, proposals, around_.status);
+    return reports::voters_json(followed, proposals, around_.status);
   }
   auto found = voting_.find(*this, digits);
   if (!found) return std::unexpected(found.error());
@@ -202,7 +202,7 @@ VoteJob::Text VoteJob::show(const std::string& digits) {
         objections[key] = text.substr(found->hash.size(), objection_bytes_max);
     }
   }
-  return views::proposal_json(*found, followed, objections, around_.status);
+  return reports::proposal_json(*found, followed, objections, around_.status);
 }
 
 core::Result<policy::Attendance> VoteJob::last_week() const {
@@ -220,7 +220,7 @@ core::Result<policy::Attendance> VoteJob::last_week() const {
 VoteJob::Text VoteJob::plan() const {
   const auto attendance = last_week();
   if (!attendance) return std::unexpected(attendance.error());
-  return views::voter_plan_json(policy::plan_voters(around_.status, *attendance));
+  return reports::voter_plan_json(policy::plan_voters(around_.status, *attendance));
 }
 
 core::Result<policy::VoterList> VoteJob::voters_for(const policy::VoteOrder& order) const {
@@ -290,7 +290,7 @@ VoteJob::Text VoteJob::propose(const policy::VoteOrder& order) {
   const auto replaced = voting_.pending() == nullptr ? "" : voting_.pending()->title();
   const auto proposal = voting_.propose(*this, *std::move(draft), order.is_forced);
   if (!proposal) return std::unexpected(proposal.error());
-  return views::progress_text(*proposal, voting_.followed(), around_.status, replaced);
+  return reports::progress_text(*proposal, voting_.followed(), around_.status, replaced);
 }
 
 VoteJob::Text VoteJob::approve(const policy::VoteOrder& order) {
@@ -303,7 +303,7 @@ VoteJob::Text VoteJob::approve(const policy::VoteOrder& order) {
   }
   const auto proposal = voting_.approve(*this, order.hash, order.is_forced);
   if (!proposal) return std::unexpected(proposal.error());
-  return views::progress_text(*proposal, followed, around_.status);
+  return reports::progress_text(*proposal, followed, around_.status);
 }
 
 core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool is_forced) const {

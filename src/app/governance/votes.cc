@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/hybrid_clock.h"
-#include "views/votes_json.h"
+#include "reports/votes_json.h"
 
 namespace starling::app {
 namespace {
@@ -170,7 +170,7 @@ std::optional<std::string> Votes::refusal_of(const std::string& command, core::N
          command + "' --on " + core::to_text(self);
 }
 
-void Votes::fill(views::Measurements& measured, const policy::Documents& documents) const {
+void Votes::fill(reports::Measurements& measured, const policy::Documents& documents) const {
   const auto& status = measured.node;
   std::uint64_t untrusting = 0;
   std::string names;
@@ -190,12 +190,12 @@ void Votes::fill(views::Measurements& measured, const policy::Documents& documen
                                (untrusting > untrusting_named_max ? " and others)" : ")")};
   if (!followed_) return;
   const auto& list = followed_->voters;
-  views::VoterMetrics metrics{.decision = followed_->number,
-                              .alive = policy::weight_of(views::alive_keys(status), list),
-                              .total = policy::total_weight(list),
-                              .needed = policy::quorum_weight(list),
-                              .untrusting = untrusting,
-                              .records_ignored = records_ignored_};
+  reports::VoterMetrics metrics{.decision = followed_->number,
+                                .alive = policy::weight_of(reports::alive_keys(status), list),
+                                .total = policy::total_weight(list),
+                                .needed = policy::quorum_weight(list),
+                                .untrusting = untrusting,
+                                .records_ignored = records_ignored_};
   for (const auto& [key, weight] : list) {
     if (has_lost_vote(key, status)) ++metrics.lost_keys;
   }
@@ -209,7 +209,7 @@ void Votes::fill(views::Measurements& measured, const policy::Documents& documen
 std::string Votes::decisions_json(const node::Status& status) const {
   auto all = kept_;
   if (followed_) all.push_back(*followed_);
-  return views::decisions_json(all, status);
+  return reports::decisions_json(all, status);
 }
 
 }

@@ -9,7 +9,7 @@
 #include "app/governance/vote_job.h"
 #include "core/notice.h"
 #include "policy/documents.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::app {
 
@@ -48,7 +48,7 @@ class Votes {
   std::optional<std::string> refusal_of(const std::string& command, core::NodeId self,
                                         core::WallTime now) const;
   // Sets the metrics of voters, and the check.
-  void fill(views::Measurements& measured, const policy::Documents& documents) const;
+  void fill(reports::Measurements& measured, const policy::Documents& documents) const;
   // A JSON array: the followed decision and the kept ones, with their signatures.
   std::string decisions_json(const node::Status& status) const;
 

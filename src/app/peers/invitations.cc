@@ -8,8 +8,8 @@
 
 #include "identity/voucher.h"
 #include "merkle/hash.h"
-#include "views/findings.h"
-#include "views/membership_json.h"
+#include "reports/findings.h"
+#include "reports/membership_json.h"
 
 namespace starling::app {
 namespace {
@@ -77,7 +77,7 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
     return done(core::fail(core::Errc::refused,
                            std::string{"this node was restored from a backup, so hosts that joined "
                                        "it would get deleted keys back: "} +
-                               views::restored_advice));
+                               reports::restored_advice));
   }
   if (addresses.empty()) {
     return done(core::fail(core::Errc::refused,
@@ -106,7 +106,7 @@ void Invitations::list(Done done) {
   for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
   auto step = [names = std::move(names), now = now_(),
                is_listed = is_listed_in(roster_)](Passes& passes) -> Outcome {
-    std::vector<views::InvitationRow> rows;
+    std::vector<reports::InvitationRow> rows;
     for (const auto& [id, entry] : passes.entries()) {
       if (entry.until < now && std::ranges::all_of(entry.hosts, is_listed)) continue;
       rows.push_back({id, state_of(entry, now), entry.until, entry.uses_left});
@@ -114,8 +114,8 @@ void Invitations::list(Done done) {
         rows.back().hosts.push_back(names.contains(host) ? names.at(host) : core::to_text(host));
       }
     }
-    std::ranges::sort(rows, {}, &views::InvitationRow::until);
-    return views::invitations_json(rows);
+    std::ranges::sort(rows, {}, &reports::InvitationRow::until);
+    return reports::invitations_json(rows);
   };
   run(std::move(step), std::move(done));
 }

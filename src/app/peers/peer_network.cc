@@ -71,7 +71,7 @@ void PeerNetwork::count_traffic(const node::Status& status) {
   link_costs_.add(traffic, status.members, parts_.loop.now().instant);
 }
 
-void PeerNetwork::measure(views::Daemon& daemon) const {
+void PeerNetwork::measure(reports::Daemon& daemon) const {
   const auto counted = links_->counters();
   const auto sent = datagrams_->counters();
   daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};

@@ -9,9 +9,9 @@
 #include "app/peers/secure_peers.h"
 #include "app/runtime/driver.h"
 #include "observe/link_costs.h"
+#include "reports/measurements.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
-#include "views/measurements.h"
 
 namespace starling::app {
 
@@ -38,7 +38,7 @@ class PeerNetwork {
   transport::LinkPool& links() { return *links_; }
   // About once a second.
   void count_traffic(const node::Status& status);
-  void measure(views::Daemon& daemon) const;
+  void measure(reports::Daemon& daemon) const;
 
  private:
   Parts parts_;

@@ -6,7 +6,7 @@
 
 #include "app/limits.h"
 #include "core/assert.h"
-#include "views/findings.h"
+#include "reports/findings.h"
 
 namespace starling::app {
 namespace {
@@ -354,7 +354,7 @@ void SeedService::seek_confirmation(const SeedRound::Answers& answers, const nod
   if (denying.empty() || status.uptime < join_news_wait) return;
   if (!std::exchange(denying_seed_, denying).empty()) return;
   parts_.notice({core::Severity::warning, "seeds",
-                 "this node " + views::impostor_text(denying) + "; " + views::impostor_advice});
+                 "this node " + reports::impostor_text(denying) + "; " + reports::impostor_advice});
 }
 
 // After a refusal the node dials the member. Either it gets a link after all, or it learns that it

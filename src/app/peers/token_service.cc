@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "config/text_file.h"
-#include "views/membership_json.h"
+#include "reports/membership_json.h"
 
 namespace starling::app {
 
@@ -84,7 +84,8 @@ void TokenService::carry_out(const node::ReplyTo& reply_to, const resp::TokenCom
   };
   if (command.act == Act::list) {
     const auto configured = parts_.peers.token().transform(&identity::JoinToken::id);
-    return reply_to.answer(node::AdminResult{true, views::tokens_json(parts_.roster, configured)});
+    return reply_to.answer(
+        node::AdminResult{true, reports::tokens_json(parts_.roster, configured)});
   }
   if (auto fine = parts_.peers.check_in_cluster(); !fine) return refuse(fine.error().detail);
   if (!parts_.peers.admits_by_token())

@@ -44,9 +44,9 @@ Operation::Step AskingOperation::fail(Reply& reply, core::BytesView text) {
   return Step::done;
 }
 
-views::Values values_for(Caller caller) {
-  return can_read_history(caller.session, caller.service.settings) ? views::Values::shown
-                                                                   : views::Values::hidden;
+reports::Values values_for(Caller caller) {
+  return can_read_history(caller.session, caller.service.settings) ? reports::Values::shown
+                                                                   : reports::Values::hidden;
 }
 
 std::nullptr_t refuse(Reply& reply, core::BytesView text) {

@@ -8,8 +8,8 @@
 #include <string>
 
 #include "core/limits.h"
+#include "reports/json.h"
 #include "resp/dispatch/command.h"
-#include "views/json.h"
 
 namespace starling::resp {
 
@@ -41,7 +41,7 @@ class AskingOperation : public Operation {
 };
 
 // For a command that is open to clients, but looks at records that may no longer be live.
-views::Values values_for(Caller caller);
+reports::Values values_for(Caller caller);
 
 // Writes an error reply and returns null, for use in an OperationMaker.
 std::nullptr_t refuse(Reply& reply, core::BytesView text);

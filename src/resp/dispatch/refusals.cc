@@ -111,8 +111,8 @@ void UnsupportedCommands::note(core::BytesView command, core::Instant now) {
   seen.last_at = now;
 }
 
-views::Named UnsupportedCommands::recent(core::Instant now) const {
-  views::Named commands;
+reports::Named UnsupportedCommands::recent(core::Instant now) const {
+  reports::Named commands;
   for (const auto& [name, seen] : by_name_) {
     if (!seen.is_old(now)) commands.emplace_back(name, seen.count);
   }

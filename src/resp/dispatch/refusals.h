@@ -10,7 +10,7 @@
 
 #include "core/bytes.h"
 #include "core/time.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::resp {
 
@@ -29,7 +29,7 @@ class UnsupportedCommands {
   // `command`: a name, or "container|subcommand".
   void note(core::BytesView command, core::Instant now);
   // Returns the commands seen in the last hour. A command's count resets after an hour without it.
-  views::Named recent(core::Instant now) const;
+  reports::Named recent(core::Instant now) const;
 
  private:
   struct Seen {

@@ -19,6 +19,7 @@
 #include "core/result.h"
 #include "core/time.h"
 #include "policy/pop_rights.h"
+#include "reports/measurements.h"
 #include "resp/dispatch/client_budget.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
@@ -33,7 +34,6 @@
 #include "resp/dispatch/waiters.h"
 #include "resp/dispatch/world.h"
 #include "resp/limits.h"
-#include "views/measurements.h"
 
 namespace starling::resp {
 
@@ -113,7 +113,7 @@ struct ClientStatistics {
   std::map<std::string, std::uint64_t, std::less<>> rejected;  // By reason: a few fixed words.
   std::map<std::string, std::uint64_t, std::less<>> errors;    // By code: ERR, NOAUTH, …
   UnsupportedCommands unsupported;
-  views::QueueUse queues{};
+  reports::QueueUse queues{};
 };
 
 class Service {

@@ -16,7 +16,7 @@
 #include "policy/decision.h"
 #include "policy/documents.h"
 #include "policy/pop_rights.h"
-#include "views/measurements.h"
+#include "reports/measurements.h"
 
 namespace starling::resp {
 
@@ -38,7 +38,7 @@ class World {
 
   virtual core::Now now() const = 0;
   virtual node::Status status() const = 0;
-  virtual views::Measurements measure() const = 0;  // Also contains the status.
+  virtual reports::Measurements measure() const = 0;  // Also contains the status.
   // The documents of the fleet. Valid until the next event.
   virtual const policy::Documents& documents() const = 0;
 };

@@ -5,7 +5,7 @@
 //   RESTORE key [ELEMENT name] [VALUE v]                  writes the newest one again, or v
 //   TEST precedent [AFTER cursor]                         those that it would decide differently
 //
-// A key stands for its elements, too. A precedent is written as views::precedent_text gives it.
+// A key stands for its elements, too. A precedent is written as reports::precedent_text gives it.
 // The reply is an array: JSON texts, the summary, and the cursor after which the journal continues,
 // which is empty at its end.
 //
@@ -19,15 +19,15 @@
 
 #include "core/limits.h"
 #include "replica/write/rewrite.h"
+#include "reports/combine.h"
+#include "reports/element_texts.h"
+#include "reports/kept_json.h"
+#include "reports/precedent_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/combine.h"
-#include "views/element_texts.h"
-#include "views/kept_json.h"
-#include "views/precedent_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -44,7 +44,7 @@ struct ConflictOptions {
   core::Bytes after;
   std::size_t shown_max = limits::diff_entries_default;
   ports::Want want = ports::Want::heads;
-  views::Values values = views::Values::hidden;
+  reports::Values values = reports::Values::hidden;
   bool restores = false;
   std::optional<core::Bytes> value;              // Written instead of the lost one.
   std::optional<policy::Precedent> precedent{};  // To be tested.
@@ -96,14 +96,14 @@ core::Bytes write_given(node::RecordAccess& records, const ports::Kept& given) {
 // Whether clients now read a value in which the rule has merged the lost string with others.
 bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
                const core::ConflictRule& rule) {
-  const auto alone = views::merge_of(rule, std::array{&lost.record});
+  const auto alone = reports::merge_of(rule, std::array{&lost.record});
   if (!alone || !records.collection(lost.key).is_of_sibling(lost.record.head.stamp)) return false;
   const auto* const current = records.get(lost.key);
   if (current == nullptr || current->value == lost.record.value || current->value == *alone)
     return false;
   // Clients read the winner if it includes the lost value, but also if the two are too large.
   return current->head.value_hash != lost.winner.head.value_hash ||
-         views::merge_of(rule, std::array{current, &lost.record}).has_value();
+         reports::merge_of(rule, std::array{current, &lost.record}).has_value();
 }
 
 // Returns why a lost element must not be restored because of its key's TTL; empty: it may be.
@@ -146,8 +146,8 @@ core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost,
 }
 
 core::ConflictRules rules_in(const node::Status& status) {
-  if (!status.conflict_rules) return {{}, views::combine};
-  return {status.conflict_rules->by_prefix, views::combine};
+  if (!status.conflict_rules) return {{}, reports::combine};
+  return {status.conflict_rules->by_prefix, reports::combine};
 }
 
 class ConflictsOperation final : public AskingOperation {
@@ -157,7 +157,7 @@ class ConflictsOperation final : public AskingOperation {
         session_position_{caller.session.conflicts_position},
         ack_{caller.session.ack},
         options_{std::move(options)},
-        names_{views::names_of(service_.world.status())},
+        names_{reports::names_of(service_.world.status())},
         rules_{rules_in(service_.world.status())},
         from_{options_.after} {
     const auto kept_ms = std::chrono::milliseconds{limits::conflicts_kept_for}.count();
@@ -185,7 +185,7 @@ class ConflictsOperation final : public AskingOperation {
       summary_.rules = verdict_->rules;
       service_.administration.carry_out(
           {{}, [](const node::LocalReply&) {}},
-          DocumentRequest{policy::Action::decide, views::verdict_text(*verdict_)});
+          DocumentRequest{policy::Action::decide, reports::verdict_text(*verdict_)});
       return finish(reply);
     }
     auto* listing = std::get_if<node::KeptListing>(&answer);
@@ -193,7 +193,7 @@ class ConflictsOperation final : public AskingOperation {
     for (auto& conflict : listing->records) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
-      lines_.push_back(views::conflict_json(conflict, names_, now(), options_.values));
+      lines_.push_back(reports::conflict_json(conflict, names_, now(), options_.values));
       bytes_ += lines_.back().size();
       if (bytes_ > service_.settings.reply_bytes_max()) {
         return fail(reply, texts::reply_too_large);
@@ -216,7 +216,7 @@ class ConflictsOperation final : public AskingOperation {
     if (!options_.element) return true;
     if (found.kind == core::Kind::item || found.kind == core::Kind::entry) {
       return options_.element ==
-             views::element_label(types::type_of(found.kind), types::name_of(found, {}), names_);
+             reports::element_label(types::type_of(found.kind), types::name_of(found, {}), names_);
     }
     return found.element == types::element_key(found.base, found.kind, *options_.element);
   }
@@ -299,7 +299,7 @@ class ConflictsOperation final : public AskingOperation {
     auto& loser = lost_->record;
     auto chosen = options_.value;
     if (!chosen && !loser.head.tombstone) chosen = loser.value;
-    verdict_ = views::verdict_on(*lost_, chosen);
+    verdict_ = reports::verdict_on(*lost_, chosen);
     if (options_.value) loser.value = *options_.value;
   }
 
@@ -308,8 +308,8 @@ class ConflictsOperation final : public AskingOperation {
     summary_.has_more = !from_.empty();
     reply.array(lines_.size() + 2);
     for (const auto& line : lines_) reply.bulk(line);
-    reply.bulk(views::conflict_summary_json(summary_));
-    if (options_.values == views::Values::hidden) {
+    reply.bulk(reports::conflict_summary_json(summary_));
+    if (options_.values == reports::Values::hidden) {
       session_position_ = from_;
       reply.bulk(from_.empty() ? core::BytesView{} : session_cursor);
     } else {
@@ -321,9 +321,9 @@ class ConflictsOperation final : public AskingOperation {
   core::Bytes& session_position_;
   const node::Ack ack_;
   const ConflictOptions options_;
-  const views::MemberNames names_;
+  const reports::MemberNames names_;
   const core::ConflictRules rules_;
-  views::ConflictSummary summary_;
+  reports::ConflictSummary summary_;
   std::vector<std::string> lines_;
   std::size_t bytes_ = 0;
   core::Bytes from_;
@@ -363,7 +363,7 @@ std::string_view read_list(const Request& request, ConflictOptions& options) {
 
 std::string_view read_precedent(const Request& request, ConflictOptions& options) {
   const auto& words = request.arguments;
-  options.precedent = views::parse_precedent(words[3]);
+  options.precedent = reports::parse_precedent(words[3]);
   const bool has_cursor = words.size() == 6 && core::equals_ignoring_case(words[4], "after");
   if (!options.precedent || (words.size() != 4 && !has_cursor)) return texts::syntax;
   if (has_cursor) options.after = words[5];
@@ -411,7 +411,7 @@ std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, R
     wrong = read_key(request, options);
   }
   if (!wrong.empty()) return refuse(reply, wrong);
-  if (options.values == views::Values::hidden) {
+  if (options.values == reports::Values::hidden) {
     if (options.want == ports::Want::values) return refuse(reply, texts::values_for_operators);
     if (!options.after.empty()) {
       const auto& position = caller.session.conflicts_position;

@@ -10,14 +10,14 @@
 
 #include "core/limits.h"
 #include "identity/invitation.h"
+#include "reports/membership_json.h"
+#include "reports/precedent_json.h"
+#include "reports/report_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
-#include "views/membership_json.h"
-#include "views/precedent_json.h"
-#include "views/report_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -36,7 +36,7 @@ class LeaveOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (!std::holds_alternative<node::Done>(answer)) return fail(reply, failure_of(answer));
-    reply.bulk(views::leave_json(service_.world.status()));
+    reply.bulk(reports::leave_json(service_.world.status()));
     return Step::done;
   }
 
@@ -150,7 +150,7 @@ std::unique_ptr<Operation> starling_leave(Caller caller, Request& request, Reply
   constexpr std::uint64_t day_ms = 24 * 60 * 60 * 1000;
   const auto& word = request.arguments[2];
   if (core::equals_ignoring_case(word, "status")) {
-    reply.bulk(views::leave_json(caller.service.world.status()));
+    reply.bulk(reports::leave_json(caller.service.world.status()));
     return nullptr;
   }
   const auto ms = parse_unsigned(word).value_or(0);
@@ -233,7 +233,7 @@ std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
   const auto& world = caller.service.world;
   const auto status = world.status();
-  reply.bulk(views::precedents_json(world.documents(), status, status.hlc.ms()));
+  reply.bulk(reports::precedents_json(world.documents(), status, status.hlc.ms()));
 }
 
 std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, Reply& reply) {
@@ -245,7 +245,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   if (drafts || core::equals_ignoring_case(words[2], "add")) {
     const auto precedent = precedent_of(request, world.status());
     if (!precedent) return refuse(reply, "ERR " + precedent.error());
-    text = views::precedent_text(*precedent);
+    text = reports::precedent_text(*precedent);
     if (drafts) {
       reply.bulk(text);
       return nullptr;
@@ -283,7 +283,7 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   }
   ReportRequest report{minutes, is_full};
   if (const auto& verified = caller.session.verification; verified && verified->cursor == 0)
-    report.verification = views::verification_json(verified->totals, verified->at);
+    report.verification = reports::verification_json(verified->totals, verified->at);
   return std::make_unique<TextOperation>(caller, std::move(report));
 }
 

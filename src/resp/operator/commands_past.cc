@@ -3,8 +3,9 @@
 // STARLING UNDO cursor SINCE ms UNTIL ms [BY id]… (KEY k | PREFIX p) [EVENCHANGED ms] [PARTIAL]
 //                      [KEEPCREATED] [POPPED] [STALE] [DRYRUN] [LIST]
 //
-// Each call handles one page of the history of the selected database: views/past_json.h. The cursor
-// is 0 at the start and at the end, and holds all state. Times are rounded down to whole seconds.
+// Each call handles one page of the history of the selected database: reports/past_json.h. The
+// cursor is 0 at the start and at the end, and holds all state. Times are rounded down to whole
+// seconds.
 
 #include <algorithm>
 #include <utility>
@@ -12,11 +13,11 @@
 #include "core/limits.h"
 #include "core/range.h"
 #include "history/limits.h"
+#include "reports/past_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/past_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -90,7 +91,7 @@ class PastOperation final : public AskingOperation {
       return fail(reply, texts::invalid_cursor);
     }
     session_.written = std::max(session_.written, past->written);
-    const auto lines = views::past_json(*past, service_.world.status(), lists_);
+    const auto lines = reports::past_json(*past, service_.world.status(), lists_);
     reply.array(lines.size());
     for (const auto& line : lines) reply.bulk(line);
     return Step::done;

@@ -9,13 +9,13 @@
 #include <string>
 
 #include "history/limits.h"
+#include "reports/rules_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/why_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/rules_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -53,7 +53,7 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
   const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
   if (is("list") && words.size() == 3) {
     const auto status = caller.service.world.status();
-    reply.bulk(views::points_json(caller.service.world.documents(), status));
+    reply.bulk(reports::points_json(caller.service.world.documents(), status));
     return nullptr;
   }
   if (words.size() != 4 && !(is("add") && words.size() == 5)) return refuse(reply, texts::syntax);

@@ -11,12 +11,12 @@
 
 #include "core/limits.h"
 #include "core/range.h"
+#include "reports/kept_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/kept_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -44,7 +44,7 @@ class RescueOperation final : public AskingOperation {
       : AskingOperation{caller},
         options_{std::move(options)},
         streams_{caller.session.streams},
-        names_{views::names_of(service_.world.status())} {
+        names_{reports::names_of(service_.world.status())} {
     summary_.act = options_.name;
   }
 
@@ -84,7 +84,7 @@ class RescueOperation final : public AskingOperation {
     for (const auto& entry : chunk.entries) {
       ++looked_at_;
       summary_.count(entry.outcome);
-      keep(views::rescue_entry_json(entry, names_, now()), reply);
+      keep(reports::rescue_entry_json(entry, names_, now()), reply);
     }
     if (options_.names_keys) note_if_not_listed(chunk, reply);
     summary_.left = chunk.left;
@@ -98,7 +98,7 @@ class RescueOperation final : public AskingOperation {
       return;
     ++looked_at_;
     ++summary_.not_listed;
-    keep(views::not_rescued_json(named_), reply);
+    keep(reports::not_rescued_json(named_), reply);
   }
 
   void keep(std::string line, Reply& reply) {
@@ -113,14 +113,14 @@ class RescueOperation final : public AskingOperation {
       reply.array(kept_.size() + 1);
       for (const auto& line : kept_) reply.bulk(line);
     }
-    reply.bulk(views::rescue_summary_json(summary_));
+    reply.bulk(reports::rescue_summary_json(summary_));
     return Step::done;
   }
 
   RescueOptions options_;
   const bool streams_;
-  const views::MemberNames names_;
-  views::RescueSummary summary_;
+  const reports::MemberNames names_;
+  reports::RescueSummary summary_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // The size of `kept_`.
   std::size_t looked_at_ = 0;

@@ -8,13 +8,13 @@
 
 #include "core/limits.h"
 #include "diff/scope.h"
+#include "reports/json.h"
+#include "reports/rules_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/json.h"
-#include "views/rules_json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -46,7 +46,7 @@ class CompareOperation final : public AskingOperation {
   CompareOperation(Caller caller, node::LocalCompare call)
       : AskingOperation{caller},
         call_{std::move(call)},
-        names_{views::names_of(service_.world.status())},
+        names_{reports::names_of(service_.world.status())},
         values_{values_for(caller)} {}
 
   void ask() override { service_.world.submit(call_); }
@@ -60,14 +60,14 @@ class CompareOperation final : public AskingOperation {
     const bool is_whole = call_.pages == ComparedPages::all;
     for (const auto& entry : page->entries) {
       if (is_whole && is_too_large()) break;
-      kept_.push_back(views::diff_entry_json(entry, names_, at, values_));
+      kept_.push_back(reports::diff_entry_json(entry, names_, at, values_));
       bytes_ += kept_.back().size() + sizeof(std::string);
     }
     if (is_whole && !page->summary) return Step::wait;
     if (is_whole && is_too_large()) return fail(reply, texts::reply_too_large);
     reply.array(kept_.size() + 1);
     for (const auto& line : kept_) reply.bulk(line);
-    reply.bulk(views::diff_page_json(*page, at));
+    reply.bulk(reports::diff_page_json(*page, at));
     return Step::done;
   }
 
@@ -75,8 +75,8 @@ class CompareOperation final : public AskingOperation {
   bool is_too_large() const { return bytes_ > service_.settings.reply_bytes_max(); }
 
   node::LocalCompare call_;
-  views::MemberNames names_;
-  const views::Values values_;
+  reports::MemberNames names_;
+  const reports::Values values_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // Of these.
 };
@@ -91,7 +91,7 @@ class AdminOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (const auto* adopted = std::get_if<node::Adopted>(&answer)) {
-      reply.bulk(views::adopted_json(*adopted));
+      reply.bulk(reports::adopted_json(*adopted));
     } else if (std::holds_alternative<node::Done>(answer)) {
       reply.ok();
     } else {
@@ -169,7 +169,7 @@ void starling_help(Caller caller, const Request& request, Reply& reply) {
 }
 
 void starling_status(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(views::status_json(caller.service.world.measure()));
+  reply.bulk(reports::status_json(caller.service.world.measure()));
 }
 
 void starling_monitor(Caller caller, const Request& request, Reply& reply) {
@@ -189,25 +189,25 @@ void starling_spec(Caller caller, const Request& request, Reply& reply) {
   const auto& what = request.arguments[2];
   if (core::equals_ignoring_case(what, "list"))
     return reply.bulk(caller.service.administration.show(Administration::View::rules));
-  if (core::equals_ignoring_case(what, "checks")) return reply.bulk(views::checks_json());
+  if (core::equals_ignoring_case(what, "checks")) return reply.bulk(reports::checks_json());
   reply.error(texts::syntax);
 }
 
 void starling_forecast(Caller caller, const Request&, Reply& reply) {
   const auto& world = caller.service.world;
-  reply.bulk(views::forecast_json(world.measure(), world.now().wall));
+  reply.bulk(reports::forecast_json(world.measure(), world.now().wall));
 }
 
 void starling_tuning(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(views::tuning_json(caller.service.world.measure()));
+  reply.bulk(reports::tuning_json(caller.service.world.measure()));
 }
 
 void starling_metrics(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(views::metrics_json(caller.service.world.measure()));
+  reply.bulk(reports::metrics_json(caller.service.world.measure()));
 }
 
 void starling_members(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(views::members_json(caller.service.world.measure()));
+  reply.bulk(reports::members_json(caller.service.world.measure()));
 }
 
 void starling_check(Caller caller, const Request& request, Reply& reply) {
@@ -218,7 +218,7 @@ void starling_check(Caller caller, const Request& request, Reply& reply) {
   // A client asks again until all members are equal. In a large cluster that keeps every member
   // busy. So a client that needs only one equal member says ANY.
   if (!is_for_any || !status.is_large) caller.service.world.submit(node::AwaitEquality{});
-  reply.bulk(views::check_json(status));
+  reply.bulk(reports::check_json(status));
 }
 
 void starling_ack(Caller caller, const Request& request, Reply& reply) {
@@ -251,7 +251,7 @@ std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply&
   const auto error = parse_compare(request.arguments, call);
   if (!error.empty()) return refuse(reply, error);
   // A peer may still hold a value that was deleted or overwritten here.
-  if (call.query.has_values && values_for(caller) == views::Values::hidden)
+  if (call.query.has_values && values_for(caller) == reports::Values::hidden)
     return refuse(reply, texts::values_for_operators);
   caller.session.needs_cancel = true;
   return std::make_unique<CompareOperation>(caller, std::move(call));

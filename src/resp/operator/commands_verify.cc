@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "reports/json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
-#include "views/json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -35,7 +35,7 @@ class VerifyOperation final : public AskingOperation {
     const auto rest = found->rest.is_empty() ? next_stage() : found->rest;
     const auto cursor = rest.is_empty() ? 0 : service_.cursors.remember(rest);
     if (keys_ == core::all_keys()) add_up(*found, cursor);
-    reply.bulk(views::verified_json(*found, cursor));
+    reply.bulk(reports::verified_json(*found, cursor));
     return Step::done;
   }
 

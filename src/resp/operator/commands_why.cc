@@ -8,12 +8,12 @@
 
 #include "core/limits.h"
 #include "replica/write/stream.h"
+#include "reports/element_texts.h"
+#include "reports/json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/operator/why_operation.h"
 #include "resp/protocol/texts.h"
-#include "views/element_texts.h"
-#include "views/json.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -29,7 +29,7 @@ class SurveyOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::MetricsReport>(&answer);
     if (report == nullptr) return fail(reply, failure_of(answer));
-    reply.bulk(views::survey_json(*report, views::names_of(service_.world.status())));
+    reply.bulk(reports::survey_json(*report, reports::names_of(service_.world.status())));
     return Step::done;
   }
 };
@@ -70,13 +70,13 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   const auto& words = request.arguments;
   if (words.size() == 3) return std::make_unique<WhyOperation>(caller, request.key(2));
   // The reply would tell whether a deleted member was in the set.
-  if (values_for(caller) == views::Values::hidden)
+  if (values_for(caller) == reports::Values::hidden)
     return refuse(reply, texts::values_for_operators);
   for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset, types::Type::list,
                           types::Type::stream}) {
     if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;
     const auto name =
-        views::element_of_label(type, words[4], views::names_of(caller.service.world.status()));
+        reports::element_of_label(type, words[4], reports::names_of(caller.service.world.status()));
     if (!name)
       return refuse(
           reply,

@@ -3,8 +3,8 @@
 
 #include <utility>
 
+#include "reports/json.h"
 #include "resp/dispatch/operations.h"
-#include "views/json.h"
 
 namespace starling::resp::commands {
 
@@ -20,13 +20,14 @@ class WhyOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::WhyReport>(&answer);
     if (report == nullptr) return fail(reply, failure_of(answer));
-    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), now(), values_));
+    reply.bulk(
+        reports::why_json(*report, reports::names_of(service_.world.status()), now(), values_));
     return Step::done;
   }
 
  private:
   const core::Bytes key_;  // Encoded.
-  const views::Values values_;
+  const reports::Values values_;
 };
 
 }

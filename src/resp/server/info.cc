@@ -11,9 +11,9 @@
 #include <span>
 #include <string_view>
 
+#include "reports/catalogue.h"
 #include "resp/dispatch/command_table.h"
 #include "resp/protocol/texts.h"
-#include "views/catalogue.h"
 
 namespace starling::resp {
 namespace {
@@ -49,7 +49,7 @@ std::string id_of_run(const node::Status& status) {
   return core::to_text(status.id) + core::to_hex(static_cast<std::uint64_t>(::getpid()));
 }
 
-void server(Section section, Service& service, const views::Measurements& from) {
+void server(Section section, Service& service, const reports::Measurements& from) {
   utsname host{};
   ::uname(&host);
   section.add("redis_version", texts::redis_version);
@@ -66,7 +66,7 @@ void server(Section section, Service& service, const views::Measurements& from) 
   section.add("uptime_in_days", seconds_of(from.node.uptime) / 86'400);
 }
 
-void clients(Section section, Service& service, const views::Measurements&) {
+void clients(Section section, Service& service, const reports::Measurements&) {
   section.add("connected_clients", service.sessions.size());
   section.add("maxclients", service.settings.clients_max);
   section.add("blocked_clients", service.waiters.size());
@@ -76,7 +76,7 @@ void clients(Section section, Service& service, const views::Measurements&) {
   section.add("client_buffers_bytes", service.buffered_bytes);
 }
 
-void memory(Section section, Service& service, const views::Measurements& from) {
+void memory(Section section, Service& service, const reports::Measurements& from) {
   const auto resident = from.daemon.resident_bytes;
   // Full caches are no reason for an alert, so they do not count as used.
   const auto cached = from.daemon.store_cache_bytes + from.node.cached_record_bytes;
@@ -90,7 +90,7 @@ void memory(Section section, Service& service, const views::Measurements& from) 
   }
 }
 
-void persistence(Section section, Service&, const views::Measurements& from) {
+void persistence(Section section, Service&, const reports::Measurements& from) {
   section.add("loading", from.node.is_serving() ? 0 : 1);
   section.add("async_loading", 0);
   const auto loaded =
@@ -100,7 +100,7 @@ void persistence(Section section, Service&, const views::Measurements& from) {
   section.add("unsynced_bytes", from.node.unsynced_bytes);
 }
 
-void stats(Section section, Service& service, const views::Measurements& from) {
+void stats(Section section, Service& service, const reports::Measurements& from) {
   const auto& counted = service.clients;
   std::uint64_t errors = 0;
   for (const auto& [code, count] : counted.errors) errors += count;
@@ -123,13 +123,13 @@ void stats(Section section, Service& service, const views::Measurements& from) {
   section.add("total_error_replies", errors);
 }
 
-void replication(Section section, Service&, const views::Measurements& from) {
+void replication(Section section, Service&, const reports::Measurements& from) {
   section.add("role", "master");  // Every node accepts writes.
   section.add("connected_slaves", 0);
   section.add("master_replid", id_of_run(from.node));
 }
 
-void cpu(Section section, Service&, const views::Measurements&) {
+void cpu(Section section, Service&, const reports::Measurements&) {
   rusage used{};
   ::getrusage(RUSAGE_SELF, &used);
   const auto seconds = [](const timeval& time) {
@@ -139,7 +139,7 @@ void cpu(Section section, Service&, const views::Measurements&) {
   section.add("used_cpu_user", decimal(seconds(used.ru_utime), "%.6f"));
 }
 
-void commandstats(Section section, Service& service, const views::Measurements&) {
+void commandstats(Section section, Service& service, const reports::Measurements&) {
   for (const auto& command : command_table()) {
     const auto& seen = service.statistics_of(command);
     if (seen.calls + seen.rejected == 0) continue;
@@ -153,17 +153,17 @@ void commandstats(Section section, Service& service, const views::Measurements&)
   }
 }
 
-void errorstats(Section section, Service& service, const views::Measurements&) {
+void errorstats(Section section, Service& service, const reports::Measurements&) {
   for (const auto& [code, count] : service.clients.errors) {
     section.add("errorstat_" + code, "count=" + std::to_string(count));
   }
 }
 
-void cluster(Section section, Service& service, const views::Measurements&) {
+void cluster(Section section, Service& service, const reports::Measurements&) {
   section.add("cluster_enabled", service.settings.answers_cluster ? 1 : 0);
 }
 
-void keyspace(Section section, Service&, const views::Measurements& from) {
+void keyspace(Section section, Service&, const reports::Measurements& from) {
   for (core::Space database = 0; database < core::databases; ++database) {
     const auto keys = from.node.keys[database];
     if (keys == 0) continue;
@@ -175,7 +175,7 @@ void keyspace(Section section, Service&, const views::Measurements& from) {
 
 // Everything that has no name in Redis, counters excepted: the metrics page has them. A number that
 // is not known is left out, because collectors such as Telegraf take an empty one for a text.
-void starling(Section section, Service&, const views::Measurements& from) {
+void starling(Section section, Service&, const reports::Measurements& from) {
   const auto& status = from.node;
   section.add("node_id", core::to_text(status.id));
   section.add("node_name", status.name);
@@ -187,7 +187,7 @@ void starling(Section section, Service&, const views::Measurements& from) {
                             core::to_hex(status.root->digest.low));
     section.add("root_records", status.root->count);
   }
-  for (const auto& metric : views::catalogue()) {
+  for (const auto& metric : reports::catalogue()) {
     const auto text = metric.is_counter ? "" : metric.text(from);
     if (!text.empty()) section.add(metric.path(), text);
   }
@@ -197,7 +197,7 @@ struct NamedSection {
   std::string_view name;
   std::string_view title;
   bool is_default;
-  void (*write)(Section, Service&, const views::Measurements&);
+  void (*write)(Section, Service&, const reports::Measurements&);
 };
 
 constexpr NamedSection sections[] = {{"server", "Server", true, server},

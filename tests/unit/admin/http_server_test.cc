@@ -20,7 +20,7 @@ class Fixture {
   Fixture() {
     auto started = HttpServer::start(
         loop, {.address = *net::SocketAddress::parse("127.0.0.1:0"), .hosts = {"edge-a"}},
-        admin_pages({.measure = [this] { return views::Measurements{status, {}}; },
+        admin_pages({.measure = [this] { return reports::Measurements{status, {}}; },
                      .metrics = [] { return std::string{"metrics_here 1\n"}; },
                      .monitor = [] { return std::string{"{}"}; },
                      .history = [] { return std::string{"{}"}; },

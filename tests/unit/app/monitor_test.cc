@@ -21,7 +21,7 @@ struct Watched {
   Monitor monitor{{[this](node::Event event) { asked.push_back(std::move(event)); },
                    [](core::BytesView, std::size_t parts) { return parts / 2; },
                    [this] { return now; }}};
-  views::Measurements measured;
+  reports::Measurements measured;
   core::Now now{core::Instant{1h}, {1'800'000'000'000}};
 
   Watched() {

@@ -26,7 +26,7 @@ using testing::FakeHost;
 using testing::FakePair;
 using Kind = core::ConflictRule::Kind;
 
-// A small copy of views/combine.h, for one digit and for lines.
+// A small copy of reports/combine.h, for one digit and for lines.
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes) {
   std::vector<core::Record> live;
   for (const auto* write : writes) live.push_back(*write);

@@ -24,7 +24,7 @@ struct Shop {
     for (const auto end = now + duration; now < end;)
       costs.add({{office, {.in = bytes_per_minute}}}, members, now += 1min);
   }
-  views::LinkCost cost() const { return costs.by_peer().at(office); }
+  reports::LinkCost cost() const { return costs.by_peer().at(office); }
   doctest::Approx estimate() const {
     return doctest::Approx{static_cast<double>(cost().monthly_bytes.value())}.epsilon(0.02);
   }

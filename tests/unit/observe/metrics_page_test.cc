@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Whether the page has this line.
-bool has(const views::Measurements& from, const std::string& line) {
+bool has(const reports::Measurements& from, const std::string& line) {
   return ("\n" + metrics_page(from)).contains("\n" + line + "\n");
 }
 
@@ -24,7 +24,7 @@ std::size_t count(const std::string& text, const std::string& part) {
 }
 
 TEST_CASE("a metric has one help line, one type, and a line for each value") {
-  views::Measurements from;
+  reports::Measurements from;
   from.node.counters.heartbeats_sent = 4;
   from.node.counters.heartbeats_received = 3;
   CHECK(
@@ -35,7 +35,7 @@ TEST_CASE("a metric has one help line, one type, and a line for each value") {
 }
 
 TEST_CASE("the page shows the horizon and what waits for it") {
-  views::Measurements from;
+  reports::Measurements from;
   CHECK(has(from, "starling_current 1"));
   CHECK_FALSE(metrics_page(from).contains("starling_horizon_held"));
   from.node.horizon_age = 90s;
@@ -48,7 +48,7 @@ TEST_CASE("the page shows the horizon and what waits for it") {
 }
 
 TEST_CASE("labels that are known only at run time") {
-  views::Measurements from;
+  reports::Measurements from;
   from.daemon.version = "1.2.3";
   from.daemon.memory_parts = {{"clients", 4096}};
   from.daemon.rejected = {{"protocol", 7}};
@@ -58,7 +58,7 @@ TEST_CASE("labels that are known only at run time") {
 }
 
 TEST_CASE("only the busiest links have series of their own, and metered ones come first") {
-  views::Measurements from;
+  reports::Measurements from;
   for (std::uint64_t id = 1; id <= 100; ++id) {
     auto& member = from.node.members.emplace_back();
     member.id = {id};
@@ -74,7 +74,7 @@ TEST_CASE("only the busiest links have series of their own, and metered ones com
 }
 
 TEST_CASE("the peers whose clocks differ most have a series of their own, with an escaped name") {
-  views::Measurements from;
+  reports::Measurements from;
   for (int i = 0; i < 40; ++i) {
     node::MemberStatus member;
     member.name = std::to_string(i);

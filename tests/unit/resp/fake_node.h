@@ -39,7 +39,7 @@ class FakeNode final : public node::RecordAccess {
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
-  views::Daemon daemon;
+  reports::Daemon daemon;
   std::vector<node::LocalReply> comparison;  // The replies to a LocalCompare.
   node::LocalReply why = node::WhyReport{};  // The reply to a LocalWhy; the key is added.
 
@@ -154,7 +154,7 @@ class FakeWorld : public World, public Administration {
   bool has_caught_up() const override { return node_.has_caught_up; }
   core::Now now() const override;
   node::Status status() const override { return node_.status; }
-  views::Measurements measure() const override { return {node_.status, node_.daemon}; }
+  reports::Measurements measure() const override { return {node_.status, node_.daemon}; }
   const policy::Documents& documents() const override { return node_.documents; }
 
   // The answer describes the request.

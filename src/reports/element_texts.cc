@@ -1,0 +1,127 @@
+#include "reports/element_texts.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstdio>
+#include <ctime>
+#include <ranges>
+#include <string>
+#include <utility>
+
+#include "core/ids.h"
+#include "types/list_position.h"
+#include "types/stream.h"
+
+namespace starling::reports {
+namespace {
+
+constexpr core::BytesView marker_label = "stream";
+constexpr core::BytesView group_label = "group:";
+constexpr core::BytesView free_group_label = "free-group:";
+constexpr std::pair<types::ListEnd, core::BytesView> push_labels[] = {
+    {types::ListEnd::left, "left:"}, {types::ListEnd::right, "right:"}};
+constexpr const char* label_seconds = "%Y-%m-%dT%H:%M:%S";
+
+std::string time_label(core::Hlc hlc) {
+  const auto seconds = static_cast<std::time_t>(hlc.ms() / 1000);
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  std::array<char, 32> text{};
+  std::strftime(text.data(), text.size(), label_seconds, &parts);
+  return std::string{text.data()} + '.' + std::to_string(1000 + hlc.ms() % 1000).substr(1) + 'Z' +
+         (hlc.logical() == 0 ? "" : '+' + std::to_string(hlc.logical()));
+}
+
+std::optional<core::Hlc> time_of_label(const std::string& label) {
+  std::tm parts{};
+  unsigned ms = 0;
+  unsigned logical = 0;
+  const auto* const rest = strptime(label.c_str(), label_seconds, &parts);
+  if (rest == nullptr || std::sscanf(rest, ".%3uZ+%5u", &ms, &logical) < 1) return std::nullopt;
+  const auto all_ms = static_cast<std::uint64_t>(timegm(&parts)) * 1000 + ms;
+  if (all_ms > core::Hlc::ms_max) return std::nullopt;
+  const core::Hlc hlc{core::Hlc::from_ms(all_ms).value + logical};
+  return time_label(hlc) == label ? std::optional{hlc} : std::nullopt;
+}
+
+// A writer without a name of its own is named by its id.
+std::string stamp_label(const core::Stamp& stamp, const MemberNames& names) {
+  const auto name = names.find(stamp.origin);
+  const bool is_unique =
+      name != names.end() && std::ranges::count(std::views::values(names), name->second) == 1;
+  return (is_unique ? name->second : core::to_text(stamp.origin)) + '@' + time_label(stamp.hlc);
+}
+
+std::optional<core::Stamp> stamp_of_label(core::BytesView label, const MemberNames& names) {
+  const auto writer = label.substr(0, label.rfind('@'));
+  if (writer == label) return std::nullopt;
+  const auto hlc = time_of_label(std::string{label.substr(writer.size() + 1)});
+  core::NodeId origin{core::from_hex(writer).value_or(0)};
+  for (const auto& [id, name] : names) {
+    if (name == writer) origin = id;
+  }
+  return hlc && origin ? std::optional{core::Stamp{*hlc, origin}} : std::nullopt;
+}
+
+core::Bytes item_label(core::BytesView position, const MemberNames& names) {
+  const auto stamp = types::stamp_of_position(position).value_or(core::Stamp{});
+  core::Bytes how = "inserted:";
+  for (const auto& [end, word] : push_labels) {
+    if (types::position_between({}, {}, stamp, end) == position) how = word;
+  }
+  return how + stamp_label(stamp, names);
+}
+
+std::optional<core::Bytes> item_of_label(core::BytesView label, const MemberNames& names) {
+  for (const auto& [end, word] : push_labels) {
+    if (!label.starts_with(word)) continue;
+    const auto stamp = stamp_of_label(label.substr(word.size()), names);
+    if (stamp) return types::position_between({}, {}, *stamp, end);
+  }
+  return std::nullopt;
+}
+
+}
+
+core::Bytes element_label(types::Type type, core::BytesView name, const MemberNames& names) {
+  if (type == types::Type::list) return item_label(name, names);
+  if (type != types::Type::stream) return core::Bytes{name};
+  if (const auto entry = types::entry_of_name(name)) return stamp_label(*entry, names);
+  if (const auto group = types::group_of_name(name))
+    return core::Bytes{types::is_free_group(name) ? free_group_label : group_label}.append(*group);
+  return core::Bytes{marker_label};
+}
+
+std::optional<core::Bytes> element_of_label(types::Type type, core::BytesView label,
+                                            const MemberNames& names) {
+  if (type == types::Type::list) return item_of_label(label, names);
+  if (type != types::Type::stream) return core::Bytes{label};
+  if (label == marker_label) return core::Bytes{types::stream_marker};
+  if (label.starts_with(group_label)) return types::group_name(label.substr(group_label.size()));
+  if (label.starts_with(free_group_label))
+    return types::free_group_name(label.substr(free_group_label.size()));
+  return stamp_of_label(label, names).transform(types::entry_name);
+}
+
+core::Bytes payload_text(types::Type type, core::BytesView name, core::BytesView payload) {
+  if (type != types::Type::stream || payload.empty()) return core::Bytes{payload};
+  if (types::group_of_name(name))
+    return core::Bytes{"owned by "}.append(types::owner_of(payload).name);
+  core::Bytes text;
+  const auto fields = types::fields_of(payload);
+  for (std::size_t at = 0; at < fields.size(); ++at) {
+    text.append(at == 0 ? "" : at % 2 == 0 ? " " : "=").append(fields[at]);
+  }
+  return text;
+}
+
+core::Bytes fields_as_netstrings(core::BytesView payload) {
+  core::Bytes text;
+  for (const auto field : types::fields_of(payload)) {
+    text.append(std::to_string(field.size())).append(":").append(field).append(",");
+  }
+  return text;
+}
+
+}

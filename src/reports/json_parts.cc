@@ -1,0 +1,112 @@
+#include "reports/json_parts.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string_view>
+
+#include "core/key.h"
+#include "core/little_endian.h"
+#include "reports/element_texts.h"
+#include "types/element.h"
+#include "types/stub.h"
+
+namespace starling::reports {
+namespace {
+
+bool is_utf8(core::BytesView bytes) {
+  try {
+    return !Json(std::string{bytes}).dump().empty();
+  } catch (const Json::exception&) {
+    return false;
+  }
+}
+
+}
+
+std::string dump(const Json& json) {
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+std::int64_t ms_of(core::Duration duration) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+
+std::string text_of(core::Hlc hlc) {
+  return std::to_string(hlc.ms()) + "+" + std::to_string(hlc.logical());
+}
+
+std::string name_in(const MemberNames& names, core::NodeId id) {
+  const auto name = names.find(id);
+  return name == names.end() ? core::to_text(id) : name->second;
+}
+
+void put_bytes(Json& json, const std::string& name, core::BytesView bytes) {
+  if (is_utf8(bytes)) {
+    json[name] = bytes;
+  } else {
+    json[name + "_b64"] = core::to_base64(bytes);
+  }
+}
+
+void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core::BytesView value) {
+  const auto key = core::decode_key(encoded);
+  put_bytes(json, "key", key ? core::BytesView{*key} : encoded);
+  const auto space = key ? core::space_of(core::key_for_users(encoded)) : core::Space{0};
+  if (space == core::documents) {
+    json["space"] = "documents";
+  } else if (space != 0) {
+    json["space"] = "db" + std::to_string(space);
+  }
+  if (!key || !core::is_element(encoded)) return;
+  const auto element = core::split_element(encoded);
+  if (element.is_ttl) json["ttl_of"] = text_of(element.first_generation().hlc);
+  if (element.kind == core::Kind::ttl) return;
+  const auto type = types::type_of(element.kind);
+  json["key_type"] = types::name_of(type);
+  if (element.kind != core::Kind::number)
+    put_bytes(json, "element", element_label(type, types::name_of(element, value), names));
+  if (element.is_share)
+    json["share_of"] = name_in(
+        names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
+}
+
+void hide_element(Json& json) {
+  json.erase("element");
+  json.erase("element_b64");
+}
+
+core::Bytes readable_value(core::BytesView key, const core::Record& record) {
+  if (!core::is_element(key)) return record.value;
+  const auto element = core::split_element(key);
+  if (types::is_stub(key, record)) return {};
+  if (!types::is_well_formed(element, record)) return record.value;
+  const auto payload = types::split_value(element, record.value).payload;
+  const bool is_scored = element.kind == core::Kind::scored;
+  if (!element.is_share) {
+    return is_scored
+               ? types::score_text(types::decode_score(payload))
+               : payload_text(types::type_of(element.kind), types::name_of(element, {}), payload);
+  }
+  const auto gain = types::Share::decode(payload)->gain();
+  return is_scored ? types::score_text(gain.score) : gain.decimal.text();
+}
+
+Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
+                 const MemberNames& names, core::Hlc now) {
+  const bool is_ttl = core::is_ttl_record(key);
+  if (core::is_element(key) && !core::is_share(key))
+    bytes -= std::min<std::uint64_t>(bytes, core::generation_bytes_min);
+  const auto& stamp = is_ttl || core::is_share(key) ? head.made() : head.stamp;
+  const auto age = now.ms() > stamp.hlc.ms() ? now.ms() - stamp.hlc.ms() : 0;
+  Json side{{"hlc", text_of(stamp.hlc)},
+            {"origin", name_in(names, stamp.origin)},
+            {"age_ms", age},
+            {"bytes", bytes},
+            {"tombstone", head.tombstone},
+            {"expiry", head.expiry_ms}};
+  if (head.is_amended()) side["amended"] = text_of(head.amended.hlc);
+  if (is_ttl) side["ttl_only"] = true;
+  return side;
+}
+
+}

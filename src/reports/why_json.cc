@@ -1,0 +1,263 @@
+// The answer of `STARLING WHY key`.
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "core/conflict_rules.h"
+#include "core/limits.h"
+#include "reports/json.h"
+#include "reports/json_parts.h"
+#include "types/stub.h"
+
+namespace starling::reports {
+namespace {
+
+using Contact = node::WhyRow::Contact;
+using node::Holding;
+
+bool is_holding(const node::WhyRow& row, Holding holding) {
+  return row.contact == Contact::answered && row.finding.holding == holding;
+}
+
+std::string_view answer_of(const node::WhyRow& row) {
+  switch (row.contact) {
+    case Contact::unlinked:
+      return "unlinked";
+    case Contact::omitted:
+      return "omitted";
+    case Contact::asked:
+    case Contact::silent:
+      return "silent";
+    case Contact::answered:
+      break;
+  }
+  switch (row.finding.holding) {
+    case Holding::found:
+      return "found";
+    case Holding::absent:
+      return "absent";
+    case Holding::corrupt:
+      return "corrupt";
+    case Holding::loading:
+      return "loading";
+    case Holding::busy:
+      return "busy";
+  }
+  return "silent";
+}
+
+// Compares the fields in the order in which the merge does. The first that differs decides.
+std::string_view rule_between(const core::RecordHead& winner, const core::RecordHead& loser) {
+  if (winner.stamp.hlc != loser.stamp.hlc) return "hlc";
+  if (winner.stamp.origin != loser.stamp.origin) return "origin";
+  if (winner.amended != loser.amended) return "amended";
+  if (winner.value_hash != loser.value_hash) return "value_hash";
+  return "flags";
+}
+
+class Judgement {
+ public:
+  explicit Judgement(const node::WhyReport& report) : horizon_{report.horizon} {
+    for (const auto& row : report.rows) floor_ = std::max(floor_, row.finding.floor);
+    for (const auto& row : report.rows) {
+      has_deleted_ |= is_deleted(row);
+      if (!is_holding(row, Holding::found) || is_deleted(row)) continue;
+      if (!winner_ || *winner_ < *row.finding.head) winner_ = row.finding.head;
+    }
+    is_equal_ = std::ranges::all_of(report.rows, [this](const node::WhyRow& row) {
+      const auto verdict = verdict_of(row);
+      return verdict == "wins" || verdict == "agrees";
+    });
+    for (const auto& row : report.rows) {
+      if (is_holding(row, Holding::found) && !is_deleted(row) && row.finding.head != winner_) {
+        runner_up_ = std::max(runner_up_.value_or(*row.finding.head), *row.finding.head);
+      }
+    }
+  }
+
+  const std::optional<core::RecordHead>& winner() const { return winner_; }
+  bool is_equal() const { return is_equal_; }
+
+  // The row has an element that a later SET or DEL of its key, on any member, has ended.
+  bool is_deleted(const node::WhyRow& row) const {
+    return is_holding(row, Holding::found) && !row.finding.head->tombstone &&
+           row.finding.head->stamp <= floor_;
+  }
+
+  std::string_view verdict_of(const node::WhyRow& row) const {
+    if (is_deleted(row)) {
+      return row.finding.head->stamp <= row.finding.floor && may_be_purged() ? "agrees" : "loses";
+    }
+    if (is_holding(row, Holding::found)) return row.finding.head == winner_ ? "wins" : "loses";
+    if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "missing";
+    return is_holding(row, Holding::corrupt) ? "corrupt" : "unknown";
+  }
+
+  // The rule that decided between the winner and the next largest version.
+  std::string_view rule() const {
+    if (!winner_) return has_deleted_ ? "deleted" : is_equal_ ? "no_record" : "unknown";
+    return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
+  }
+  bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }
+
+ private:
+  // Whether a member without a record agrees: no member has one, or the winner is a delete (or
+  // expired) below the horizon, which may be purged.
+  bool may_be_purged() const {
+    if (!winner_) return true;
+    const auto from = core::purgeable_from(*winner_);
+    return from && *from <= horizon_;
+  }
+
+  core::Hlc horizon_;
+  core::Stamp floor_;
+  bool has_deleted_ = false;
+  std::optional<core::RecordHead> winner_;
+  std::optional<core::RecordHead> runner_up_;
+  bool is_equal_ = false;
+};
+
+// None: no member has elements or shares of the key.
+std::optional<bool> are_elements_equal(const node::WhyReport& report) {
+  std::set<std::pair<std::uint64_t, std::uint64_t>> versions;
+  for (const auto& row : report.rows) {
+    if (is_holding(row, Holding::found) || is_holding(row, Holding::absent)) {
+      versions.emplace(row.finding.elements, row.finding.elements_hash);
+    }
+  }
+  if (versions.empty() || versions.rbegin()->first == 0) return std::nullopt;
+  return versions.size() == 1;
+}
+
+// Whether a conflict rule may select or combine values, so that the newest record need not win.
+// Heads do not tell whether two writes were concurrent, so any two count.
+bool is_decided_by_rule(const node::WhyReport& report) {
+  bool has_rule = false;
+  bool has_siblings = false;
+  bool has_string = false;
+  std::set<core::Stamp> stamps;
+  for (const auto& row : report.rows) {
+    has_rule |= row.finding.conflict_rule != core::ConflictRule::Kind::latest;
+    has_siblings |= row.finding.siblings > 0;
+    has_string |= row.finding.type == types::Type::string;
+    if (is_holding(row, Holding::found)) stamps.insert(row.finding.head->stamp);
+  }
+  return has_rule && has_string && (has_siblings || stamps.size() > 1);
+}
+
+// Replaces the verdict on a member's record with what the member makes of the concurrent writes.
+void put_rule_verdict(Json& json, const node::WhyRow& row) {
+  const auto& finding = row.finding;
+  const bool has_only_siblings = is_holding(row, Holding::absent) && finding.siblings > 0;
+  if (!is_holding(row, Holding::found) && !has_only_siblings) return;
+  json["verdict"] = "ruled";
+  json.erase("because");
+  json["conflict_rule"] = core::name_of(finding.conflict_rule);
+  json["siblings"] = std::uint64_t{finding.siblings};
+  if (finding.type != types::Type::none) json["reads_hash"] = core::to_hex(finding.values_hash);
+}
+
+// How the members that have answered differ, in the words of a comparison. Empty: they do not.
+std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
+                                core::Hlc now) {
+  std::set<types::Type> read_types;
+  std::set<std::uint64_t> values;
+  std::set<std::uint64_t> ttls;
+  std::set<std::uint64_t> digests;  // Of elements, shares and siblings.
+  std::set<core::ConflictRule::Kind> rules;
+  bool differs = !are_elements_equal(report).value_or(true);
+  bool is_deleted = judgement.rule() == "deleted";
+  for (const auto& row : report.rows) {
+    const auto verdict = judgement.verdict_of(row);
+    if (verdict == "unknown") continue;
+    differs |= verdict != "wins" && verdict != "agrees";
+    is_deleted |= verdict == "wins" && row.finding.type == types::Type::none &&
+                  !row.finding.head->is_live(now.ms());
+    read_types.insert(row.finding.type);
+    values.insert(row.finding.values_hash);
+    ttls.insert(row.finding.ttls_hash);
+    digests.insert(row.finding.elements_hash);
+    if (row.finding.siblings > 0) rules.insert(row.finding.conflict_rule);
+  }
+  if (read_types.size() > 1) {
+    if (!read_types.contains(types::Type::none)) return "type";
+    // A delete that all members hold is older than what some of them read.
+    return is_deleted && !judgement.is_equal() ? "deleted" : "missing";
+  }
+  if (values.size() > 1) return "value";
+  if (ttls.size() > 1) return "ttl";
+  return differs || digests.size() > 1 || rules.size() > 1 ? "invisible" : "";
+}
+
+Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
+                const MemberNames& names, core::Hlc now) {
+  Json json{{"name", row.name},
+            {"id", core::to_text(row.id)},
+            {"self", row.is_self},
+            {"answer", answer_of(row)},
+            {"verdict", judgement.verdict_of(row)}};
+  const auto& finding = row.finding;
+  if (row.contact != Contact::answered) return json;
+  if (finding.head) {
+    json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
+    if (!core::is_element(key) && types::is_string_stub(*finding.head, finding.value_bytes))
+      json["bytes"] = nullptr;
+    json["hash"] = core::to_hex(finding.head->value_hash);
+    json["expired"] = finding.head->is_expired(now.ms());
+    if (judgement.verdict_of(row) == "loses") {
+      json["because"] =
+          judgement.is_deleted(row) ? "deleted" : rule_between(*judgement.winner(), *finding.head);
+    }
+  }
+  if (finding.elements > 0) {
+    json["elements"] = finding.elements;
+    json["elements_hash"] = core::to_hex(finding.elements_hash);
+  }
+  if (finding.type != types::Type::none) json["reads_type"] = types::name_of(finding.type);
+  if (!finding.sum.empty()) json["sum"] = finding.sum;
+  json["rescued"] = finding.is_rescued;
+  json["frozen"] = finding.is_frozen;
+  json["behind"] = !finding.is_current;
+  return json;
+}
+
+// `elements_hash` stays, because it is keyed with the cluster's secret.
+void hide_values(Json& row) {
+  for (const auto* const name : {"hash", "reads_hash", "sum"}) row.erase(name);
+}
+
+}
+
+std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now,
+                     Values values) {
+  const Judgement judgement{report};
+  Json json{{"type", "why"}};
+  put_key(json, report.key, names);
+  const auto elements_equal = are_elements_equal(report);
+  const bool is_partial = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
+    return row.finding.elements >= core::limits::key_report_elements_max;
+  });
+  const auto kind = kind_of_report(report, judgement, now);
+  json["equal"] = judgement.is_equal() && kind.empty() && !is_partial;
+  if (elements_equal) {
+    json["elements_equal"] = *elements_equal;
+    json["elements_partial"] = is_partial;
+  }
+  const bool is_ruled = is_decided_by_rule(report);
+  json["rule"] = is_ruled ? std::string_view{"conflict_rule"} : judgement.rule();
+  json["below_horizon"] = judgement.is_below_horizon();
+  json["horizon"] = text_of(report.horizon);
+  json["members"] = Json::array();
+  for (const auto& row : report.rows) {
+    json["members"].push_back(row_object(report.key, row, judgement, names, now));
+    if (is_ruled) put_rule_verdict(json["members"].back(), row);
+    if (values == Values::hidden) hide_values(json["members"].back());
+  }
+  if (!kind.empty() && !is_partial) json["kind"] = kind;
+  return dump(json);
+}
+
+}
