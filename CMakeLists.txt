@@ -18,7 +18,7 @@ set(IS_PURE OFF)
 layer(wire store net reports)
 layer(identity)
 layer(anchors)
-layer(transport resp admin config observe)
+layer(transport resp http config observe)
 layer(app)
 
 # The layers within the large folders, lowest first. A sub-folder includes lower rows only, and limits.h of its folder.
@@ -39,7 +39,7 @@ owns(identity PkgConfig::openssl)
 owns(transport PkgConfig::zstd)
 owns(reports PkgConfig::nlohmann_json)
 owns(resp PkgConfig::lua PkgConfig::lua_bitop PkgConfig::lua_cjson PkgConfig::lua_cmsgpack PkgConfig::lua_struct)
-owns(admin PkgConfig::libmicrohttpd)
+owns(http PkgConfig::libmicrohttpd)
 owns(config toml11::toml11 CLI11::CLI11)
 owns(observe PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
@@ -47,7 +47,7 @@ owns(app PkgConfig::systemd)
 # No read or write of an application passes through these.
 optimise_less(starling_config)
 if(NOT STARLING_SANITIZE)
-  optimise_less(starling_admin starling_anchors starling_observe starling_reports)
+  optimise_less(starling_http starling_anchors starling_observe starling_reports)
 endif()
 if(STARLING_FOR_RELEASE)  # Other builds optimise these more, for the simulator.
   optimise_less(starling_diff starling_identity starling_membership starling_policy)
@@ -58,7 +58,7 @@ endif()
 
 # The page that the admin port shows in a browser.
 set(dygraphs /usr/share/javascript/dygraphs)
-web_page(admin src/admin/page/index.html src/admin/page/monitor.css src/admin/page/monitor.js
+web_page(http src/http/page/index.html src/http/page/monitor.css src/http/page/monitor.js
   ${dygraphs}/dygraph.min.js ${dygraphs}/dygraph.min.css)
 
 # Programs and tests. tools/cmake/programs.cmake defines these functions.

@@ -8,8 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "admin/admin_pages.h"
-#include "admin/http_server.h"
 #include "app/anchor_service.h"
 #include "app/client_tls.h"
 #include "app/configuration.h"
@@ -35,6 +33,8 @@
 #include "app/runtime/process.h"
 #include "app/secret_links.h"
 #include "app/shutdown.h"
+#include "http/admin_pages.h"
+#include "http/http_server.h"
 #include "merkle/hash.h"
 #include "net/event_loop.h"
 #include "net/listener.h"
@@ -159,7 +159,7 @@ struct Assembly::Impl final : resp::World {
   std::unique_ptr<resp::RespServer> clients;
   std::unique_ptr<LoadMeter> load_meter;
   std::unique_ptr<Shutdown> shutdown;
-  std::unique_ptr<admin::HttpServer> admin;
+  std::unique_ptr<http::HttpServer> admin;
   std::vector<std::unique_ptr<net::SignalWatch>> signals;
   net::Timer housekeeping{loop, [this] { housekeep(); }};
   bool was_serving = false;
@@ -331,7 +331,7 @@ core::Result<void> Assembly::Impl::open_clients() {
 }
 
 core::Result<void> Assembly::Impl::open_admin() {
-  admin::AdminSources sources;
+  http::AdminSources sources;
   sources.measure = [this] { return measure(); };
   sources.metrics = [this] {
     auto measured = measure();
@@ -342,8 +342,8 @@ core::Result<void> Assembly::Impl::open_admin() {
   sources.history = [this] { return monitor.history().json(); };
   sources.is_alive = [this] { return disk->is_alive(); };
   sources.is_draining = [this] { return shutdown->has_begun(); };
-  auto started = admin::HttpServer::start(loop, {settings.admin.listen, settings.admin.hosts},
-                                          admin::admin_pages(std::move(sources)));
+  auto started = http::HttpServer::start(loop, {settings.admin.listen, settings.admin.hosts},
+                                         http::admin_pages(std::move(sources)));
   if (!started) return std::unexpected(started.error());
   admin = std::move(*started);
   return {};

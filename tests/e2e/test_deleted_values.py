@@ -198,7 +198,7 @@ def run():
 
         wait_until(has_looked, 60, "the monitor has listed the conflicts and compared the members", 0.2)
         expect_no_marker(ask(login("default"), "STARLING MONITOR"), "STARLING MONITOR")
-        paths = re.findall(r'pages\["(/.*?)"\]', (TOP / "src/admin/admin_pages.cc").read_text())
+        paths = re.findall(r'pages\["(/.*?)"\]', (TOP / "src/http/admin_pages.cc").read_text())
         assert "/api/v1/monitor" in paths
         for path in "/", *paths:
             expect_no_marker(node.http(path), path)

@@ -23,7 +23,7 @@ import browser as browsers  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from timing import IS_UNTIMED, timed  # noqa: E402
 
-PAGE = TOP / "src/admin/page"
+PAGE = TOP / "src/http/page"
 LIBRARY = pathlib.Path("/usr/share/javascript/dygraphs")  # Of Debian's package libjs-dygraphs.
 POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:")
 FILES = {"/": PAGE / "index.html", "/monitor.css": PAGE / "monitor.css", "/monitor.js": PAGE / "monitor.js",

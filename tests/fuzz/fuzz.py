@@ -32,7 +32,7 @@ TARGETS = {
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
               "app/data_dir/identity. replica/jobs/",
     "strangers": "transport/peer_link. transport/framing. transport/sealed_channels. transport/beacons. transport/enrolment. "
-                 "identity/invitation. identity/secure_stream. identity/datagram_cipher. node/api/greeting. wire/message. admin/http_server.",
+                 "identity/invitation. identity/secure_stream. identity/datagram_cipher. node/api/greeting. wire/message. http/http_server.",
     "resp": "resp/protocol/ resp/connection.",
     "settings": "config/",
     "users": "resp/dispatch/users. resp/dispatch/rights.",

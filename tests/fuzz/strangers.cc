@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "admin/http_server.h"
 #include "fuzz/field_editor.h"
 #include "fuzz/fuzzers.h"
+#include "http/http_server.h"
 #include "identity/invitation.h"
 #include "identity/voucher.h"
 #include "net/connecting.h"
@@ -162,8 +162,8 @@ class Attack {
 
   void ask_admin_port() {
     const auto address = free_address();
-    const auto page = [] { return admin::HttpAnswer{.body = "the page"}; };
-    const auto server = admin::HttpServer::start(loop_, {address, {}}, {{"/", page}}).value();
+    const auto page = [] { return http::HttpAnswer{.body = "the page"}; };
+    const auto server = http::HttpServer::start(loop_, {address, {}}, {{"/", page}}).value();
     pending_ += "\r\n\r\n?\r\n";  // The server would wait for the end of an incomplete request.
     auto request = pending_;
     std::ranges::transform(request, request.begin(), core::to_lower);

@@ -5,7 +5,7 @@ import pathlib, re, sys
 
 OWNER_OF_LIBRARY = {  # Prefix of the include, and the one folder whose sources may use it.
     "xxhash.h": "merkle", "capnp/": "wire", "kj/": "wire", "schema/": "wire", "rocksdb/": "store",
-    "uv.h": "net", "openssl/": "identity", "nlohmann/": "reports", "lua5.1/": "resp", "microhttpd.h": "admin",
+    "uv.h": "net", "openssl/": "identity", "nlohmann/": "reports", "lua5.1/": "resp", "microhttpd.h": "http",
     "toml": "config", "CLI/": "config", "prometheus/": "observe", "spdlog/": "observe",
     "systemd/": "app", "jemalloc/": "app", "zstd.h": "transport"}
 PURE = set("""algorithm array bit bitset charconv chrono compare concepts cstddef cstdint cstring deque expected

@@ -47,7 +47,7 @@ PLANTS = [
     ("src/store/planted.h", "#include <rocksdb/db.h>", "belongs to src/store/*.cc only"),
     ("src/resp/planted.cc", "#include <uv.h>", "uv.h belongs to src/net/*.cc only"),
     ("src/app/planted.cc", "#include <openssl/ssl.h>", "belongs to src/identity/*.cc only"),
-    ("src/observe/planted.cc", "#include <microhttpd.h>", "belongs to src/admin/*.cc only"),
+    ("src/observe/planted.cc", "#include <microhttpd.h>", "belongs to src/http/*.cc only"),
     ("src/config/planted.cc", "#include <nlohmann/json.hpp>", "belongs to src/reports/*.cc only"),
     ("src/app/planted.cc", "#include <toml.hpp>", "belongs to src/config/*.cc only"),
     ("src/app/planted.cc", "#include <CLI/CLI.hpp>", "belongs to src/config/*.cc only"),

@@ -1,4 +1,4 @@
-#include "admin/http_server.h"
+#include "http/http_server.h"
 
 #include <doctest/doctest.h>
 
@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "admin/admin_pages.h"
-#include "admin/limits.h"
+#include "http/admin_pages.h"
+#include "http/limits.h"
 #include "unit/net/caller.h"
 
-namespace starling::admin::http_server_test {
+namespace starling::http::http_server_test {
 namespace {
 
 using net::testing::Caller;
@@ -91,7 +91,7 @@ TEST_CASE("health checks that know only HTTP/1.0 are answered") {
 TEST_CASE("the server answers after its most connections have ended together") {
   Fixture fixture;
   std::vector<std::unique_ptr<Caller>> crowd;
-  for (std::size_t i = 0; i < admin::limits::http_connections_max; ++i) {
+  for (std::size_t i = 0; i < http::limits::http_connections_max; ++i) {
     crowd.push_back(std::make_unique<Caller>(fixture.loop, fixture.server->port()));
   }
   const std::string request = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";

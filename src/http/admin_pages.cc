@@ -1,13 +1,13 @@
-#include "admin/admin_pages.h"
+#include "http/admin_pages.h"
 
 #include <memory>
 #include <string_view>
 #include <utility>
 
-#include "admin/page_files.h"
+#include "http/page_files.h"
 #include "reports/json.h"
 
-namespace starling::admin {
+namespace starling::http {
 namespace {
 
 HttpAnswer json_answer(std::string body) {

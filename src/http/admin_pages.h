@@ -10,10 +10,10 @@
 #include <functional>
 #include <string>
 
-#include "admin/http_server.h"
+#include "http/http_server.h"
 #include "reports/measurements.h"
 
-namespace starling::admin {
+namespace starling::http {
 
 struct AdminSources {
   std::function<reports::Measurements()> measure;

@@ -1,4 +1,4 @@
-#include "admin/http_server.h"
+#include "http/http_server.h"
 
 #include <microhttpd.h>
 #include <sys/socket.h>
@@ -14,12 +14,12 @@
 #include <utility>
 #include <vector>
 
-#include "admin/limits.h"
 #include "core/bytes.h"
+#include "http/limits.h"
 #include "net/native_address.h"
 #include "net/watches.h"
 
-namespace starling::admin {
+namespace starling::http {
 namespace {
 
 constexpr std::size_t connection_bytes_max = 16 * 1024;  // For request line and headers, too.

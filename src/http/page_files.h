@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-namespace starling::admin {
+namespace starling::http {
 
 struct PageFile {
   std::string_view name;  // "monitor.js"

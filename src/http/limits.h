@@ -1,10 +1,10 @@
 #pragma once
-// Limits used only by admin/. Shared limits are in core/limits.h.
+// Limits used only by http/. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>
 
-namespace starling::admin::limits {
+namespace starling::http::limits {
 
 using namespace std::chrono_literals;
 

@@ -16,7 +16,7 @@
 #include "net/address.h"
 #include "net/event_loop.h"
 
-namespace starling::admin {
+namespace starling::http {
 
 struct HttpAnswer {
   unsigned status = 200;
