@@ -18,7 +18,7 @@ set(IS_PURE OFF)
 layer(wire store net reports)
 layer(identity)
 layer(anchors)
-layer(transport resp http config observe)
+layer(transport resp http config telemetry)
 layer(app)
 
 # The layers within the large folders, lowest first. A sub-folder includes lower rows only, and limits.h of its folder.
@@ -41,13 +41,13 @@ owns(reports PkgConfig::nlohmann_json)
 owns(resp PkgConfig::lua PkgConfig::lua_bitop PkgConfig::lua_cjson PkgConfig::lua_cmsgpack PkgConfig::lua_struct)
 owns(http PkgConfig::libmicrohttpd)
 owns(config toml11::toml11 CLI11::CLI11)
-owns(observe PkgConfig::prometheus PkgConfig::spdlog)
+owns(telemetry PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
 
 # No read or write of an application passes through these.
 optimise_less(starling_config)
 if(NOT STARLING_SANITIZE)
-  optimise_less(starling_http starling_anchors starling_observe starling_reports)
+  optimise_less(starling_http starling_anchors starling_telemetry starling_reports)
 endif()
 if(STARLING_FOR_RELEASE)  # Other builds optimise these more, for the simulator.
   optimise_less(starling_diff starling_identity starling_membership starling_policy)

@@ -41,11 +41,11 @@
 #include "net/watches.h"
 #include "net/worker_pool.h"
 #include "node/node.h"
-#include "observe/metrics_page.h"
 #include "reports/findings.h"
 #include "reports/pairs.h"
 #include "resp/resp_server.h"
 #include "store/takeover.h"
+#include "telemetry/metrics_page.h"
 
 namespace starling::app {
 namespace {
@@ -61,7 +61,7 @@ constexpr core::Duration starting_interval = 50ms;
 }
 
 struct Assembly::Impl final : resp::World {
-  Impl(config::Surroundings surroundings, config::StartOptions start_options, observe::Log& log_,
+  Impl(config::Surroundings surroundings, config::StartOptions start_options, telemetry::Log& log_,
        wire::Versions spoken_)
       : configuration{std::move(surroundings), std::move(start_options)},
         spoken{spoken_},
@@ -123,7 +123,7 @@ struct Assembly::Impl final : resp::World {
   const config::Settings& settings = configuration.settings();
   const std::string& version = configuration.version();
   const wire::Versions spoken;
-  observe::Log& log;
+  telemetry::Log& log;
   core::Prng prng{draw_entropy()};
   // Of this process. Every peer sees it, so it must tell nothing about `prng`.
   const std::uint64_t run_id = draw_entropy();
@@ -336,7 +336,7 @@ core::Result<void> Assembly::Impl::open_admin() {
   sources.metrics = [this] {
     auto measured = measure();
     measured.daemon.longest_turn = load_meter->take_longest_turn();
-    return observe::metrics_page(measured);
+    return telemetry::metrics_page(measured);
   };
   sources.monitor = [this] { return operators->public_monitor(); };
   sources.history = [this] { return monitor.history().json(); };
@@ -606,7 +606,8 @@ reports::Measurements Assembly::Impl::measure() const {
 
 core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings surroundings,
                                                         config::StartOptions start_options,
-                                                        observe::Log& log, wire::Versions spoken) {
+                                                        telemetry::Log& log,
+                                                        wire::Versions spoken) {
   auto impl =
       std::make_unique<Impl>(std::move(surroundings), std::move(start_options), log, spoken);
   if (auto opened = impl->open(); !opened) return std::unexpected(opened.error());

@@ -6,7 +6,7 @@
 
 #include "config/load.h"
 #include "core/result.h"
-#include "observe/log_line.h"
+#include "telemetry/log_line.h"
 #include "wire/hello.h"
 
 namespace starling::app {
@@ -18,7 +18,7 @@ class Assembly {
   // loaded again from `surroundings`.
   static core::Result<std::unique_ptr<Assembly>> build(config::Surroundings surroundings,
                                                        config::StartOptions start_options,
-                                                       observe::Log& log,
+                                                       telemetry::Log& log,
                                                        wire::Versions spoken = {});
   ~Assembly();
 

@@ -9,15 +9,15 @@
 #include "config/settings.h"
 #include "membership/roster.h"
 #include "net/worker_pool.h"
-#include "observe/log_line.h"
 #include "store/salvage.h"
+#include "telemetry/log_line.h"
 
 namespace starling::app {
 
 class DataDirectory {
  public:
   // All arguments outlive this.
-  DataDirectory(net::EventLoop& loop, const config::Settings& settings, observe::Log& log)
+  DataDirectory(net::EventLoop& loop, const config::Settings& settings, telemetry::Log& log)
       : loop_{loop}, settings_{settings}, log_{log} {}
 
   using Reader = std::function<core::Result<void>()>;
@@ -43,7 +43,7 @@ class DataDirectory {
 
   net::EventLoop& loop_;
   const config::Settings& settings_;
-  observe::Log& log_;
+  telemetry::Log& log_;
   std::unique_ptr<store::RocksStore> store_;
   bool was_exposed_ = false;  // At the start.
   bool is_mended_ = false;    // This start has repaired the store.

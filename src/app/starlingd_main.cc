@@ -171,7 +171,7 @@ int run(int argc, char** argv) {
   namespace config = starling::config;
   namespace app = starling::app;
   namespace core = starling::core;
-  namespace observe = starling::observe;
+  namespace telemetry = starling::telemetry;
   std::signal(SIGHUP, SIG_IGN);  // Until the daemon runs, there is nothing to reload.
   auto surroundings = config::surroundings_of(argc, argv, environ, STARLING_VERSION);
   auto start_options = config::load(surroundings);
@@ -186,9 +186,9 @@ int run(int argc, char** argv) {
   if (app::is_root()) start_options = load_as_owner(surroundings, start_options->settings.data_dir);
   if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
   const auto& settings = start_options->settings;
-  const auto format = settings.log.format == config::LogFormat::json ? observe::LogFormat::json
-                                                                     : observe::LogFormat::logfmt;
-  observe::Log log{{settings.log.level, format, settings.name, app::is_stderr_journal()}};
+  const auto format = settings.log.format == config::LogFormat::json ? telemetry::LogFormat::json
+                                                                     : telemetry::LogFormat::logfmt;
+  telemetry::Log log{{settings.log.level, format, settings.name, app::is_stderr_journal()}};
   for (const auto& warning : start_options->warnings) {
     log.write(core::Severity::warning, warning, {}, wall());
   }

@@ -217,7 +217,7 @@ def metrics_page(node):
     for (name, meaning), series in itertools.groupby(catalogue, lambda one: (one["metric"], one["help"])):
         names = [f"`{one['name']}`" + (f" ({one['label']})" if one["label"] else "") for one in series]
         rows.append([f"`{name}`", "<br>".join(names), meaning])
-    path = "src/observe/metrics_page.cc"
+    path = "src/telemetry/metrics_page.cc"
     for name, meaning in re.findall(rf'\("(starling_\w+)",{LITERAL}', source_of(path)):
         rows.append([f"`{name}`", "", json.loads(meaning)])
     missing = {f"`{name.split('{')[0]}`" for name in node.metrics()} - {row[0] for row in rows}

@@ -6,7 +6,7 @@ import pathlib, re, sys
 OWNER_OF_LIBRARY = {  # Prefix of the include, and the one folder whose sources may use it.
     "xxhash.h": "merkle", "capnp/": "wire", "kj/": "wire", "schema/": "wire", "rocksdb/": "store",
     "uv.h": "net", "openssl/": "identity", "nlohmann/": "reports", "lua5.1/": "resp", "microhttpd.h": "http",
-    "toml": "config", "CLI/": "config", "prometheus/": "observe", "spdlog/": "observe",
+    "toml": "config", "CLI/": "config", "prometheus/": "telemetry", "spdlog/": "telemetry",
     "systemd/": "app", "jemalloc/": "app", "zstd.h": "transport"}
 PURE = set("""algorithm array bit bitset charconv chrono compare concepts cstddef cstdint cstring deque expected
     functional initializer_list iterator limits list map memory numeric optional queue ranges set span

@@ -8,8 +8,8 @@
 
 #include "app/peers/secure_peers.h"
 #include "app/runtime/driver.h"
-#include "observe/link_costs.h"
 #include "reports/measurements.h"
+#include "telemetry/link_costs.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
 
@@ -44,7 +44,7 @@ class PeerNetwork {
   Parts parts_;
   std::unique_ptr<transport::LinkPool> links_;
   std::unique_ptr<transport::Datagrams> datagrams_;
-  observe::LinkCosts link_costs_;
+  telemetry::LinkCosts link_costs_;
 };
 
 }

@@ -1,4 +1,4 @@
-#include "observe/log_line.h"
+#include "telemetry/log_line.h"
 
 #include <spdlog/async_logger.h>
 #include <spdlog/details/thread_pool.h>
@@ -10,7 +10,7 @@
 #include <cstdio>
 #include <string_view>
 
-namespace starling::observe {
+namespace starling::telemetry {
 namespace {
 
 using namespace std::chrono_literals;

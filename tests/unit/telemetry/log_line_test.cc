@@ -1,10 +1,10 @@
-#include "observe/log_line.h"
+#include "telemetry/log_line.h"
 
 #include <doctest/doctest.h>
 
 #include <chrono>
 
-namespace starling::observe::log_line_test {
+namespace starling::telemetry::log_line_test {
 namespace {
 
 using namespace std::chrono_literals;

@@ -7,7 +7,7 @@
 
 #include "reports/measurements.h"
 
-namespace starling::observe {
+namespace starling::telemetry {
 
 // At most this many series of one metric have a `peer` label of their own, because a cluster may
 // have more than a thousand members. The members with the largest values are kept.

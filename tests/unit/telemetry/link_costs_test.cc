@@ -1,8 +1,8 @@
-#include "observe/link_costs.h"
+#include "telemetry/link_costs.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::observe::link_costs_test {
+namespace starling::telemetry::link_costs_test {
 namespace {
 
 using namespace std::chrono_literals;

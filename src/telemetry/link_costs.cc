@@ -1,10 +1,10 @@
-#include "observe/link_costs.h"
+#include "telemetry/link_costs.h"
 
 #include <algorithm>
 #include <numeric>
 #include <utility>
 
-namespace starling::observe {
+namespace starling::telemetry {
 namespace {
 
 constexpr std::chrono::duration<double> billing_month = std::chrono::days{30};

@@ -23,7 +23,7 @@
 #include "core/notice.h"
 #include "core/time.h"
 
-namespace starling::observe {
+namespace starling::telemetry {
 
 enum class LogFormat : std::uint8_t { logfmt, json };
 

@@ -1,4 +1,4 @@
-#include "observe/metrics_page.h"
+#include "telemetry/metrics_page.h"
 
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
@@ -16,7 +16,7 @@
 #include "merkle/hash.h"
 #include "reports/catalogue.h"
 
-namespace starling::observe {
+namespace starling::telemetry {
 namespace {
 
 using prometheus::ClientMetric;

@@ -14,7 +14,7 @@
 #include "pacing/traffic.h"
 #include "reports/measurements.h"
 
-namespace starling::observe {
+namespace starling::telemetry {
 
 // Extrapolates up to a week of traffic to 30 days. Until a full week has been observed, the largest
 // burst counts only once, because an import in the first hour is unlikely to repeat every hour.

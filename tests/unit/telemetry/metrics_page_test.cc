@@ -1,11 +1,11 @@
-#include "observe/metrics_page.h"
+#include "telemetry/metrics_page.h"
 
 #include <doctest/doctest.h>
 
 #include <chrono>
 #include <string>
 
-namespace starling::observe::metrics_page_test {
+namespace starling::telemetry::metrics_page_test {
 namespace {
 
 using namespace std::chrono_literals;
