@@ -8,7 +8,7 @@ include(tools/cmake/layers.cmake)
 set(IS_PURE ON)  # The unit tests of these layers also run without sanitizers; see unit_test().
 layer(core)
 layer(merkle pacing ports stability)
-layer(types)
+layer(crdt)
 layer(history)
 layer(replica membership gossip reconcile)
 layer(diff)
@@ -89,7 +89,7 @@ if(STARLING_SANITIZE MATCHES address)
 endif()
 if(STARLING_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL Debug)
   # These are small, and unit tests spend much of their time in them.
-  set_property(TARGET starling_core starling_merkle starling_types starling_membership starling_membership_test
+  set_property(TARGET starling_core starling_merkle starling_crdt starling_membership starling_membership_test
     APPEND PROPERTY COMPILE_OPTIONS -O1)
   precompile_standard_headers()
 elseif(is_quick_build)

@@ -18,7 +18,7 @@ using policy::Anchor;
 
 reports::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner) {
   const auto [database, key, type, element] = name_at(position);
-  return {database, key, types::name_of(type), element, core::Bytes{inner}};
+  return {database, key, crdt::name_of(type), element, core::Bytes{inner}};
 }
 
 // Takes all leaves in order. Collects the largest aligned subtrees on both sides of those shown.

@@ -1,8 +1,8 @@
 #include "anchors/leaf.h"
 
 #include "core/little_endian.h"
+#include "crdt/element.h"
 #include "identity/node_key.h"
-#include "types/element.h"
 
 namespace starling::anchors {
 
@@ -13,7 +13,7 @@ ItemName name_at(core::BytesView position) {
   auto rest = position.substr(key_end + end_of_name.size() + sizeof core::kind_string);
   if (rest.empty()) return name;
   rest.remove_suffix(end_of_name.size());
-  name.type = types::type_of(static_cast<core::Kind>(rest.front()));
+  name.type = crdt::type_of(static_cast<core::Kind>(rest.front()));
   name.element = core::unescape(rest.substr(1));
   return name;
 }
@@ -23,7 +23,7 @@ core::BytesView long_name_of(const history::LastingItem& item) {
 }
 
 core::Bytes value_of(const history::LastingItem& item) {
-  return item.type == types::Type::zset ? types::score_text(item.value.score) : item.value.text;
+  return item.type == crdt::Type::zset ? crdt::score_text(item.value.score) : item.value.text;
 }
 
 LeafHasher::LeafHasher(core::BytesView cluster_secret)
@@ -36,7 +36,7 @@ Digest LeafHasher::inner(const history::LastingItem& item) {
 
 Digest LeafHasher::leaf(core::BytesView position, core::BytesView inner_hash) {
   const auto [database, key, type, element] = name_at(position);
-  return hash_parts(0, {std::to_string(database), key, types::name_of(type), element, inner_hash});
+  return hash_parts(0, {std::to_string(database), key, crdt::name_of(type), element, inner_hash});
 }
 
 Digest LeafHasher::hash_parts(char tag, std::initializer_list<core::BytesView> parts) {

@@ -11,8 +11,8 @@ using identity::Digest;
 struct ItemName {
   core::Space database = 0;
   core::Bytes key;
-  types::Type type = types::Type::string;
-  core::Bytes element{};  // As types::sub_key_of shortens it.
+  crdt::Type type = crdt::Type::string;
+  core::Bytes element{};  // As crdt::sub_key_of shortens it.
 };
 
 ItemName name_at(core::BytesView position);

@@ -72,7 +72,7 @@ struct Assembly::Impl final : resp::World {
   reports::Measurements measure() const override;
   core::Now now() const override { return loop.now(); }
   const policy::Documents& documents() const override { return rules->documents(); }
-  void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {
+  void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) override {
     node->prefetch(key, type, name);
   }
   std::optional<node::Ran> run(node::LocalCall& call) override {

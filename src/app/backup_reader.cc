@@ -33,7 +33,7 @@ class BackupReader final : public resp::World, public resp::Administration {
   reports::Measurements measure() const override { return {status(), {}}; }
   core::Now now() const override { return loop_.now(); }
   const policy::Documents& documents() const override { return rules_->documents(); }
-  void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {
+  void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) override {
     node_->prefetch(key, type, name);
   }
   std::optional<node::Ran> run(node::LocalCall& call) override {

@@ -1,6 +1,6 @@
 #pragma once
 // A generation is one lifetime of a key, from creation to expiry. Elements and shares record the
-// generation that their writer saw, and each generation has its own TTL (types/generations.h).
+// generation that their writer saw, and each generation has its own TTL (crdt/generations.h).
 //
 //   encoded   reading (8 bytes, big-endian)  flags  [origin (8)]  [deadline (8)]
 //

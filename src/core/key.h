@@ -1,7 +1,7 @@
 #pragma once
 // An encoded key identifies a record in the pure layers, in the store and on the wire. It consists
 // of a key space byte, the user's key (escaped and terminated in a way that preserves order), and
-// 's'. That addresses the key's base record. Element keys (types/README.md) are built from it:
+// 's'. That addresses the key's base record. Element keys (crdt/README.md) are built from it:
 //
 //   base record  'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
 //   element      'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
@@ -129,7 +129,7 @@ inline bool is_ttl_record(BytesView encoded) {
 }
 
 // A node derives some entries from its records and stores them like records: key metadata, score
-// indexes and expiry indexes (types/README.md). They lie outside the tree and never leave the node.
+// indexes and expiry indexes (crdt/README.md). They lie outside the tree and never leave the node.
 inline constexpr BytesView metadata_prefix = "sd";
 inline constexpr BytesView index_prefix = "sz";
 constexpr bool is_derived(BytesView bytes) {

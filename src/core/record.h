@@ -27,15 +27,15 @@ enum class ChangeKind : std::uint8_t {
   write = 0,       // A value or tombstone. In a TTL record: EXPIRE or PERSIST.
   ttl_change = 1,  // EXPIRE or PERSIST has amended a string or field.
   // Every node computes this amendment itself: a max_ttl has shortened the TTL of a string
-  // (stability/ttl_limit.h), or a retired TTL record is reinstated (types/generations.h).
+  // (stability/ttl_limit.h), or a retired TTL record is reinstated (crdt/generations.h).
   ttl_limit = 2,
   ttl_copy = 3,  // A TTL record that repeats the TTL of a string or field for its increments.
-  // A TTL record that was written because its key was created, or a placeholder (types/stub.h).
+  // A TTL record that was written because its key was created, or a placeholder (crdt/stub.h).
   creation = 4,
-  increment = 5,  // A counter share that adds to its number (types/share.h).
+  increment = 5,  // A counter share that adds to its number (crdt/share.h).
   reset = 6,      // A counter share whose increments have all been replaced.
   // A tombstone that completes a new collection (stability/replacement.h), or a TTL record that is
-  // retired because its string or field value was replaced (types/generations.h).
+  // retired because its string or field value was replaced (crdt/generations.h).
   replacement = 7,
 };
 

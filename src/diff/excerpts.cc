@@ -17,7 +17,7 @@ constexpr std::size_t field_hash_bytes = 8;
 bool stays_whole(core::BytesView value, std::size_t kept_bytes) {
   constexpr std::size_t number_bytes_max = 8 * 1024;
   return value.size() <= kept_bytes ||
-         (value.size() <= number_bytes_max && types::Decimal::parse(value));
+         (value.size() <= number_bytes_max && crdt::Decimal::parse(value));
 }
 
 constexpr std::size_t padded(std::size_t bytes) { return (bytes + 7) / 8 * 8; }
@@ -79,22 +79,22 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
     }
   } else if (bytes > 0) {
     const auto element = core::split_element(key);
-    const auto [long_name, payload, generation] = types::split_value(element, record.value);
+    const auto [long_name, payload, generation] = crdt::split_value(element, record.value);
     const auto name = long_name.substr(0, core::limits::short_name_bytes_max + 1);
-    const bool is_stub = !element.is_share && types::has_stub_mark(record.value);
+    const bool is_stub = !element.is_share && crdt::has_stub_mark(record.value);
     bytes = payload.size();
     if (element.is_share) {
-      const auto share = types::Share::decode(payload);
+      const auto share = crdt::Share::decode(payload);
       replace_value(
-          types::share_value(name, share ? types::Share{share->added, share->taken}.encode() : ""));
+          crdt::share_value(name, share ? crdt::Share{share->added, share->taken}.encode() : ""));
     } else if (!stays_whole(payload, kept_bytes + 1 + field_hash_bytes)) {
-      replace_value(types::element_value(generation, name,
-                                         core::Bytes{payload.substr(0, kept_bytes)} + '#' +
-                                             core::little_endian(merkle::value_hash(payload))));
+      replace_value(crdt::element_value(generation, name,
+                                        core::Bytes{payload.substr(0, kept_bytes)} + '#' +
+                                            core::little_endian(merkle::value_hash(payload))));
     } else if (!name.empty()) {
-      replace_value(types::element_value(generation, name, payload));
+      replace_value(crdt::element_value(generation, name, payload));
     }
-    if (is_stub) record.value[types::stub_mark_offset] |= types::stub_mark;
+    if (is_stub) record.value[crdt::stub_mark_offset] |= crdt::stub_mark;
   }
   return {std::move(key), std::move(record), static_cast<std::uint32_t>(bytes)};
 }
@@ -106,9 +106,9 @@ std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes) {
   return core::from_little_endian(payload.substr(payload.size() - field_hash_bytes));
 }
 
-std::optional<types::Share> share_of(core::BytesView key, const core::Record& record) {
+std::optional<crdt::Share> share_of(core::BytesView key, const core::Record& record) {
   if (!core::is_share(key)) return std::nullopt;
-  return types::share_in(core::split_element(key), record);
+  return crdt::share_in(core::split_element(key), record);
 }
 
 std::size_t size_of(const Excerpt& excerpt) {

@@ -11,9 +11,9 @@
 #include <span>
 #include <vector>
 
+#include "crdt/share.h"
 #include "diff/host.h"
 #include "diff/messages.h"
-#include "types/share.h"
 
 namespace starling::diff {
 
@@ -22,7 +22,7 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
 // Returns the hash of a field's full value, given the payload of its excerpt.
 std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes);
 // Returns nullopt if the record is not a share or its value is invalid.
-std::optional<types::Share> share_of(core::BytesView key, const core::Record& record);
+std::optional<crdt::Share> share_of(core::BytesView key, const core::Record& record);
 
 // The estimated size on the wire.
 std::size_t size_of(const Excerpt& excerpt);

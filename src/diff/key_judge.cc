@@ -23,7 +23,7 @@ const Excerpt* KeyJudge::merge(const Excerpt* a, const Excerpt* b, Excerpt& join
   if (a != nullptr && b != nullptr && a->record.head.stamp == b->record.head.stamp) {
     if (share_of(a->key, a->record) && share_of(b->key, b->record)) {
       joined = {a->key,
-                types::join_shares(core::split_element(a->key), a->record, b->record).record};
+                crdt::join_shares(core::split_element(a->key), a->record, b->record).record};
       return &joined;
     }
   } else {
@@ -112,10 +112,10 @@ void KeyJudge::end_element() {
   auto b = readers_[of_b].end_element(element_, element.kind);
   readers_[of_merge].end_element(element_, element.kind);
   if (element.kind == core::Kind::number || a.reads_as(b)) return;
-  auto& [count, first] = elements_[std::to_underlying(types::type_of(element.kind))];
+  auto& [count, first] = elements_[std::to_underlying(crdt::type_of(element.kind))];
   if (++count > limits::shown_elements) return;
   first.push_back(
-      {types::name_of(element, {}), shown(std::move(a.state)), shown(std::move(b.state))});
+      {crdt::name_of(element, {}), shown(std::move(a.state)), shown(std::move(b.state))});
 }
 
 void KeyJudge::combine_writes(const core::ConflictRules& rules) {

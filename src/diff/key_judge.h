@@ -66,8 +66,7 @@ class KeyJudge {
   std::array<bool, 2> deletes_{};               // and one of these ends something.
   std::array<core::Stamp, 2> late_floors_{};    // Of replacements during the comparison.
   core::Bytes element_;                         // The key of the open element; empty: none.
-  std::array<ElementDifferences, std::to_underlying(types::Type::stream) + 1>
-      elements_;  // By type.
+  std::array<ElementDifferences, std::to_underlying(crdt::Type::stream) + 1> elements_;  // By type.
 };
 
 }

@@ -5,16 +5,16 @@
 
 #include "core/prng.h"
 #include "core/siblings.h"
+#include "crdt/element.h"
+#include "crdt/stream.h"
 #include "diff/excerpts.h"
 #include "diff/limits.h"
 #include "merkle/hash.h"
-#include "types/element.h"
-#include "types/stream.h"
 
 namespace starling::diff {
 namespace {
 
-using types::Type;
+using crdt::Type;
 
 Content content_of_text(core::Bytes text) {
   const auto hash = merkle::value_hash(text);
@@ -22,7 +22,7 @@ Content content_of_text(core::Bytes text) {
 }
 
 void prolong(std::optional<std::uint64_t>& end_ms, std::uint64_t other_ms) {
-  end_ms = types::later_end(end_ms.value_or(other_ms), other_ms);
+  end_ms = crdt::later_end(end_ms.value_or(other_ms), other_ms);
 }
 
 }
@@ -50,26 +50,26 @@ void KeyReader::combine(const core::ConflictRules& rules, const core::ConflictRu
   string_ = Excerpt{{}, *std::move(read), bytes};
 }
 
-void KeyReader::add_ttl(const core::Stamp& generation, const types::End& end) {
+void KeyReader::add_ttl(const core::Stamp& generation, const crdt::End& end) {
   ends_[generation] = end;
   if (ends_.size() <= limits::generations_max) return;
   const auto oldest = ends_.extract(ends_.begin());
   if (oldest.mapped().has_come(now_ms_, horizon_)) ended_up_to_ = oldest.key();
 }
 
-types::End KeyReader::end_of(const core::Stamp& generation) const {
-  if (!base_.tombstone && generation == base_.stamp) return types::End::of(base_);
+crdt::End KeyReader::end_of(const core::Stamp& generation) const {
+  if (!base_.tombstone && generation == base_.stamp) return crdt::End::of(base_);
   if (const auto found = ends_.find(generation); found != ends_.end()) return found->second;
   if (generation <= ended_up_to_) return {now_ms_, {UINT64_MAX}};
   return {};
 }
 
-bool KeyReader::admit(const types::Part& part) {
+bool KeyReader::admit(const crdt::Part& part) {
   const auto& [id, deadline_ms] = part.generation;
   const auto end = end_of(id);
-  if (end.has_come(now_ms_, horizon_) || types::is_over(deadline_ms, now_ms_)) return false;
-  if (!types::is_over(part.end_ms, now_ms_))
-    prolong(any_end_ms_, types::earlier_end(end.ms, deadline_ms));
+  if (end.has_come(now_ms_, horizon_) || crdt::is_over(deadline_ms, now_ms_)) return false;
+  if (!crdt::is_over(part.end_ms, now_ms_))
+    prolong(any_end_ms_, crdt::earlier_end(end.ms, deadline_ms));
   return true;
 }
 
@@ -79,7 +79,7 @@ bool KeyReader::add(const Excerpt& excerpt) {
   if (head.tombstone) return true;
   const auto key = core::split_element(excerpt.key);
   if (key.kind == core::Kind::ttl) {
-    add_ttl(key.first_generation(), types::End::of(head));
+    add_ttl(key.first_generation(), crdt::End::of(head));
     return true;
   }
   core::BytesView value = excerpt.record.value;
@@ -89,20 +89,19 @@ bool KeyReader::add(const Excerpt& excerpt) {
     own_bytes_ = excerpt.bytes;
   }
   // A hidden value is about to be withdrawn, so only the winning type decides the TTL.
-  const auto note_end = [this,
-                         type = types::type_of(key.kind)](const core::Generation& generation) {
+  const auto note_end = [this, type = crdt::type_of(key.kind)](const core::Generation& generation) {
     if (type < winning_type_ || generation.id.origin) return;
     if (std::exchange(winning_type_, type) != type) collection_end_ms_.reset();
     prolong(collection_end_ms_,
-            types::earlier_end(end_of(generation.id).ms, generation.deadline_ms));
+            crdt::earlier_end(end_of(generation.id).ms, generation.deadline_ms));
   };
   bool is_final = false;
-  reading_.add(key, types::Row::of(excerpt.key, value, head), {base_.stamp}, now_ms_,
-               [&](const types::Part& part) {
+  reading_.add(key, crdt::Row::of(excerpt.key, value, head), {base_.stamp}, now_ms_,
+               [&](const crdt::Part& part) {
                  is_final = end_of(part.generation.id).is_final(horizon_) ||
-                            (part.is_share && types::is_over(part.end_ms, horizon_.ms()));
+                            (part.is_share && crdt::is_over(part.end_ms, horizon_.ms()));
                  if (!admit(part)) return false;
-                 if (!types::is_over(part.end_ms, now_ms_)) note_end(part.generation);
+                 if (!crdt::is_over(part.end_ms, now_ms_)) note_end(part.generation);
                  return true;
                });
   return !is_final;
@@ -113,23 +112,23 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
   if (!reading.is_live) return {};
   Content read;
   if (kind == core::Kind::number) {
-    gain_ = gain_.value_or(types::Decimal{}) + reading.gain.value_or(types::Decimal{});
+    gain_ = gain_.value_or(crdt::Decimal{}) + reading.gain.value_or(crdt::Decimal{});
   } else if (kind == core::Kind::scored) {
-    read = content_of_text(types::score_text(reading.score));
+    read = content_of_text(crdt::score_text(reading.score));
   } else if (auto sum =
-                 reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt) {
+                 reading.gain ? crdt::sum_of(reading.payload, *reading.gain) : std::nullopt) {
     read = content_of_text(*std::move(sum));
   } else if (reading.payload) {
     read = {{.bytes = own_bytes_, .value = core::Bytes{*reading.payload}},
             hash_of_field(*reading.payload, own_bytes_)};
   }
-  read.state.type = types::type_of(kind);
+  read.state.type = crdt::type_of(kind);
   read.state.expiry_ms = reading.expiry_ms;
   auto& [count, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
   const auto name_hash = core::mix(merkle::value_hash(element));
   winning_type_ = std::max(winning_type_, read.state.type);
   // The marker of a stream only makes the key exist.
-  if (kind == core::Kind::entry && core::split_element(element).escaped == types::stream_marker)
+  if (kind == core::Kind::entry && core::split_element(element).escaped == crdt::stream_marker)
     return {};
   ++count;
   values_hash += core::mix(name_hash + read.values_hash);
@@ -139,7 +138,7 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
 
 Content KeyReader::string_content() const {
   const auto text = string_ ? std::optional<core::BytesView>{string_->record.value} : std::nullopt;
-  auto sum = gain_ ? types::sum_of(text, *gain_) : std::nullopt;
+  auto sum = gain_ ? crdt::sum_of(text, *gain_) : std::nullopt;
   auto read = sum ? content_of_text(*std::move(sum))
                   : Content{{.bytes = string_->bytes, .value = string_->record.value},
                             string_->record.head.value_hash};

@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "core/conflict_rules.h"
+#include "crdt/element.h"
 #include "diff/messages.h"
-#include "types/element.h"
 
 namespace starling::diff {
 
@@ -56,9 +56,9 @@ class KeyReader {
     std::uint64_t ttls_hash = 0;
   };
 
-  void add_ttl(const core::Stamp& generation, const types::End& end);
-  types::End end_of(const core::Stamp& generation) const;
-  bool admit(const types::Part& part);
+  void add_ttl(const core::Stamp& generation, const crdt::End& end);
+  crdt::End end_of(const core::Stamp& generation) const;
+  bool admit(const crdt::Part& part);
   Content string_content() const;
 
   std::uint64_t now_ms_;
@@ -66,16 +66,16 @@ class KeyReader {
   core::RecordHead base_{.tombstone = true};
   std::optional<Excerpt> string_;  // If it is live.
   core::Stamp changed_;
-  std::map<core::Stamp, types::End> ends_;  // By generation.
-  core::Stamp ended_up_to_;                 // Summarises entries that do not fit in `ends_`.
+  std::map<core::Stamp, crdt::End> ends_;  // By generation.
+  core::Stamp ended_up_to_;                // Summarises entries that do not fit in `ends_`.
   // The latest expiry among all visible generations, and among those that are not strings.
   std::optional<std::uint64_t> any_end_ms_;
   std::optional<std::uint64_t> collection_end_ms_;
-  std::array<OfType, std::to_underlying(types::Type::stream) + 1> types_{};
-  types::Type winning_type_ = types::Type::none;
-  std::optional<types::Decimal> gain_;
-  types::Reading reading_;  // The open element.
-  core::Bytes own_value_;   // Of its own record.
+  std::array<OfType, std::to_underlying(crdt::Type::stream) + 1> types_{};
+  crdt::Type winning_type_ = crdt::Type::none;
+  std::optional<crdt::Decimal> gain_;
+  crdt::Reading reading_;  // The open element.
+  core::Bytes own_value_;  // Of its own record.
   std::uint32_t own_bytes_ = 0;
 };
 

@@ -10,7 +10,7 @@
 #include "core/bytes.h"
 #include "core/key.h"
 #include "core/stamp.h"
-#include "types/element.h"
+#include "crdt/element.h"
 
 namespace starling::diff {
 
@@ -48,14 +48,14 @@ enum class Winner : std::uint8_t { a, b, merged };
 
 // A key or element as clients see it on one node.
 struct State {
-  types::Type type = types::Type::none;
+  crdt::Type type = crdt::Type::none;
   std::uint64_t elements = 0;
   std::uint64_t expiry_ms = 0;  // Since 1970; 0: never.
   std::uint32_t bytes = 0;      // The length of a string, field value or score.
   core::Bytes value{};          // Its beginning, if the query asks for values.
   core::Stamp changed{};        // Of a key: the last change among its records; zero: it has none.
 
-  bool exists() const { return type != types::Type::none; }
+  bool exists() const { return type != crdt::Type::none; }
   friend bool operator==(const State&, const State&) = default;
 };
 

@@ -5,8 +5,8 @@
 #include <map>
 #include <tuple>
 
+#include "crdt/generations.h"
 #include "history/limits.h"
-#include "types/generations.h"
 
 namespace starling::history {
 namespace {
@@ -84,8 +84,8 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
                   event.kind,
                   stamp,
                   item.type(),
-                  item.type() == types::Type::list ? item.name()
-                                                   : item.name().substr(0, limits::preview_bytes),
+                  item.type() == crdt::Type::list ? item.name()
+                                                  : item.name().substr(0, limits::preview_bytes),
                   value_at({begin.value - 1}),
                   value_at(head.made().hlc)};
     if (event.kind == Change::Kind::deleted_with_key && !change.before) {
@@ -93,7 +93,7 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
       continue;
     }
     if (event.kind == Change::Kind::ttl_changed) {
-      if (item.is_string() && !change.before) change.type = types::Type::none;
+      if (item.is_string() && !change.before) change.type = crdt::Type::none;
       change.after = change.before.value_or(Value{});
       change.after->expiry_ms = head.expiry_ms;
     }
@@ -120,7 +120,7 @@ std::optional<std::pair<core::Stamp, Act>> act_in(const ports::Row& row) {
   if (!after.stamp.origin || core::space_of(row.key) == core::siblings) return std::nullopt;
   if (after.tombstone && !is_ttl) return {{after.stamp, Act::deleted}};
   const bool is_amendment = is_ttl || (before.stamp == after.stamp && !core::is_share(row.key));
-  return {{after.made(), is_amendment && types::ends_later(before.expiry_ms, after.expiry_ms)
+  return {{after.made(), is_amendment && crdt::ends_later(before.expiry_ms, after.expiry_ms)
                              ? Act::ttl_shortened
                              : Act::written}};
 }

@@ -8,15 +8,15 @@
 
 #include "core/guards.h"
 #include "core/siblings.h"
+#include "crdt/element.h"
+#include "crdt/generations.h"
+#include "crdt/stub.h"
 #include "history/limits.h"
-#include "types/element.h"
-#include "types/generations.h"
-#include "types/stub.h"
 
 namespace starling::history {
 namespace {
 
-using types::Type;
+using crdt::Type;
 
 // None: the share was not there, or has lost its value.
 std::optional<core::Record> joined_share(const Place& place, const Moment& moment) {
@@ -26,7 +26,7 @@ std::optional<core::Record> joined_share(const Place& place, const Moment& momen
   for (const auto& one : place.versions) {
     if (&one != last && one.head.stamp == last->head.stamp && one.has_value() && moment.has(one) &&
         core::holds(core::Guard::past_shares_joined)) {
-      joined = types::join_shares(core::split_element(place.key), joined, one).record;
+      joined = crdt::join_shares(core::split_element(place.key), joined, one).record;
     }
   }
   return joined;
@@ -95,20 +95,20 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
     string = *base;
   }
   if (string) found.value = {std::move(string->value), 0, string->head.expiry_ms};
-  std::optional<types::Decimal> gain;
+  std::optional<crdt::Decimal> gain;
   for (const auto& place : item.shares) {
     const auto record = joined_share(place, moment);
-    const auto share = record ? types::gain_of(record->value) : std::nullopt;
+    const auto share = record ? crdt::gain_of(record->value) : std::nullopt;
     if (!share) continue;
     const auto generation = core::split_element(place.key).generation();
     const auto end_ms =
-        types::earlier_end(item.end_of(generation.id, moment), generation.deadline_ms);
-    if (types::is_over(end_ms, moment.time_ms)) continue;
+        crdt::earlier_end(item.end_of(generation.id, moment), generation.deadline_ms);
+    if (crdt::is_over(end_ms, moment.time_ms)) continue;
     if (!found.value) found.value = {"0", 0, end_ms};
-    found.value->expiry_ms = types::later_end(found.value->expiry_ms, end_ms);
-    gain = gain.value_or(types::Decimal{}) + share->amount.decimal;
+    found.value->expiry_ms = crdt::later_end(found.value->expiry_ms, end_ms);
+    gain = gain.value_or(crdt::Decimal{}) + share->amount.decimal;
   }
-  if (auto sum = gain ? types::sum_of(found.value->text, *gain) : std::nullopt)
+  if (auto sum = gain ? crdt::sum_of(found.value->text, *gain) : std::nullopt)
     found.value->text = *std::move(sum);
   return found;
 }
@@ -119,25 +119,25 @@ bool is_dropped_early(const Item& string, const Item& item, const Version& versi
                       const Moment& moment, std::uint64_t now_ms) {
   if (!version.is_stub || item.is_string() || version.head.is_expired(now_ms)) return false;
   const auto generation =
-      types::split_value(core::split_element(item.value.key), version.value).generation;
-  return !types::is_over(
-      types::earlier_end(string.end_of(generation.id, moment), generation.deadline_ms), now_ms);
+      crdt::split_value(core::split_element(item.value.key), version.value).generation;
+  return !crdt::is_over(
+      crdt::earlier_end(string.end_of(generation.id, moment), generation.deadline_ms), now_ms);
 }
 
 // Whether this node has a placeholder for the write, and has not fetched its value since.
 bool awaits_value(const Place& element, const Version& write) {
   if (write.has_value()) return false;
   return std::ranges::any_of(element.versions, [&](const Version& one) {
-    return one.head.stamp == write.head.stamp && types::is_placeholder(element.key, one.head);
+    return one.head.stamp == write.head.stamp && crdt::is_placeholder(element.key, one.head);
   });
 }
 
 ItemReading read_element(const Item& string, const Item& item, const Moment& moment) {
-  std::vector<types::Row> rows;
+  std::vector<crdt::Row> rows;
   std::vector<core::Record> joined;
   joined.reserve(item.shares.size());  // `rows` refers to them.
   const auto add = [&](const Place& place, const core::Record& record) {
-    rows.push_back(types::Row::of(place.key, record.value, record.head));
+    rows.push_back(crdt::Row::of(place.key, record.value, record.head));
   };
   const auto add_last = [&](const Place& place) {
     if (const auto* one = place.at(moment); one != nullptr && one->has_value()) add(place, *one);
@@ -152,26 +152,26 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
     if (auto record = joined_share(place, moment))
       add(place, joined.emplace_back(*std::move(record)));
   }
-  std::ranges::sort(rows, {}, &types::Row::key);
+  std::ranges::sort(rows, {}, &crdt::Row::key);
 
   ItemReading found{.last_end_ms = 1};
-  const auto admit = [&](const types::Part& part) {
+  const auto admit = [&](const crdt::Part& part) {
     if (has_expired && part.field_generation == own->head.stamp) return false;
     const auto end_ms =
-        types::earlier_end(string.end_of(part.generation.id, moment), part.generation.deadline_ms);
-    if (types::is_over(types::earlier_end(end_ms, part.end_ms), moment.time_ms)) return false;
-    found.last_end_ms = types::later_end(found.last_end_ms, end_ms);
+        crdt::earlier_end(string.end_of(part.generation.id, moment), part.generation.deadline_ms);
+    if (crdt::is_over(crdt::earlier_end(end_ms, part.end_ms), moment.time_ms)) return false;
+    found.last_end_ms = crdt::later_end(found.last_end_ms, end_ms);
     return true;
   };
-  const types::Floors floors{floor};
-  types::Reading reading;
+  const crdt::Floors floors{floor};
+  crdt::Reading reading;
   for (const auto& row : rows)
     reading.add(core::split_element(row.key), row, floors, moment.time_ms, admit);
   if (!reading.is_live) return {};
 
   found.value = {{}, reading.score, reading.expiry_ms};
   if (item.type() == Type::set || item.type() == Type::zset) return found;
-  auto sum = reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt;
+  auto sum = reading.gain ? crdt::sum_of(reading.payload, *reading.gain) : std::nullopt;
   found.value->text = sum ? *std::move(sum) : core::Bytes{reading.payload.value_or("")};
   return found;
 }
@@ -213,7 +213,7 @@ void Place::tidy() {
 }
 
 Type Item::type() const {
-  return is_string() ? Type::string : types::type_of(core::split_element(value.key).kind);
+  return is_string() ? Type::string : crdt::type_of(core::split_element(value.key).kind);
 }
 
 // Only a value has the whole of a long name.
@@ -222,11 +222,11 @@ core::Bytes Item::name() const {
   const auto has_value = [](const Version& one) { return one.has_value(); };
   for (const auto& place : shares) {
     if (const auto* one = place.last(has_value))
-      return types::name_of(core::split_element(place.key), one->value);
+      return crdt::name_of(core::split_element(place.key), one->value);
   }
   const auto* const one =
       value.last([](const Version& of) { return of.has_value() || of.is_stub; });
-  return types::name_of(core::split_element(value.key), one ? one->value : core::BytesView{});
+  return crdt::name_of(core::split_element(value.key), one ? one->value : core::BytesView{});
 }
 
 core::Bytes Item::ttl_key(const core::Stamp& generation) const {
@@ -273,12 +273,12 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   }
   // Increments or concurrent values have outlived the part that is gone.
   found.is_unknown |= found.has_expired_since && found.value &&
-                      !types::is_over(found.value->expiry_ms, node.now.ms());
+                      !crdt::is_over(found.value->expiry_ms, node.now.ms());
   return found;
 }
 
-types::Share share_in(const Place& place, const Version& version) {
-  return types::share_in(core::split_element(place.key), version).value_or(types::Share{});
+crdt::Share share_in(const Place& place, const Version& version) {
+  return crdt::share_in(core::split_element(place.key), version).value_or(crdt::Share{});
 }
 
 std::optional<Value> preview_of(const std::optional<Value>& value) {
@@ -289,7 +289,7 @@ std::optional<Value> preview_of(const std::optional<Value>& value) {
 void KeySummary::add(const Item& item, const ItemReading& reading) {
   if (!reading.value) return;
   if (!item.is_string()) {
-    last_end_ms = type() > Type::string ? types::later_end(last_end_ms, reading.last_end_ms)
+    last_end_ms = type() > Type::string ? crdt::later_end(last_end_ms, reading.last_end_ms)
                                         : reading.last_end_ms;
   }
   highest_type = std::to_underlying(std::max(type(), item.type()));

@@ -19,7 +19,7 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
-  bool is_stub = false;                   // It has expired, and lost its value: types/stub.h.
+  bool is_stub = false;                   // It has expired, and lost its value: crdt/stub.h.
   std::optional<ports::Ending> ending{};  // Of its row.
 
   bool has_value() const {
@@ -69,7 +69,7 @@ struct Item {
   core::Stamp newest{};
 
   bool is_string() const { return !core::is_element(value.key); }
-  types::Type type() const;
+  crdt::Type type() const;
   core::Bytes name() const;
   core::Bytes ttl_key(const core::Stamp& generation) const;
   // 0: it never ends.
@@ -103,7 +103,7 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
                       const Circumstances& node);
 
 // Requires that `place` holds a share and that `version` has a value.
-types::Share share_in(const Place& place, const Version& version);
+crdt::Share share_in(const Place& place, const Version& version);
 
 std::optional<Value> preview_of(const std::optional<Value>& value);
 
@@ -112,7 +112,7 @@ struct KeySummary {
   std::uint64_t highest_type = 0;  // Among the live items. It is this wide for the cursor.
   std::uint64_t last_end_ms = 0;   // As in ItemReading.
 
-  types::Type type() const { return static_cast<types::Type>(highest_type); }
+  crdt::Type type() const { return static_cast<crdt::Type>(highest_type); }
   void add(const Item& item, const ItemReading& reading);
 };
 

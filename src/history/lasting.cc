@@ -28,7 +28,7 @@ class LastingReader {
 
   // The type of a key is known only at its end. So a key that exceeds a page is read twice.
   void read_key(const core::Bytes& base, const core::Bytes& end) {
-    auto type = types::Type::none;
+    auto type = crdt::Type::none;
     std::size_t bytes = 0;
     held_.clear();
     read_items(base, [&](LastingItem&& item) {

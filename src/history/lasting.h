@@ -12,7 +12,7 @@ namespace starling::history {
 
 struct LastingItem {
   core::Bytes position;  // Of its base record or element: ports/history.h.
-  types::Type type;
+  crdt::Type type;
   core::Bytes name;  // Of an element.
   Value value;
 };

@@ -49,7 +49,7 @@ struct Cursor {
 bool changes_type(const KeySurvey& survey) {
   const auto now = survey.now.type();
   const auto wanted = survey.wanted;
-  return now != wanted && std::min(now, wanted) > types::Type::string;
+  return now != wanted && std::min(now, wanted) > crdt::Type::string;
 }
 
 // Reads whole keys until the page is full, or one part of a key that is larger than a page.
@@ -133,9 +133,9 @@ class PageReader {
       add_state(part, survey.then);
     } else if (pass == 1) {
       survey_result(part, terms_, survey);
-      const bool is_created = survey.wanted == types::Type::none &&
-                              survey.then.type() == types::Type::none &&
-                              survey.now.type() != types::Type::none;
+      const bool is_created = survey.wanted == crdt::Type::none &&
+                              survey.then.type() == crdt::Type::none &&
+                              survey.now.type() != crdt::Type::none;
       return !is_created || !query_.keeps_created;
     } else if ((part.is_first && part.is_last && pass == 2) || !changes_type(survey)) {
       add_plan(part, survey, cursor);
@@ -172,7 +172,7 @@ class PageReader {
       // An element that another type hides still affects the key's TTL.
       const bool is_hidden = item.type() < found.type;
       if (is_hidden && (item.is_string() || found.expiry_ms == 0)) return;
-      const bool would_hide_rest = found.type != types::Type::none && item.type() > found.type;
+      const bool would_hide_rest = found.type != crdt::Type::none && item.type() > found.type;
       auto reading = read_item(part.string, item, Moment::at(terms_.since()), terms_.node);
       if (reading.is_unknown || (reading.has_expired_since && would_hide_rest))
         return void(++found.not_kept);
@@ -181,7 +181,7 @@ class PageReader {
       if (item.is_string()) found.expiry_ms = reading.value->expiry_ms;
       found.values.emplace_back(item.name(), *std::move(reading.value));
     });
-    if (found.type == types::Type::none && found.not_kept + found.expired_since == 0) return;
+    if (found.type == crdt::Type::none && found.not_kept + found.expired_since == 0) return;
     items_ += std::max<std::size_t>(found.values.size(), 1);
     page_.keys.push_back(std::move(found));
   }

@@ -9,9 +9,9 @@
 
 #include "core/conflict_rules.h"
 #include "core/range.h"
+#include "crdt/element.h"
 #include "history/ledger.h"
 #include "ports/store.h"
-#include "types/element.h"
 
 namespace starling::history {
 
@@ -91,7 +91,7 @@ struct Value {
 // A large key comes in several parts, in consecutive pages.
 struct PastKey {
   core::Bytes key;  // Encoded.
-  types::Type type = types::Type::none;
+  crdt::Type type = crdt::Type::none;
   std::uint64_t expiry_ms = 0;
   std::vector<std::pair<core::Bytes, Value>>
       values{};                     // By name. A string has one, without a name.
@@ -112,8 +112,8 @@ struct Change {
   core::Bytes key;  // Encoded.
   Kind kind;
   core::Stamp stamp;
-  types::Type type = types::Type::none;  // `none`: the TTL of a collection or counter.
-  core::Bytes name{};                    // Of an element.
+  crdt::Type type = crdt::Type::none;  // `none`: the TTL of a collection or counter.
+  core::Bytes name{};                  // Of an element.
   // None: absent, or not kept. Texts end after limits::preview_bytes.
   std::optional<Value> before{};
   std::optional<Value> after{};
@@ -134,7 +134,7 @@ struct Activity {
 struct Take {
   core::Bytes key;
   core::Stamp stamp;
-  types::Tally up_to;
+  crdt::Tally up_to;
 };
 
 // The write that restores one string or element.
@@ -168,15 +168,15 @@ enum class Outcome : std::uint8_t {
 
 // The undo of a key that has selected changes, or of one part of a large key.
 struct KeyPlan {
-  core::Bytes key;                       // Encoded.
-  types::Type type = types::Type::none;  // After the undo.
+  core::Bytes key;                     // Encoded.
+  crdt::Type type = crdt::Type::none;  // After the undo.
   bool is_last = true;
   Outcome outcome = Outcome::unchanged;  // Of the whole key, in its last part.
   std::uint32_t popped_items = 0;        // They stay removed, whatever the outcome of the key.
   // For display: the string before and after the undo (see Change), and the total counter decrease.
   std::optional<Value> present{};
   std::optional<Value> wanted{};
-  types::Decimal surplus{};
+  crdt::Decimal surplus{};
 
   bool ends_string = false;  // A string or counter must make way for the elements.
   std::vector<Restore> restores{};

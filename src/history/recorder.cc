@@ -6,9 +6,9 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/prng.h"
-#include "types/generations.h"
-#include "types/list_position.h"
-#include "types/stream.h"
+#include "crdt/generations.h"
+#include "crdt/list_position.h"
+#include "crdt/stream.h"
 
 namespace starling::history {
 namespace {
@@ -24,7 +24,7 @@ bool is_overwrite(const Recorder::Leaving& leaving, const core::RecordHead& afte
   // A TTL record has no value. That test is much cheaper than splitting the key.
   const bool is_ttl = leaving.value_bytes == 0 && core::is_ttl_record(leaving.key);
   const bool shortens =
-      before.stamp == after.stamp && types::ends_later(before.expiry_ms, after.expiry_ms);
+      before.stamp == after.stamp && crdt::ends_later(before.expiry_ms, after.expiry_ms);
   return !is_delete(before) && !is_delete(after) && !shortens && !is_ttl;
 }
 
@@ -48,9 +48,8 @@ bool may_have_been_deleted(core::BytesView key, const core::RecordHead& head, co
 std::optional<core::Stamp> job_added_by(core::BytesView key) {
   if (!core::is_element(key)) return std::nullopt;
   const auto split = core::split_element(key);
-  if (split.kind == core::Kind::item)
-    return types::stamp_of_position(core::unescape(split.escaped));
-  if (split.kind == core::Kind::entry) return types::entry_of_name(core::unescape(split.escaped));
+  if (split.kind == core::Kind::item) return crdt::stamp_of_position(core::unescape(split.escaped));
+  if (split.kind == core::Kind::entry) return crdt::entry_of_name(core::unescape(split.escaped));
   return std::nullopt;
 }
 

@@ -65,7 +65,7 @@ class Recorder {
   // The generation of this element or share has ended.
   void on_removed(const Leaving& leaving);
   void on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata);
-  // The store is about to drop the value of this record (types/stub.h).
+  // The store is about to drop the value of this record (crdt/stub.h).
   void on_stubbed(core::BytesView key, const core::RecordHead& head);
   // Keeps the head of a record that may have ended records at other places.
   void keep_trace(core::BytesView key, const core::RecordHead& head);

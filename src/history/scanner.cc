@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "crdt/stub.h"
 #include "history/limits.h"
-#include "types/stub.h"
 
 namespace starling::history {
 namespace {
@@ -213,16 +213,16 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
     const auto& head = record.head;
     item.newest = std::max(item.newest, head.made());
     item.is_selected |= selection.has(head.stamp) || selection.has(head.amended);
-    const bool is_stub = source >= From::row && types::is_stub(place.key, record);
+    const bool is_stub = source >= From::row && crdt::is_stub(place.key, record);
     const auto ending = source == From::row ? std::optional{row.ending} : std::nullopt;
     if (head.stamp.hlc <= core::end_of(last_cut))
       place.versions.push_back({std::move(record), source, is_stub, ending});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare &&
-                        !types::is_stub(row.key, row.record);
+                        !crdt::is_stub(row.key, row.record);
   if (row.ending == damaged || (is_whole && core::is_element(row.key) &&
-                                !types::is_well_formed(core::split_element(row.key), row.record))) {
+                                !crdt::is_well_formed(core::split_element(row.key), row.record))) {
     item.is_damaged = true;
   } else if (row.ending == missed) {
     place.missed.push_back(row.record.head.stamp);
@@ -230,7 +230,7 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
     // The rest has room for the generation and the name of an element.
     constexpr auto shown_bytes = limits::preview_bytes + ports::shared_value_bytes_min;
     if (query_.kind == Query::Kind::changes && row.record.value.size() > shown_bytes &&
-        item.type() != types::Type::set && item.type() != types::Type::zset &&
+        item.type() != crdt::Type::set && item.type() != crdt::Type::zset &&
         &place == &item.value) {
       row.record.value = row.record.value.substr(0, shown_bytes);
     }

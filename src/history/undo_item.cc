@@ -5,8 +5,8 @@
 #include <span>
 
 #include "core/guards.h"
+#include "crdt/generations.h"
 #include "history/limits.h"
-#include "types/generations.h"
 
 namespace starling::history {
 namespace {
@@ -33,11 +33,11 @@ bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger)
 }
 
 // A last version without a value was reset and purged.
-types::Share share_at(const Place& place, core::Hlc up_to) {
+crdt::Share share_at(const Place& place, core::Hlc up_to) {
   const auto moment = Moment::at(up_to);
-  types::Share share;
+  crdt::Share share;
   for (const auto& one : place.versions) {
-    if (one.has_value() && moment.has(one)) share = types::join(share, share_in(place, one));
+    if (one.has_value() && moment.has(one)) share = crdt::join(share, share_in(place, one));
   }
   if (const auto* const last = place.at(moment); last && !last->has_value()) share.take_all();
   return share;
@@ -45,18 +45,18 @@ types::Share share_at(const Place& place, core::Hlc up_to) {
 
 // A sum of increments from the shares of one item.
 struct Increments {
-  std::optional<types::Amount> sum{};
+  std::optional<crdt::Amount> sum{};
 
-  void add(const types::Tally& from, const types::Tally& to) {
-    if (!from.includes(to)) sum = sum.value_or(types::Amount{}) + difference(join(from, to), from);
+  void add(const crdt::Tally& from, const crdt::Tally& to) {
+    if (!from.includes(to)) sum = sum.value_or(crdt::Amount{}) + difference(join(from, to), from);
   }
 
-  void add_to(std::optional<Value>& value, types::Type type) const {
+  void add_to(std::optional<Value>& value, crdt::Type type) const {
     if (!sum) return;
-    if (!value) value = Value{type == types::Type::zset ? "" : "0"};
-    if (type == types::Type::zset) {
+    if (!value) value = Value{type == crdt::Type::zset ? "" : "0"};
+    if (type == crdt::Type::zset) {
       value->score += sum->score;
-    } else if (auto text = types::sum_of(value->text, sum->decimal)) {
+    } else if (auto text = crdt::sum_of(value->text, sum->decimal)) {
       value->text = *std::move(text);
     }
   }
@@ -105,8 +105,7 @@ class ItemPlanner {
     for (const auto& share : item_.shares) add_share(share);
     moved_.add_to(value, type_);
     if (value) {
-      restore_.payload =
-          type_ == types::Type::zset ? types::encode_score(value->score) : value->text;
+      restore_.payload = type_ == crdt::Type::zset ? crdt::encode_score(value->score) : value->text;
     }
     left_.add_to(value, type_);
     if (value && has_own_ttl()) {
@@ -124,8 +123,8 @@ class ItemPlanner {
   }
 
  private:
-  bool has_own_ttl() const { return type_ <= types::Type::hash; }
-  bool is_over(std::uint64_t end_ms) const { return types::is_over(end_ms, now_.time_ms); }
+  bool has_own_ttl() const { return type_ <= crdt::Type::hash; }
+  bool is_over(std::uint64_t end_ms) const { return crdt::is_over(end_ms, now_.time_ms); }
   void leave(Outcome reason) { reason_to_leave_ = std::max(reason_to_leave_, reason); }
 
   Outcome compare(const std::optional<Value>& wanted) const {
@@ -156,9 +155,9 @@ class ItemPlanner {
     if (write_ == nullptr || !write_->is_stub || item_.is_string()) return false;
     if (write_->head.is_expired(now_.time_ms)) return false;
     const auto key = core::split_element(item_.value.key);
-    const auto generation = types::split_value(key, write_->value).generation;
+    const auto generation = crdt::split_value(key, write_->value).generation;
     const auto of_key = ttl_of(string_, generation.id, written_.hlc);
-    return !is_over(types::earlier_end(of_key.wanted_ms, generation.deadline_ms));
+    return !is_over(crdt::earlier_end(of_key.wanted_ms, generation.deadline_ms));
   }
 
   // Sums of doubles depend on their order.
@@ -240,8 +239,8 @@ class ItemPlanner {
   bool admit(const GenerationTtl& own, const GenerationTtl& of_key, bool is_live) {
     if (is_live) {
       has_wrong_ttl_ |= own.is_wrong;
-      plan_.valid_until_ms = types::earlier_end(
-          plan_.valid_until_ms, types::earlier_end(own.actual_ms, of_key.actual_ms));
+      plan_.valid_until_ms = crdt::earlier_end(plan_.valid_until_ms,
+                                               crdt::earlier_end(own.actual_ms, of_key.actual_ms));
     }
     plan_.has_outlived_key_ttl |= is_over(of_key.wanted_ms) && !is_over(of_key.actual_ms);
     if (is_over(own.wanted_ms) || is_over(of_key.wanted_ms)) {
@@ -261,7 +260,7 @@ class ItemPlanner {
     const auto own = ttl_of(item_, written_, written_.hlc);
     GenerationTtl of_key;
     if (!item_.is_string()) {
-      const auto split = types::split_value(core::split_element(item_.value.key), payload);
+      const auto split = crdt::split_value(core::split_element(item_.value.key), payload);
       of_key = ttl_of(string_, split.generation.id, written_.hlc);
       payload = split.payload;
     }
@@ -269,7 +268,7 @@ class ItemPlanner {
                          !is_over(own.actual_ms) && !is_over(of_key.actual_ms);
     if (!admit(own, of_key, is_live)) return std::nullopt;
     plan_.is_refilled = !of_key.is_old && has_lasted();
-    if (type_ == types::Type::zset) return Value{.score = types::decode_score(payload) + 0.0};
+    if (type_ == crdt::Type::zset) return Value{.score = crdt::decode_score(payload) + 0.0};
     return Value{core::Bytes{payload}};
   }
 
@@ -308,17 +307,17 @@ class ItemPlanner {
   }
 
   // The increments that the owner of a share had made by then.
-  types::Tally added_at(const Place& share, core::Cut cut) {
+  crdt::Tally added_at(const Place& share, core::Cut cut) {
     const auto at = core::end_of(cut);
-    types::Tally found;
+    crdt::Tally found;
     bool has_later = false;
     for (const auto& one : share.versions) {
-      const auto added = one.has_value() ? share_in(share, one).added : types::Tally{};
+      const auto added = one.has_value() ? share_in(share, one).added : crdt::Tally{};
       has_later |= added.last() > at;
       if (added.last() <= at) found = join(found, added);
     }
     if (has_later && share.versions.front().head.stamp.hlc <= at &&
-        (found == types::Tally{} || may_be_downsampled(share, cut, node_.ledger))) {
+        (found == crdt::Tally{} || may_be_downsampled(share, cut, node_.ledger))) {
       leave(Outcome::not_kept);
       is_replaced_ |= start_ == terms_.since();  // The missing version may show that.
     }
@@ -340,15 +339,15 @@ class ItemPlanner {
         has_own_ttl() ? ttl_of(item_, key.first_generation(), written) : GenerationTtl{};
     const auto of_key =
         item_.is_string() ? GenerationTtl{} : ttl_of(string_, key.generation().id, written);
-    const auto end_ms = types::earlier_end(own.actual_ms, of_key.actual_ms);
+    const auto end_ms = crdt::earlier_end(own.actual_ms, of_key.actual_ms);
     const bool has_gain = place.at(now_) != nullptr && all.has_gain();
     // Only present TTL records count: clients read a share that has arrived after their purge.
     const bool is_live = has_gain && !is_over(item_.end_of(key.first_generation(), now_)) &&
                          (item_.is_string() || !is_over(string_.end_of(key.generation().id, now_)));
     // That write may be an earlier undo, which has moved these increments into its value.
     const bool precedes_write = start_ > terms_.since() && begun.hlc <= written_.hlc;
-    if (!is_live && precedes_write && types::is_over(end_ms, start_.ms())) return;
-    if (!is_live && is_over(types::earlier_end(own.wanted_ms, of_key.wanted_ms))) {
+    if (!is_live && precedes_write && crdt::is_over(end_ms, start_.ms())) return;
+    if (!is_live && is_over(crdt::earlier_end(own.wanted_ms, of_key.wanted_ms))) {
       if (all.added != from) admit(own, of_key, false);
       return;
     }
@@ -371,7 +370,7 @@ class ItemPlanner {
       first = join(from, added_at(place, selection_.since));
       last = join(from, added_at(place, selection_.until));
       has_wrong_increments_ |= is_live && (!join(first, all.taken).includes(last) ||
-                                           (selection_.has(begun) && last == types::Tally{}) ||
+                                           (selection_.has(begun) && last == crdt::Tally{}) ||
                                            may_hide_selected(place, terms_));
     }
     const bool has_staying = first != from || !last.includes(all.added);
@@ -429,7 +428,7 @@ class ItemPlanner {
   bool is_popped() const {
     const auto* const last =
         item_.value.last([](const Version& one) { return one.source != Version::Source::floor; });
-    if (type_ != types::Type::list || last == nullptr || !last->head.tombstone) return false;
+    if (type_ != crdt::Type::list || last == nullptr || !last->head.tombstone) return false;
     const auto& removed = last->head.stamp;
     return std::ranges::none_of(string_.value.versions, [&](const Version& base) {
       const auto& head = base.head;
@@ -444,7 +443,7 @@ class ItemPlanner {
   const Selection& selection_ = terms_.selection;
   const Circumstances& node_ = terms_.node;
   const Moment now_ = Moment::present(node_);
-  const types::Type type_ = item_.type();
+  const crdt::Type type_ = item_.type();
   const ItemReading present_ = read_item(string_, item_, now_, node_);
 
   const Version* write_;  // The last version that is not selected. Null: none is above the floor.
@@ -469,24 +468,24 @@ class ItemPlanner {
 }
 
 void Expiries::add(const Expiries& other) {
-  *this = {types::later_end(of_all, other.of_all), types::later_end(of_old, other.of_old),
-           types::later_end(of_lasting, other.of_lasting), types::later_end(of_gone, other.of_gone),
+  *this = {crdt::later_end(of_all, other.of_all), crdt::later_end(of_old, other.of_old),
+           crdt::later_end(of_lasting, other.of_lasting), crdt::later_end(of_gone, other.of_gone),
            std::min(oldest_gone, other.oldest_gone)};
 }
 
 std::uint64_t Expiries::common(const Version* later, std::uint64_t now_ms) const {
   if (later != nullptr) {
     const auto& head = later->head;
-    if (!head.is_expired(now_ms)) return types::later_end(head.expiry_ms, of_lasting);
+    if (!head.is_expired(now_ms)) return crdt::later_end(head.expiry_ms, of_lasting);
     if (oldest_gone < head.made().hlc) return head.expiry_ms;
   }
   if (!core::holds(core::Guard::undo_ttl_of_recreated)) return of_all;
   return of_old != none ? of_old : of_gone != none ? of_gone : of_all;
 }
 
-const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
+const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& written,
                          const UndoTerms& terms) {
-  const bool is_of_collection = owner.is_string() && type != types::Type::string;
+  const bool is_of_collection = owner.is_string() && type != crdt::Type::string;
   const Version* command = nullptr;
   auto newest = written;
   std::vector<core::Stamp> creations;

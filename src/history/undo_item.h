@@ -39,7 +39,7 @@ struct Expiries {
 
 // The last EXPIRE or PERSIST of this key or field that is not selected, and was made after `since`,
 // `written` and the last creation. Null: there is none. `type`: of the data under the TTL.
-const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
+const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& written,
                          const UndoTerms& terms);
 
 // Whether load may have downsampled the versions that show selected increments which still count.

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "types/generations.h"
+#include "crdt/generations.h"
 
 namespace starling::history {
 namespace {
 
-types::Decimal number_in(const std::optional<Value>& value) {
-  return types::Decimal::parse(value ? value->text : "0").value_or(types::Decimal{});
+crdt::Decimal number_in(const std::optional<Value>& value) {
+  return crdt::Decimal::parse(value ? value->text : "0").value_or(crdt::Decimal{});
 }
 
 class KeyPlanner {
@@ -46,11 +46,11 @@ class KeyPlanner {
   void note(Outcome outcome) { survey_.outcome = std::max(survey_.outcome, outcome); }
   void limit_validity(std::uint64_t end_ms) {
     if (end_ms <= terms_.node.now.ms()) return;  // A new plan would be the same.
-    plan_.valid_until_ms = types::earlier_end(plan_.valid_until_ms, end_ms);
+    plan_.valid_until_ms = crdt::earlier_end(plan_.valid_until_ms, end_ms);
   }
 
   std::optional<std::uint64_t> collection_expiry() const {
-    if (plan_.type <= types::Type::string) return std::nullopt;
+    if (plan_.type <= crdt::Type::string) return std::nullopt;
     const auto* const floor = part_.string.value.last(
         [this](const Version& one) { return !terms_.selection.has(one.head.stamp); });
     const auto* const later = later_ttl(part_.string, plan_.type, stamp_of(floor), terms_);
@@ -67,12 +67,12 @@ class KeyPlanner {
 
   std::optional<Outcome> reason_to_leave(std::optional<std::uint64_t> expiry_ms) const {
     if (part_.string.is_damaged) return Outcome::not_kept;
-    if (survey_.has_outlived_ttl || types::is_over(expiry_ms.value_or(0), terms_.node.now.ms()))
+    if (survey_.has_outlived_ttl || crdt::is_over(expiry_ms.value_or(0), terms_.node.now.ms()))
       return Outcome::expired;
-    if (survey_.standing != types::Type::none && survey_.standing != plan_.type)
+    if (survey_.standing != crdt::Type::none && survey_.standing != plan_.type)
       return Outcome::changed_since;  // Others have given the key another type.
     const auto& is_foreign = terms_.query.is_popped_elsewhere;
-    if (plan_.type == types::Type::list && survey_.needs_ttl && is_foreign && is_foreign(plan_.key))
+    if (plan_.type == crdt::Type::list && survey_.needs_ttl && is_foreign && is_foreign(plan_.key))
       return Outcome::popped_elsewhere;
     return std::nullopt;
   }
@@ -80,13 +80,13 @@ class KeyPlanner {
   void add(const Item& item) {
     auto found = plan_item(part_.string, item, terms_);
     limit_validity(found.valid_until_ms);
-    if (item.is_string() && plan_.type <= types::Type::string) {
+    if (item.is_string() && plan_.type <= crdt::Type::string) {
       plan_.present = preview_of(found.present);
       if (found.outcome != Outcome::not_kept) plan_.wanted = preview_of(found.wanted);
     }
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (!found.restore) return note(found.outcome);
-    const bool is_of_other_type = plan_.type != types::Type::none && plan_.type != item.type();
+    const bool is_of_other_type = plan_.type != crdt::Type::none && plan_.type != item.type();
     if (is_of_other_type && found.wanted) return note(Outcome::changed_since);
     if (!is_of_other_type && !found.wanted && terms_.query.keeps_created)
       return note(Outcome::spared);
@@ -103,8 +103,8 @@ class KeyPlanner {
   Outcome outcome_of_key() const {
     const auto outcome = survey_.outcome;
     if (outcome < Outcome::ttl_changed || outcome == Outcome::not_kept) return outcome;
-    if (plan_.type == types::Type::none) return Outcome::created;
-    if (survey_.now.type() == types::Type::none) return Outcome::deleted;
+    if (plan_.type == crdt::Type::none) return Outcome::created;
+    if (survey_.now.type() == crdt::Type::none) return Outcome::deleted;
     const auto* const deleted = part_.string.value.last([this](const Version& one) {
       return one.head.tombstone && one.head.kind != core::ChangeKind::replacement &&
              terms_.selects(one);

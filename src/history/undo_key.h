@@ -11,10 +11,10 @@ struct KeySurvey {
   KeySummary then{};
   KeySummary now{};
   core::Stamp newest{};
-  Expiries expiries{};                       // Of the elements.
-  types::Type wanted = types::Type::none;    // The type after the undo.
-  types::Type standing = types::Type::none;  // That of the items which exist before and after it.
-  Outcome outcome = Outcome::unchanged;      // The largest one of an item.
+  Expiries expiries{};                     // Of the elements.
+  crdt::Type wanted = crdt::Type::none;    // The type after the undo.
+  crdt::Type standing = crdt::Type::none;  // That of the items which exist before and after it.
+  Outcome outcome = Outcome::unchanged;    // The largest one of an item.
   std::uint8_t is_selected = 0;
   std::uint16_t needs_ttl = 0;
   std::uint8_t has_outlived_ttl = 0;
@@ -22,7 +22,7 @@ struct KeySurvey {
 
   // Cursors come from clients, so they must be validated.
   bool is_valid() const {
-    return std::max({then.type(), now.type(), wanted, standing}) <= types::Type::stream &&
+    return std::max({then.type(), now.type(), wanted, standing}) <= crdt::Type::stream &&
            outcome <= Outcome::not_kept;
   }
 };

@@ -112,8 +112,8 @@ class Node {
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
   std::size_t place_of(core::BytesView key, std::size_t parts) const;
   // Prefetches the records for a coming call on this key: see RecentRecords::prefetch.
-  void prefetch(core::BytesView key, types::Type type, core::BytesView name) {
-    type == types::Type::none ? storage_.records.prefetch(key) : storage_.prefetch(key, type, name);
+  void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) {
+    type == crdt::Type::none ? storage_.records.prefetch(key) : storage_.prefetch(key, type, name);
   }
   // Runs a call; all calls go through here. Returns none if the node has taken the call over, and
   // will answer through its `reply_to`. See LocalCall::before_waiting.

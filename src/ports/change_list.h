@@ -35,7 +35,7 @@ struct Change {
   bool is_ours = false;            // Written by this node, not received from a peer.
   bool may_end_elements = false;   // The record deletes or may expire a key with key metadata.
   bool is_overwritten = false;     // By a later write in this list. The store may skip its record.
-  bool is_stubbing = false;        // The write only drops the value of `before` (types/stub.h).
+  bool is_stubbing = false;        // The write only drops the value of `before` (crdt/stub.h).
   bool is_before_corrupt = false;  // It has left the index, but not the store.
   // The replaced record exists, but its head is unreadable. The store must then search the purge
   // index for the old entry, which blocks.

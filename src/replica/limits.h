@@ -30,7 +30,7 @@ inline constexpr std::uint64_t rollbacks_logged_max = 100;
 inline constexpr std::size_t retire_rows_max = 16;
 // A replacement itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
-// An element gets a mark (types/README.md) if this many dead shares precede its live ones.
+// An element gets a mark (crdt/README.md) if this many dead shares precede its live ones.
 inline constexpr std::size_t dead_shares_max = 16;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_at_once_max = 1024;

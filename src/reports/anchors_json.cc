@@ -112,8 +112,8 @@ std::string evidence_line(const EvidenceSummary& summary) {
             {"compared", summary.is_compared}};
   for (const auto& [item, kind, after, up_to] : summary.changes) {
     auto shown = item;
-    for (const auto type : {types::Type::list, types::Type::stream}) {
-      if (item.type == types::name_of(type)) shown.element = element_label(type, item.element, {});
+    for (const auto type : {crdt::Type::list, crdt::Type::stream}) {
+      if (item.type == crdt::name_of(type)) shown.element = element_label(type, item.element, {});
     }
     auto& change = json["changes"].emplace_back(item_name_json(kind, shown));
     change["after_ms"] = after.second * 1000;

@@ -28,7 +28,7 @@ Json roomy_object() {
 
 Json state_object(const diff::State& state, const MemberNames& names, Values values) {
   auto json = roomy_object();
-  json["type"] = types::name_of(state.type);
+  json["type"] = crdt::name_of(state.type);
   if (state.elements > 0) json["elements"] = state.elements;
   if (state.bytes > 0) json["bytes"] = state.bytes;
   if (state.expiry_ms > 0) json["expiry"] = state.expiry_ms;

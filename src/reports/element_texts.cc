@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "core/ids.h"
-#include "types/list_position.h"
-#include "types/stream.h"
+#include "crdt/list_position.h"
+#include "crdt/stream.h"
 
 namespace starling::reports {
 namespace {
@@ -19,8 +19,8 @@ namespace {
 constexpr core::BytesView marker_label = "stream";
 constexpr core::BytesView group_label = "group:";
 constexpr core::BytesView free_group_label = "free-group:";
-constexpr std::pair<types::ListEnd, core::BytesView> push_labels[] = {
-    {types::ListEnd::left, "left:"}, {types::ListEnd::right, "right:"}};
+constexpr std::pair<crdt::ListEnd, core::BytesView> push_labels[] = {
+    {crdt::ListEnd::left, "left:"}, {crdt::ListEnd::right, "right:"}};
 constexpr const char* label_seconds = "%Y-%m-%dT%H:%M:%S";
 
 std::string time_label(core::Hlc hlc) {
@@ -65,10 +65,10 @@ std::optional<core::Stamp> stamp_of_label(core::BytesView label, const MemberNam
 }
 
 core::Bytes item_label(core::BytesView position, const MemberNames& names) {
-  const auto stamp = types::stamp_of_position(position).value_or(core::Stamp{});
+  const auto stamp = crdt::stamp_of_position(position).value_or(core::Stamp{});
   core::Bytes how = "inserted:";
   for (const auto& [end, word] : push_labels) {
-    if (types::position_between({}, {}, stamp, end) == position) how = word;
+    if (crdt::position_between({}, {}, stamp, end) == position) how = word;
   }
   return how + stamp_label(stamp, names);
 }
@@ -77,39 +77,39 @@ std::optional<core::Bytes> item_of_label(core::BytesView label, const MemberName
   for (const auto& [end, word] : push_labels) {
     if (!label.starts_with(word)) continue;
     const auto stamp = stamp_of_label(label.substr(word.size()), names);
-    if (stamp) return types::position_between({}, {}, *stamp, end);
+    if (stamp) return crdt::position_between({}, {}, *stamp, end);
   }
   return std::nullopt;
 }
 
 }
 
-core::Bytes element_label(types::Type type, core::BytesView name, const MemberNames& names) {
-  if (type == types::Type::list) return item_label(name, names);
-  if (type != types::Type::stream) return core::Bytes{name};
-  if (const auto entry = types::entry_of_name(name)) return stamp_label(*entry, names);
-  if (const auto group = types::group_of_name(name))
-    return core::Bytes{types::is_free_group(name) ? free_group_label : group_label}.append(*group);
+core::Bytes element_label(crdt::Type type, core::BytesView name, const MemberNames& names) {
+  if (type == crdt::Type::list) return item_label(name, names);
+  if (type != crdt::Type::stream) return core::Bytes{name};
+  if (const auto entry = crdt::entry_of_name(name)) return stamp_label(*entry, names);
+  if (const auto group = crdt::group_of_name(name))
+    return core::Bytes{crdt::is_free_group(name) ? free_group_label : group_label}.append(*group);
   return core::Bytes{marker_label};
 }
 
-std::optional<core::Bytes> element_of_label(types::Type type, core::BytesView label,
+std::optional<core::Bytes> element_of_label(crdt::Type type, core::BytesView label,
                                             const MemberNames& names) {
-  if (type == types::Type::list) return item_of_label(label, names);
-  if (type != types::Type::stream) return core::Bytes{label};
-  if (label == marker_label) return core::Bytes{types::stream_marker};
-  if (label.starts_with(group_label)) return types::group_name(label.substr(group_label.size()));
+  if (type == crdt::Type::list) return item_of_label(label, names);
+  if (type != crdt::Type::stream) return core::Bytes{label};
+  if (label == marker_label) return core::Bytes{crdt::stream_marker};
+  if (label.starts_with(group_label)) return crdt::group_name(label.substr(group_label.size()));
   if (label.starts_with(free_group_label))
-    return types::free_group_name(label.substr(free_group_label.size()));
-  return stamp_of_label(label, names).transform(types::entry_name);
+    return crdt::free_group_name(label.substr(free_group_label.size()));
+  return stamp_of_label(label, names).transform(crdt::entry_name);
 }
 
-core::Bytes payload_text(types::Type type, core::BytesView name, core::BytesView payload) {
-  if (type != types::Type::stream || payload.empty()) return core::Bytes{payload};
-  if (types::group_of_name(name))
-    return core::Bytes{"owned by "}.append(types::owner_of(payload).name);
+core::Bytes payload_text(crdt::Type type, core::BytesView name, core::BytesView payload) {
+  if (type != crdt::Type::stream || payload.empty()) return core::Bytes{payload};
+  if (crdt::group_of_name(name))
+    return core::Bytes{"owned by "}.append(crdt::owner_of(payload).name);
   core::Bytes text;
-  const auto fields = types::fields_of(payload);
+  const auto fields = crdt::fields_of(payload);
   for (std::size_t at = 0; at < fields.size(); ++at) {
     text.append(at == 0 ? "" : at % 2 == 0 ? " " : "=").append(fields[at]);
   }
@@ -118,7 +118,7 @@ core::Bytes payload_text(types::Type type, core::BytesView name, core::BytesView
 
 core::Bytes fields_as_netstrings(core::BytesView payload) {
   core::Bytes text;
-  for (const auto field : types::fields_of(payload)) {
+  for (const auto field : crdt::fields_of(payload)) {
     text.append(std::to_string(field.size())).append(":").append(field).append(",");
   }
   return text;

@@ -9,18 +9,18 @@
 #include <optional>
 
 #include "core/bytes.h"
+#include "crdt/element.h"
 #include "reports/json.h"
-#include "types/element.h"
 
 namespace starling::reports {
 
-core::Bytes element_label(types::Type type, core::BytesView name, const MemberNames& names);
+core::Bytes element_label(crdt::Type type, core::BytesView name, const MemberNames& names);
 // The inverse of element_label(). Returns nullopt if the label is invalid or refers to an inserted
 // item, whose label omits its path.
-std::optional<core::Bytes> element_of_label(types::Type type, core::BytesView label,
+std::optional<core::Bytes> element_of_label(crdt::Type type, core::BytesView label,
                                             const MemberNames& names);
 // Formats a stream entry as "item=4711 count=2". `payload` may be truncated.
-core::Bytes payload_text(types::Type type, core::BytesView name, core::BytesView payload);
+core::Bytes payload_text(crdt::Type type, core::BytesView name, core::BytesView payload);
 // The fields of an entry for programs, as netstrings: "4:item,4:4711,".
 core::Bytes fields_as_netstrings(core::BytesView payload);
 

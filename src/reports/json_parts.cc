@@ -6,9 +6,9 @@
 
 #include "core/key.h"
 #include "core/little_endian.h"
+#include "crdt/element.h"
+#include "crdt/stub.h"
 #include "reports/element_texts.h"
-#include "types/element.h"
-#include "types/stub.h"
 
 namespace starling::reports {
 namespace {
@@ -61,10 +61,10 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
   const auto element = core::split_element(encoded);
   if (element.is_ttl) json["ttl_of"] = text_of(element.first_generation().hlc);
   if (element.kind == core::Kind::ttl) return;
-  const auto type = types::type_of(element.kind);
-  json["key_type"] = types::name_of(type);
+  const auto type = crdt::type_of(element.kind);
+  json["key_type"] = crdt::name_of(type);
   if (element.kind != core::Kind::number)
-    put_bytes(json, "element", element_label(type, types::name_of(element, value), names));
+    put_bytes(json, "element", element_label(type, crdt::name_of(element, value), names));
   if (element.is_share)
     json["share_of"] = name_in(
         names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
@@ -78,17 +78,17 @@ void hide_element(Json& json) {
 core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key)) return record.value;
   const auto element = core::split_element(key);
-  if (types::is_stub(key, record)) return {};
-  if (!types::is_well_formed(element, record)) return record.value;
-  const auto payload = types::split_value(element, record.value).payload;
+  if (crdt::is_stub(key, record)) return {};
+  if (!crdt::is_well_formed(element, record)) return record.value;
+  const auto payload = crdt::split_value(element, record.value).payload;
   const bool is_scored = element.kind == core::Kind::scored;
   if (!element.is_share) {
     return is_scored
-               ? types::score_text(types::decode_score(payload))
-               : payload_text(types::type_of(element.kind), types::name_of(element, {}), payload);
+               ? crdt::score_text(crdt::decode_score(payload))
+               : payload_text(crdt::type_of(element.kind), crdt::name_of(element, {}), payload);
   }
-  const auto gain = types::Share::decode(payload)->gain();
-  return is_scored ? types::score_text(gain.score) : gain.decimal.text();
+  const auto gain = crdt::Share::decode(payload)->gain();
+  return is_scored ? crdt::score_text(gain.score) : gain.decimal.text();
 }
 
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,

@@ -40,7 +40,7 @@ auto urgency(const MemberStatus& member) {
 
 // In the words of `starling diff`. `a` and `b` are the names of the two sides.
 std::string kind_text(const diff::Entry& entry, const std::string& a, const std::string& b) {
-  const std::string type{types::name_of(entry.a.type)};
+  const std::string type{crdt::name_of(entry.a.type)};
   switch (entry.kind) {
     case diff::Kind::only_a:
       return "only on " + a;
@@ -49,7 +49,7 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
     case diff::Kind::deleted:
       return "deleted on " + (entry.a.exists() ? b : a);
     case diff::Kind::type:
-      return type + " on " + a + ", " + std::string{types::name_of(entry.b.type)} + " on " + b;
+      return type + " on " + a + ", " + std::string{crdt::name_of(entry.b.type)} + " on " + b;
     case diff::Kind::ttl:
       return "TTL differs";
     case diff::Kind::invisible:
@@ -60,10 +60,10 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
   if (entry.elements_differ == 0) return "value differs";
   const auto all = std::max({entry.a.elements, entry.b.elements, entry.elements_differ});
   return type + ", " + std::to_string(entry.elements_differ) + " of " + std::to_string(all) +
-         (entry.a.type == types::Type::hash     ? " field"
-          : entry.a.type == types::Type::list   ? " item"
-          : entry.a.type == types::Type::stream ? " element"
-                                                : " member") +
+         (entry.a.type == crdt::Type::hash     ? " field"
+          : entry.a.type == crdt::Type::list   ? " item"
+          : entry.a.type == crdt::Type::stream ? " element"
+                                               : " member") +
          (all == 1 ? "" : "s");
 }
 

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "core/hex.h"
+#include "crdt/element.h"
+#include "crdt/stream.h"
 #include "history/limits.h"
 #include "reports/element_texts.h"
 #include "reports/json_parts.h"
-#include "types/element.h"
-#include "types/stream.h"
 
 namespace starling::reports {
 namespace {
@@ -43,21 +43,21 @@ void put_compact(Json& json, const std::string& name, core::BytesView bytes) {
 }
 
 // A score is a text, because JSON has no infinity.
-Json past_value(const history::Value& value, types::Type type, core::BytesView name = {}) {
+Json past_value(const history::Value& value, crdt::Type type, core::BytesView name = {}) {
   auto json = Json::object();
-  if (type == types::Type::zset) {
-    json["value"] = types::score_text(value.score);
-  } else if (type != types::Type::set) {
+  if (type == crdt::Type::zset) {
+    json["value"] = crdt::score_text(value.score);
+  } else if (type != crdt::Type::set) {
     put_compact(json, "value", payload_text(type, name, value.text));
   }
   if (value.expiry_ms != 0) json["expiry"] = value.expiry_ms;
   return json;
 }
 
-Json past_entry(const char* type, core::BytesView key, types::Type key_type) {
+Json past_entry(const char* type, core::BytesView key, crdt::Type key_type) {
   Json json{{"type", type}};
   put_key(json, key);
-  json["key_type"] = types::name_of(key_type);
+  json["key_type"] = crdt::name_of(key_type);
   return json;
 }
 
@@ -69,12 +69,12 @@ Json past_entry(const history::PastKey& key, const MemberNames& names) {
   json["last"] = key.is_last;
   auto& values = json["values"] = Json::array();
   for (const auto& [name, value] : key.values) {
-    if (key.type == types::Type::stream && types::entry_of_name(name)) {
+    if (key.type == crdt::Type::stream && crdt::entry_of_name(name)) {
       put_compact(values.emplace_back(), "value", fields_as_netstrings(value.text));
     } else {
       values.push_back(past_value(value, key.type, name));
     }
-    if (key.type != types::Type::string)
+    if (key.type != crdt::Type::string)
       put_compact(values.back(), "element", element_label(key.type, name, names));
   }
   return json;
@@ -82,7 +82,7 @@ Json past_entry(const history::PastKey& key, const MemberNames& names) {
 
 Json past_entry(const history::Change& change, const MemberNames& names) {
   auto json = past_entry("change", change.key, change.type);
-  if (change.type > types::Type::string)
+  if (change.type > crdt::Type::string)
     put_bytes(json, "element", element_label(change.type, change.name, names));
   json["change"] = change_names[std::to_underlying(change.kind)];
   json["hlc"] = text_of(change.stamp.hlc);
@@ -109,8 +109,8 @@ Json past_entry(const history::Activity& activity) {
 Json past_entry(const history::KeyPlan& plan) {
   auto json = past_entry("key", plan.key, plan.type);
   json["outcome"] = undo_outcome_names[std::to_underlying(plan.outcome)];
-  if (plan.present) json["present"] = past_value(*plan.present, types::Type::string);
-  if (plan.wanted) json["wanted"] = past_value(*plan.wanted, types::Type::string);
+  if (plan.present) json["present"] = past_value(*plan.present, crdt::Type::string);
+  if (plan.wanted) json["wanted"] = past_value(*plan.wanted, crdt::Type::string);
   return json;
 }
 
@@ -118,7 +118,7 @@ void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
   std::array<std::uint64_t, undo_outcome_names.size()> keys{};
   std::uint64_t elements = 0;
   std::uint64_t popped_items = 0;
-  types::Decimal surplus;
+  crdt::Decimal surplus;
   for (const auto& plan : plans) {
     if (plan.is_last) ++keys[std::to_underlying(plan.outcome)];
     popped_items += plan.popped_items;

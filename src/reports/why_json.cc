@@ -8,9 +8,9 @@
 
 #include "core/conflict_rules.h"
 #include "core/limits.h"
+#include "crdt/stub.h"
 #include "reports/json.h"
 #include "reports/json_parts.h"
-#include "types/stub.h"
 
 namespace starling::reports {
 namespace {
@@ -142,7 +142,7 @@ bool is_decided_by_rule(const node::WhyReport& report) {
   for (const auto& row : report.rows) {
     has_rule |= row.finding.conflict_rule != core::ConflictRule::Kind::latest;
     has_siblings |= row.finding.siblings > 0;
-    has_string |= row.finding.type == types::Type::string;
+    has_string |= row.finding.type == crdt::Type::string;
     if (is_holding(row, Holding::found)) stamps.insert(row.finding.head->stamp);
   }
   return has_rule && has_string && (has_siblings || stamps.size() > 1);
@@ -157,13 +157,13 @@ void put_rule_verdict(Json& json, const node::WhyRow& row) {
   json.erase("because");
   json["conflict_rule"] = core::name_of(finding.conflict_rule);
   json["siblings"] = std::uint64_t{finding.siblings};
-  if (finding.type != types::Type::none) json["reads_hash"] = core::to_hex(finding.values_hash);
+  if (finding.type != crdt::Type::none) json["reads_hash"] = core::to_hex(finding.values_hash);
 }
 
 // How the members that have answered differ, in the words of a comparison. Empty: they do not.
 std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
                                 core::Hlc now) {
-  std::set<types::Type> read_types;
+  std::set<crdt::Type> read_types;
   std::set<std::uint64_t> values;
   std::set<std::uint64_t> ttls;
   std::set<std::uint64_t> digests;  // Of elements, shares and siblings.
@@ -174,7 +174,7 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
     const auto verdict = judgement.verdict_of(row);
     if (verdict == "unknown") continue;
     differs |= verdict != "wins" && verdict != "agrees";
-    is_deleted |= verdict == "wins" && row.finding.type == types::Type::none &&
+    is_deleted |= verdict == "wins" && row.finding.type == crdt::Type::none &&
                   !row.finding.head->is_live(now.ms());
     read_types.insert(row.finding.type);
     values.insert(row.finding.values_hash);
@@ -183,7 +183,7 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
     if (row.finding.siblings > 0) rules.insert(row.finding.conflict_rule);
   }
   if (read_types.size() > 1) {
-    if (!read_types.contains(types::Type::none)) return "type";
+    if (!read_types.contains(crdt::Type::none)) return "type";
     // A delete that all members hold is older than what some of them read.
     return is_deleted && !judgement.is_equal() ? "deleted" : "missing";
   }
@@ -203,7 +203,7 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
   if (row.contact != Contact::answered) return json;
   if (finding.head) {
     json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
-    if (!core::is_element(key) && types::is_string_stub(*finding.head, finding.value_bytes))
+    if (!core::is_element(key) && crdt::is_string_stub(*finding.head, finding.value_bytes))
       json["bytes"] = nullptr;
     json["hash"] = core::to_hex(finding.head->value_hash);
     json["expired"] = finding.head->is_expired(now.ms());
@@ -216,7 +216,7 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
     json["elements"] = finding.elements;
     json["elements_hash"] = core::to_hex(finding.elements_hash);
   }
-  if (finding.type != types::Type::none) json["reads_type"] = types::name_of(finding.type);
+  if (finding.type != crdt::Type::none) json["reads_type"] = crdt::name_of(finding.type);
   if (!finding.sum.empty()) json["sum"] = finding.sum;
   json["rescued"] = finding.is_rescued;
   json["frozen"] = finding.is_frozen;

@@ -253,11 +253,10 @@ void Connection::execute_all(core::BytesView& bytes) {
   if (key.size() > core::limits::key_bytes_max) return true;
   core::encode_key(key, session_.database, service_.key_memory);
   // In a list or stream, as in a counter, no argument names the element.
-  const bool is_sequence =
-      command->type == types::Type::list || command->type == types::Type::stream;
-  const auto type = is_sequence ? types::Type::string : command->type;
+  const bool is_sequence = command->type == crdt::Type::list || command->type == crdt::Type::stream;
+  const auto type = is_sequence ? crdt::Type::string : command->type;
   service_.world.prefetch(service_.key_memory, type,
-                          words[type == types::Type::zset ? count - 1 : 2]);
+                          words[type == crdt::Type::zset ? count - 1 : 2]);
   return true;
 }
 

@@ -74,7 +74,7 @@ class Stability {
   // accept an older value, so purges wait as they do after a late record. The batch of the new
   // roster must replace the saved Progress with least_progress().
   void on_published();
-  // This node has replaced a stub by a placeholder (types/stub.h). A host that is returning may
+  // This node has replaced a stub by a placeholder (crdt/stub.h). A host that is returning may
   // have the only value, so purges wait until it has caught up. Returns true as on_stored() does.
   bool on_placeholder();
   // An acknowledgement of `member`. It is ignored unless it was given for the roster with this

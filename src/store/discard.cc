@@ -6,8 +6,8 @@
 #include "core/function_ref.h"
 #include "core/limits.h"
 #include "core/range.h"
+#include "crdt/key_metadata.h"
 #include "store/encoding/history_row.h"
-#include "types/key_metadata.h"
 
 namespace starling::store {
 namespace {
@@ -23,7 +23,7 @@ core::Result<bool> is_key_live(const ports::Store& store, core::BytesView base, 
   const auto entry = store.fetch(core::metadata_key(base), ports::Want::values);
   if (!entry) return std::unexpected(entry.error());
   return entry->presence != ports::Presence::absent &&
-         types::KeyMetadata::decode(entry->record.value).type_at(now.ms()) != types::Type::none;
+         crdt::KeyMetadata::decode(entry->record.value).type_at(now.ms()) != crdt::Type::none;
 }
 
 // Visits the next part of `rest`, and takes it out of that range.

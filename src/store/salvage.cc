@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "core/key.h"
+#include "crdt/stub.h"
 #include "store/durable_files.h"
 #include "store/encoding/conflict_row.h"
 #include "store/encoding/key_layout.h"
@@ -24,7 +25,6 @@
 #include "store/log_files.h"
 #include "store/rocks_options.h"
 #include "store/takeover.h"
-#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -327,7 +327,7 @@ class Copy {
     auto record = read(key, bytes);
     // The clock lease may be lost, and under an old date a stub would read as an empty value.
     // The count takes care of the stubs of elements.
-    if (!record || (!core::is_element(key) && types::is_stub(key, *record))) return {};
+    if (!record || (!core::is_element(key) && crdt::is_stub(key, *record))) return {};
     batch_.bytes += key.size() + record->value.size();
     batch_.records.add_write(key, std::nullopt, *record);
     ++found_.records;

@@ -7,10 +7,10 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/range.h"
+#include "crdt/key_metadata.h"
+#include "crdt/stub.h"
 #include "stability/date.h"
 #include "store/encoding/history_row.h"
-#include "types/key_metadata.h"
-#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -42,7 +42,7 @@ class SetAside {
       if (!part) return std::unexpected(part.error());
       for (const auto& [key, record, bytes] : part->records) {
         const bool would_revive =
-            types::is_string_stub(record.head, bytes) && record.head.is_live(bound_.ms());
+            crdt::is_string_stub(record.head, bytes) && record.head.is_live(bound_.ms());
         const bool stays = record.head.made().hlc <= bound_ && !would_revive;
         const auto done = stays ? recount_if_stub(key, record.head) : move(key, record.head);
         if (!done) return std::unexpected(done.error());
@@ -83,7 +83,7 @@ class SetAside {
           rest, {ports::Want::values, part_records, core::limits::listing_bytes_max});
       if (!part) return std::unexpected(part.error());
       for (const auto& [key, record, bytes] : part->records) {
-        if (types::KeyMetadata::decode(record.value).hidden_since_ms <= bound_.ms()) continue;
+        if (crdt::KeyMetadata::decode(record.value).hidden_since_ms <= bound_.ms()) continue;
         if (auto done = doubt_entry_of(core::base_of_derived(key)); !done) return done;
       }
       if (auto written = write(); !written) return written;
@@ -112,7 +112,7 @@ class SetAside {
     if (auto done = doubt_entry_of(key); !done) return done;
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
-    if (!core::is_element(key) && types::is_stub(key, stored->record)) {
+    if (!core::is_element(key) && crdt::is_stub(key, stored->record)) {
       batch_.rescues.push_back(
           {core::Bytes{core::key_for_users(key)}, std::move(stored->record), ports::Mark::none});
     } else if (space == core::siblings) {
@@ -137,7 +137,7 @@ class SetAside {
     if (core::key_for_users(key) == recounted_) return {};
     const auto stored = store_.fetch(key, ports::Want::values);
     if (!stored) return std::unexpected(stored.error());
-    if (!types::is_stub(key, stored->record)) return {};
+    if (!crdt::is_stub(key, stored->record)) return {};
     recounted_ = core::key_for_users(key);
     if (auto done = doubt_entry_of(key); !done) return done;
     return batch_.records.all().size() >= part_records ? write() : core::Result<void>{};
@@ -150,7 +150,7 @@ class SetAside {
     const auto entry = store_.fetch(place, ports::Want::values);
     if (!entry) return std::unexpected(entry.error());
     if (entry->presence != ports::Presence::absent) {
-      auto doubted = types::KeyMetadata::in_doubt(entry->record.value);
+      auto doubted = crdt::KeyMetadata::in_doubt(entry->record.value);
       doubted.writers.clear();
       batch_.records.add_derived(place, doubted.stream.added > 0 ? doubted.encode() : "");
     }

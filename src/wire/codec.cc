@@ -32,7 +32,7 @@ static_assert(are_equal(schema::Question::ACK, std::variant_size_v<membership::Q
 static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
 static_assert(are_equal(schema::TokenState::REVOKED, membership::TokenState::revoked));
 static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
-static_assert(are_equal(schema::diff::Type::STREAM, types::Type::stream));
+static_assert(are_equal(schema::diff::Type::STREAM, crdt::Type::stream));
 static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
 static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));
 static_assert(are_equal(schema::diff::Reason::NO_MEMBER, diff::Declined::Reason::no_member));

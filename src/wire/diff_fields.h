@@ -100,7 +100,7 @@ void fields(auto& pass, Is<diff::Cancel> auto& cancel) {
 }
 
 void fields(auto& pass, Is<diff::State> auto& state) {
-  pass(FIELD(Type), state.type, UpTo{types::Type::stream});
+  pass(FIELD(Type), state.type, UpTo{crdt::Type::stream});
   pass(FIELD(Elements), state.elements);
   pass(FIELD(ExpiryMs), state.expiry_ms);
   pass(FIELD(Bytes), state.bytes);

@@ -109,7 +109,7 @@ void fields(auto& pass, Is<node::KeyFinding> auto& finding) {
   pass(FIELD(ElementsHash), finding.elements_hash);
   pass(FIELD(FloorAt), finding.floor.hlc);
   pass(FIELD(FloorBy), finding.floor.origin, or_none);
-  pass(FIELD(Type), finding.type, UpTo{types::Type::stream});
+  pass(FIELD(Type), finding.type, UpTo{crdt::Type::stream});
   pass(FIELD(ValuesHash), finding.values_hash);
   pass(FIELD(TtlsHash), finding.ttls_hash);
   pass.optional(FIELD(Sum), finding.sum, Text{node::KeyFinding::sum_bytes_max, "sum"});

@@ -7,8 +7,8 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
+#include "crdt/stream.h"
 #include "merkle/hash.h"
-#include "types/stream.h"
 
 namespace starling::wire {
 namespace {
@@ -44,7 +44,7 @@ std::uint64_t implied_hash(const core::Record& record) {
 }
 
 core::Bytes key_of_entry(core::BytesView stream, const core::Stamp& written) {
-  return core::encode_element(stream, core::Kind::entry, types::entry_name(written));
+  return core::encode_element(stream, core::Kind::entry, crdt::entry_name(written));
 }
 
 // ---- encoding -----------------------------------------------------------------------------------

@@ -21,7 +21,7 @@ RESULTS = pathlib.Path("build/fuzzing")
 # For each fuzzer, the beginnings of the paths in src/ whose lines count as its target.
 TARGETS = {
     "lua": "resp/lua/",
-    "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ types/",
+    "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ crdt/",
     "parts": "node/calls/ resp/dispatch/parts. resp/data/commands_copy.",
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/bundle. transport/compression.",
@@ -29,7 +29,7 @@ TARGETS = {
     "archive": "app/data_dir/tar_reader.",
     "proxy": "net/proxy.",
     "stored": "core/record. core/key. core/by_space. store/encoding/stored_record. store/encoding/key_layout. store/encoding/conflict_row. store/listing. "
-              "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
+              "store/set_aside. merkle/saved_leaf. crdt/key_metadata. crdt/share. membership/roster. policy/member_report. "
               "app/data_dir/identity. replica/jobs/",
     "strangers": "transport/peer_link. transport/framing. transport/sealed_channels. transport/beacons. transport/enrolment. "
                  "identity/invitation. identity/secure_stream. identity/datagram_cipher. node/api/greeting. wire/message. http/http_server.",

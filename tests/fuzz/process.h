@@ -54,7 +54,7 @@ class Process final : resp::World, resp::Administration {
   };
 
   void submit(node::Event event) override { deliver(std::move(event)); }
-  void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {
+  void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) override {
     node_.prefetch(key, type, name);
   }
   std::optional<node::Ran> run(node::LocalCall& call) override { return node_.run(call, now_); }

@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "core/key.h"
+#include "crdt/stream.h"
 #include "fuzz/fuzzers.h"
 #include "fuzz/input.h"
 #include "merkle/hash.h"
 #include "transport/compression.h"
 #include "transport/limits.h"
-#include "types/stream.h"
 #include "wire/record_list.h"
 
 namespace starling::fuzz {
@@ -93,7 +93,7 @@ void fuzz_records(std::string_view input) {
     if (records.empty()) continue;
     auto& [key, last] = records.back();
     if (line[0] == "entry")
-      key = core::encode_element(key, core::Kind::entry, types::entry_name(last.head.stamp));
+      key = core::encode_element(key, core::Kind::entry, crdt::entry_name(last.head.stamp));
     if (line[0] == "amend") {
       last.head.amend(static_cast<core::ChangeKind>(line.number(1) % 8), stamp_in(line, 2));
     }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "app/data_dir/backup.h"
+#include "crdt/share.h"
 #include "fuzz/cluster.h"
 #include "fuzz/fuzzers.h"
 #include "merkle/hash.h"
@@ -15,7 +16,6 @@
 #include "store/encoding/history_row.h"
 #include "store/encoding/key_layout.h"
 #include "store/encoding/stored_record.h"
-#include "types/share.h"
 
 namespace starling::fuzz {
 namespace {
@@ -30,19 +30,19 @@ void round_trip(std::string_view what, core::BytesView bytes, auto decode, auto 
 
 // Whatever share a peer has sent, this node must be able to read, increment, reset and join it.
 void check_share(core::BytesView bytes) {
-  const auto gain = types::gain_of(bytes);
-  auto share = types::Share::decode(bytes);
+  const auto gain = crdt::gain_of(bytes);
+  auto share = crdt::Share::decode(bytes);
   if (!share) return;
   expect(share->has_gain() ? gain && gain->amount.decimal == share->gain().decimal : !gain,
          "the summary of a share agrees with its runs");
   const core::Hlc last{UINT64_MAX};
   if (share->added.runs.back().id.began == last) return;
-  const auto next = types::Share::decode(
-      types::incremented(bytes, {core::Kind::number, {}, last, {last}, 1}, std::nullopt));
+  const auto next = crdt::Share::decode(
+      crdt::incremented(bytes, {core::Kind::number, {}, last, {last}, 1}, std::nullopt));
   expect(next.has_value(), "an incremented share is well-formed");
   share->take_all();
   const auto joined = join(*share, *next);
-  expect(types::Share::decode(joined.encode()) == joined, "a joined share is well-formed");
+  expect(crdt::Share::decode(joined.encode()) == joined, "a joined share is well-formed");
 }
 
 void decode_as_everything(core::BytesView text) {
@@ -63,10 +63,10 @@ void decode_as_everything(core::BytesView text) {
       "leaf", bytes, [](auto from) { return merkle::decode_saved("u", from); },
       merkle::encode_saved);
   round_trip("roster", bytes, membership::Roster::decode, by_itself);
-  round_trip("share", bytes, types::Share::decode, by_itself);
+  round_trip("share", bytes, crdt::Share::decode, by_itself);
   check_share(bytes);
   round_trip("key metadata", bytes,
-             always([](auto from) { return types::KeyMetadata::decode(from); }), by_itself);
+             always([](auto from) { return crdt::KeyMetadata::decode(from); }), by_itself);
   round_trip("counts", bytes, always(core::decode_by_space), core::encode_by_space);
   round_trip("trial", bytes, always(policy::decode_answer), by_policy);
   round_trip("member report", bytes, policy::decode_member_report, by_policy);

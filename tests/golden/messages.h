@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "core/key.h"
+#include "crdt/stream.h"
 #include "merkle/hash.h"
 #include "node/api/messages.h"
-#include "types/stream.h"
 #include "wire/codec.h"
 
 namespace starling::golden {
@@ -82,7 +82,7 @@ inline std::vector<merkle::KeyHead> heads() {
 }
 
 inline diff::Page page() {
-  const diff::State state{types::Type::hash, 47, 48, 49, "value", {{50}, {51}}};
+  const diff::State state{crdt::Type::hash, 47, 48, 49, "value", {{50}, {51}}};
   const diff::Entry entry{
       records()[0].key,      diff::Kind::ttl, diff::Winner::b, {52}, state, {}, 53,
       {{"field", {}, state}}};
@@ -227,8 +227,8 @@ inline std::vector<NamedFrame> frames() {
   add("gossip/coalesced_rumours",
       gossip::Rumours{.records = records(), .coalesced = {{{91}, {92}, 93}}});
   auto entry = records().front();
-  entry.key = core::encode_element(entry.key, core::Kind::entry,
-                                   types::entry_name(entry.record.head.stamp));
+  entry.key =
+      core::encode_element(entry.key, core::Kind::entry, crdt::entry_name(entry.record.head.stamp));
   add("gossip/stream_entry", gossip::Rumours{.records = {entry}});
   add("gossip/rumour_echo", gossip::RumourEcho{94, true});
   add("gossip/covered", gossip::Covered{95, {96}, {97}, {{{12}, {"\x05"}}, {{11}}}, true, true});

@@ -1,10 +1,10 @@
 // Frozen bytes of a counter share. They are stored, sent and hashed.
 
-#include "types/share.h"
+#include "crdt/share.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::types::share_test {
+namespace starling::crdt::share_test {
 namespace {
 
 using namespace std::string_view_literals;

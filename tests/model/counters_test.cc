@@ -1,4 +1,4 @@
-// One counter on three hosts, with the real tallies of src/types. Hosts restart, reset the counter
+// One counter on three hosts, with the real tallies of src/crdt. Hosts restart, reset the counter
 // and purge dead shares, and host 0 returns to snapshots. In the end the counter must be the sum of
 // the increments that any store still knows, less those that a reset had seen.
 // The last tests use real replicas.
@@ -13,18 +13,18 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "crdt/tally.h"
 #include "model/one_key_host.h"
 #include "model/walks.h"
 #include "support/guards.h"
-#include "types/tally.h"
 
 namespace starling::model::counters_test {
 namespace {
 
-using types::Tally;
+using crdt::Tally;
 
 // Increment number i adds 2^i, so a sum is also a set of increments.
-using Increments = types::Decimal::Bits;
+using Increments = crdt::Decimal::Bits;
 
 // A rule that a history leaves out, to show that it is needed.
 enum class Without { nothing, new_runs, more_runs_offline, random_series, joined_takes };
@@ -42,7 +42,7 @@ using Place = std::pair<std::size_t, std::uint64_t>;  // The owner and the serie
 
 struct Host {
   std::map<Place, Share> store;
-  types::RunId run;
+  crdt::RunId run;
   core::Hlc clock;
   std::uint64_t lag = 0;  // Of its date.
   bool has_caught_up = false;
@@ -69,7 +69,7 @@ class Fleet {
       runs.push_back({{now, host.run.nonce}});
     REQUIRE(made_.size() < 128);
     const auto amount = Increments{1} << made_.size();
-    runs.back().total += {1, now, {types::Decimal::from_bits(amount)}};
+    runs.back().total += {1, now, {crdt::Decimal::from_bits(amount)}};
     share.known |= amount;
     made_.push_back({place, runs.back().id, amount});
 
@@ -141,7 +141,7 @@ class Fleet {
  private:
   struct Made {
     Place place;
-    types::RunId run;
+    crdt::RunId run;
     Increments amount;
   };
 
@@ -284,7 +284,7 @@ TEST_CASE("counters: a replica that resumes from a snapshot of its memory loses 
   one_key::Host snapshot{0, now, 0};  // Replicas are deterministic, so equal calls make a copy.
   one_key::Host peer{1, now, 0};
   const auto add = [](one_key::Host& host, std::int64_t amount) {
-    return host.call([&](auto& key, auto&) { key.add(types::Decimal::from_integer(amount)); });
+    return host.call([&](auto& key, auto&) { key.add(crdt::Decimal::from_integer(amount)); });
   };
   std::string expected = "101";
   SUBCASE("taken before the share began") {}
@@ -310,7 +310,7 @@ TEST_CASE("counters: a peer that has purged a reset share takes the rumour of th
     one_key::Host peer{1, now, 0};
     const auto add = [](auto& key, auto&) { key.add_to_score("m", 1); };
     peer.take(writer.call(add), false);
-    writer.take(peer.call([](auto& key, auto&) { key.put(types::Type::zset, {.name = "m"}); }),
+    writer.take(peer.call([](auto& key, auto&) { key.put(crdt::Type::zset, {.name = "m"}); }),
                 false);
     now = testing::after(now, std::chrono::minutes{1});
     const auto horizon = core::hlc_of(now.wall);

@@ -12,9 +12,9 @@
 namespace starling::model::one_key {
 namespace {
 
+using crdt::Type;
 using replica::Collection;
 using replica::Transaction;
-using types::Type;
 
 constexpr core::BytesView the_field = "f";
 
@@ -26,8 +26,8 @@ Commands bits_of(core::BytesView text) {
 Commands bits_of(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key) || record.value.empty()) return 0;
   const auto split = core::split_element(key);
-  const auto payload = types::split_value(split, record.value).payload;
-  return split.is_share ? bits_of(types::Share::decode(payload)->added.total().sum.decimal.text())
+  const auto payload = crdt::split_value(split, record.value).payload;
+  return split.is_share ? bits_of(crdt::Share::decode(payload)->added.total().sum.decimal.text())
                         : bits_of(payload);
 }
 
@@ -49,7 +49,7 @@ View view_of(Item item, Collection& key, Transaction& transaction) {
   const auto state = key.state();
   View view{0, state.expiry_ms};
   if (item == Item::number && state.type == Type::string) {
-    view.writes = bits_of(key.gain().value_or(types::Decimal{}).text());
+    view.writes = bits_of(key.gain().value_or(crdt::Decimal{}).text());
     const auto& string = transaction.hold(Host::key, ports::Want::values)->record;
     if (!string.value.empty() && string.head.is_live(transaction.now_ms()))
       view.writes += bits_of(string.value);
@@ -80,7 +80,7 @@ void run_command(Item item, const Command& command, Commands bit, Collection& ke
   if (command.act == Act::erase || command.act == Act::remove)
     return void(key.erase(Type::hash, name));
   if (command.act != Act::expire) {
-    const auto amount = types::Decimal::from_integer(bit);
+    const auto amount = crdt::Decimal::from_integer(bit);
     if (item == Item::hash) key.put(Type::hash, {name, text});
     if (item == Item::number) key.add(amount);
     if (item == Item::field) key.add_to_field(name, amount);

@@ -1,4 +1,4 @@
-// The laws of TTLs in src/types/README.md.
+// The laws of TTLs in src/crdt/README.md.
 
 #include <bit>
 #include <utility>

@@ -1,4 +1,4 @@
-// Searches for histories of one key that break the laws of src/types/README.md: all short ones, and
+// Searches for histories of one key that break the laws of src/crdt/README.md: all short ones, and
 // long random ones. Without any one of the rules, some history must break a law.
 
 #include "model/one_key.h"

@@ -11,22 +11,22 @@
 #include <set>
 
 #include "core/prng.h"
+#include "crdt/generations.h"
+#include "crdt/list_position.h"
 #include "history/limits.h"
 #include "model/one_key_host.h"
 #include "replica/write/key_undo.h"
 #include "support/bare_replica.h"
 #include "support/guards.h"
-#include "types/generations.h"
-#include "types/list_position.h"
 
 namespace starling::model::past {
 namespace {
 
 using core::Guard;
+using crdt::Type;
 using history::Query;
 using one_key::Host;
 using replica::Collection;
-using types::Type;
 using Records = std::vector<ports::KeyedRecord>;
 
 // What clients read.
@@ -37,7 +37,7 @@ struct Contents {
 
   std::string text() const {
     auto all =
-        std::string{types::name_of(type)} + " until " + std::to_string(expiry_ms % 10'000'000);
+        std::string{crdt::name_of(type)} + " until " + std::to_string(expiry_ms % 10'000'000);
     for (const auto& [name, value] : values) {
       if (name.size() > 1) continue;
       all += " " + name + "=" + value.text + "/" + std::to_string(static_cast<int>(value.score)) +
@@ -55,8 +55,8 @@ Contents contents_of(Host& host) {
     if (found.type == Type::string) {
       const auto& base = transaction.hold(host.key, ports::Want::values)->record;
       const bool is_live = !base.value.empty() && base.head.is_live(transaction.now_ms());
-      const auto gain = key.gain().value_or(types::Decimal{});
-      found.values[""].text = *types::sum_of(is_live ? base.value : "0", gain);
+      const auto gain = key.gain().value_or(crdt::Decimal{});
+      found.values[""].text = *crdt::sum_of(is_live ? base.value : "0", gain);
     } else if (found.type != Type::none) {
       key.each(found.type, {}, 0, [&](const replica::Element& one) {
         found.values[core::Bytes{one.name}] = {core::Bytes{one.value}, one.score, one.expiry_ms};
@@ -86,7 +86,7 @@ struct Reader {
     std::set<Type> found;
     for (const auto& one : host.tree()) {
       if (core::is_element(one.key) && !core::is_ttl_record(one.key))
-        found.insert(types::type_of(core::split_element(one.key).kind));
+        found.insert(crdt::type_of(core::split_element(one.key).kind));
     }
     return found.size() > 1;
   }
@@ -127,8 +127,8 @@ struct Command {
     if (act == Act::expire_field) key.amend_field(name, value.expiry_ms);
     if (act == Act::add && type == Type::zset) key.add_to_score(name, value.score);
     if (act == Act::add && type == Type::hash)
-      key.add_to_field(name, *types::Decimal::parse(value.text));
-    if (act == Act::add && type == Type::string) key.add(*types::Decimal::parse(value.text));
+      key.add_to_field(name, *crdt::Decimal::parse(value.text));
+    if (act == Act::add && type == Type::string) key.add(*crdt::Decimal::parse(value.text));
     if (act == Act::put || act == Act::fill) {
       for (const auto& one : names()) key.put(type, {one, value.text, value.score});
     }
@@ -311,7 +311,7 @@ constexpr std::size_t mistaken_host = 1;
 // One Redis server with one key.
 struct Server : Contents {
   void pass_to(std::uint64_t now_ms) {
-    if (values.empty() || types::is_over(expiry_ms, now_ms)) *this = {};
+    if (values.empty() || crdt::is_over(expiry_ms, now_ms)) *this = {};
   }
 
   void run(const Command& command) {
@@ -328,7 +328,7 @@ struct Server : Contents {
     if (act != Act::add) return;
     auto& [text, score, own_expiry_ms] = values[name];
     score += value.score;
-    if (type != Type::zset) text = *types::sum_of("0" + text, *types::Decimal::parse(value.text));
+    if (type != Type::zset) text = *crdt::sum_of("0" + text, *crdt::Decimal::parse(value.text));
   }
 
   // The limits of undo in the manual: a TTL for something that only the mistake has created, and a
@@ -575,7 +575,7 @@ TEST_CASE("past: a value comes back with its own TTL if the mistake has the same
 TEST_CASE("past: a repeated undo does not return a job that was finished at once") {
   for (const auto type : {Type::list, Type::zset, Type::set, Type::hash, Type::string}) {
     Hosts hosts{1};
-    const auto name = *types::position_between({}, {}, {hosts.hlc(), {1}}, types::ListEnd::right);
+    const auto name = *crdt::position_between({}, {}, {hosts.hlc(), {1}}, crdt::ListEnd::right);
     hosts.then(0, {Act::put, type, name, {type <= Type::hash ? "1" : ""}});
     hosts.settle();
     const auto since = hosts.next_cut();

@@ -12,17 +12,17 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "crdt/list_position.h"
+#include "crdt/stream.h"
 #include "model/walks.h"
 #include "replica/write/writer_waits.h"
 #include "support/guards.h"
-#include "types/list_position.h"
-#include "types/stream.h"
 
 namespace starling::model::queues_test {
 namespace {
 
 using namespace std::chrono_literals;
-using types::ListEnd;
+using crdt::ListEnd;
 
 // Three hosts with elements that are written once. Zero is a tombstone.
 template <typename Name>
@@ -60,9 +60,9 @@ core::Bytes insert(std::vector<core::Bytes>& list, std::size_t at, const core::S
                    ListEnd side) {
   const auto left = at > 0 ? list[at - 1] : "";
   const auto right = at < list.size() ? list[at] : "";
-  const auto position = types::position_between(left, right, now, side).value();
+  const auto position = crdt::position_between(left, right, now, side).value();
   REQUIRE((left < position && (right.empty() || position < right)));
-  REQUIRE(types::stamp_of_position(position) == now);
+  REQUIRE(crdt::stamp_of_position(position) == now);
   return *list.insert(list.begin() + static_cast<long>(at), position);
 }
 
@@ -129,7 +129,7 @@ std::string walk_of_stream(std::uint64_t seed) {
     for (const auto entry : hosts.live(2)) {
       if (shown.contains(entry)) continue;
       const auto awaited =
-          types::awaited_by({{entry}, {hosts.held[2][entry] - 1}, {*shown.rbegin()}});
+          crdt::awaited_by({{entry}, {hosts.held[2][entry] - 1}, {*shown.rbegin()}});
       if (awaited && awaited->value > frontier) break;
       if (entry < *shown.rbegin()) return "order";
       shown.insert(entry);

@@ -32,7 +32,7 @@ core::Bytes shown_after(Host& host, const Records& records) {
   host.call([&](auto& key, auto&) {
     values.clear();
     replica::Stream{key}.each({}, core::Direction::forwards, [&](const auto& entry) {
-      values += types::fields_of(entry.payload)[1];
+      values += crdt::fields_of(entry.payload)[1];
       return true;
     });
   });

@@ -1,4 +1,4 @@
-// The rules for stubs (types/stub.h), on real replicas. Every host has a clock of its own. Each
+// The rules for stubs (crdt/stub.h), on real replicas. Every host has a clock of its own. Each
 // rule has a history that fails without it, and random histories compare clusters with and without
 // stubs.
 
@@ -13,18 +13,18 @@
 #include <optional>
 
 #include "core/prng.h"
+#include "crdt/stub.h"
 #include "merkle/hash.h"
 #include "model/one_key_host.h"
 #include "support/guards.h"
-#include "types/stub.h"
 
 namespace starling::model::stubs_test {
 namespace {
 
 using namespace std::chrono_literals;
 using core::Guard;
+using crdt::Type;
 using one_key::Host;
-using types::Type;
 using Fields = std::map<core::Bytes, char>;  // The letter of each value; 0: it is empty.
 using Read = std::optional<core::Bytes>;
 using Records = std::vector<ports::KeyedRecord>;
@@ -80,13 +80,13 @@ struct Hosts {
   }
   Records stubs_of(std::size_t host) {
     auto records = all[host].tree();
-    types::StubFilter filter{now_ms(host), true};
+    crdt::StubFilter filter{now_ms(host), true};
     for (auto& [key, record] : records) filter.apply(key, record);
     return records;
   }
   bool has_stub(std::size_t host) {
     return std::ranges::any_of(all[host].tree(),
-                               [](const auto& one) { return types::is_stub(one.key, one.record); });
+                               [](const auto& one) { return crdt::is_stub(one.key, one.record); });
   }
   bool repair(std::size_t from, std::size_t to) { return all[to].take(stubs_of(from), true); }
   void repair_all() {
@@ -143,7 +143,7 @@ struct Hosts {
 };
 
 TEST_CASE("an empty value is no stub") {
-  CHECK(merkle::value_hash("") == types::hash_of_empty_value);
+  CHECK(merkle::value_hash("") == crdt::hash_of_empty_value);
 }
 
 TEST_CASE_FIXTURE(Hosts,
@@ -564,7 +564,7 @@ TEST_CASE("hosts with stubs agree, and read nothing but the newest writes") {
       REQUIRE(hosts.storage(host).index.newest() == hosts.storage(0).index.newest());
       REQUIRE_FALSE(hosts.has_alarms(host));
       for (const auto& lost : hosts.all[host].store.conflicts)
-        REQUIRE_FALSE(types::is_stub(lost.key, lost.record));
+        REQUIRE_FALSE(crdt::is_stub(lost.key, lost.record));
     }
 
     // A host that gets every record whole may read more, but only what all others had dropped.

@@ -1,4 +1,4 @@
-// Three real replicas give one key several types (src/types/README.md, "Two types"). Records arrive
+// Three real replicas give one key several types (src/crdt/README.md, "Two types"). Records arrive
 // in any order, hosts restart, and one may leave. The laws:
 //
 //   1. Once the members have covered each other, they hold live writes of one type only.
@@ -32,9 +32,9 @@ namespace starling::model::two_types {
 namespace {
 
 using namespace std::chrono_literals;
+using crdt::Type;
 using one_key::Host;
 using replica::Collection;
-using types::Type;
 
 enum class Act : std::uint8_t {
   write,      // A string or an element. The argument is its type.
@@ -91,7 +91,7 @@ class World {
   }
 
   static Type type_at(core::BytesView place) {
-    return core::is_element(place) ? types::type_of(core::split_element(place).kind) : Type::string;
+    return core::is_element(place) ? crdt::type_of(core::split_element(place).kind) : Type::string;
   }
 
   // No command sets a TTL, so an amendment ends its record.
@@ -224,7 +224,7 @@ class World {
     if (step.act == Act::erase) {
       if (shown != Type::none) key.replace({{.tombstone = true}});
     } else if (step.act == Act::increment) {
-      if (shown <= Type::string) key.add(types::Decimal::from_integer(1));
+      if (shown <= Type::string) key.add(crdt::Decimal::from_integer(1));
     } else if (step.act == Act::remove) {
       if (shown == Type::list) replica::List{key}.pop({});
       if (shown <= Type::string || shown >= Type::list) return;

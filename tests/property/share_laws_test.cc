@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "core/prng.h"
-#include "types/share.h"
+#include "crdt/share.h"
 
-namespace starling::types::share_laws_test {
+namespace starling::crdt::share_laws_test {
 namespace {
 
 Amount some_amount(core::Prng& prng, core::Kind kind) {

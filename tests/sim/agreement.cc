@@ -5,7 +5,7 @@
 #include <set>
 
 #include "core/key.h"
-#include "types/stub.h"
+#include "crdt/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -40,7 +40,7 @@ std::set<core::Bytes> stubbed_keys(const std::vector<HostState>& all, core::Hlc 
   for (const auto& one : all) {
     for (const auto& [key, record] : one.contents) {
       const bool may_be_stub = core::is_element(key) || record.head.is_expired(now.ms());
-      if (may_be_stub && types::is_stub(key, record)) keys.insert(key);
+      if (may_be_stub && crdt::is_stub(key, record)) keys.insert(key);
     }
   }
   return keys;

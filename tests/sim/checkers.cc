@@ -5,8 +5,8 @@
 #include <format>
 
 #include "core/key.h"
+#include "crdt/stub.h"
 #include "sim/sibling_book.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 
@@ -84,7 +84,7 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
     if (was_deleted) return std::nullopt;
     return Violation{"genuine", "a tombstone that no client wrote: " + where};
   }
-  if (types::is_stub(key, record)) {
+  if (crdt::is_stub(key, record)) {
     const bool was_written = std::ranges::any_of(history.writes(), [&](const Write& write) {
       return write.intent.key == key && write.rank && write.rank->stamp == record.head.stamp &&
              write.fate != Fate::refused &&
@@ -175,7 +175,7 @@ Violations check_stubs(std::size_t host, const ports::Batch& changes, core::Hlc 
   for (const auto& change : changes.records.writes()) {
     // Only its generation tells when an element expires. TypeBook notices a missing value.
     if (core::is_element(change.key) || change.after.is_expired(now.ms())) continue;
-    if (!types::is_stub(change.key, change.record())) continue;
+    if (!crdt::is_stub(change.key, change.record())) continue;
     violations.push_back(
         {always::no_live_record_dropped,
          std::format("host {} stores a stub of {}", host, text_of_key(change.key))});

@@ -5,12 +5,12 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
+#include "crdt/element.h"
 #include "sim/conflict_book.h"
 #include "sim/leaks.h"
 #include "sim/sibling_book.h"
 #include "sim/stamp_book.h"
 #include "support/writes.h"
-#include "types/element.h"
 
 namespace starling::sim::checkers_test {
 namespace {
@@ -193,8 +193,8 @@ TEST_CASE("below the horizon, an element that had expired elsewhere may lack a j
   const auto found = [](std::uint64_t expiry_ms, std::uint64_t horizon_ms) {
     const auto field = core::encode_element(key, core::Kind::field, "f");
     const core::Generation generation{at(1, {})};
-    const core::Record loser{{at(2), 1}, types::element_value(generation, "f", "old")};
-    const core::Record winner{{at(9, node_b), 2}, types::element_value(generation, "f", "new")};
+    const core::Record loser{{at(2), 1}, crdt::element_value(generation, "f", "old")};
+    const core::Record winner{{at(9, node_b), 2}, crdt::element_value(generation, "f", "new")};
     ConflictBook book;
     store_in(book, 0, {field, {}, loser});
     store_in(

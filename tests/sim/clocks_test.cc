@@ -52,7 +52,7 @@ struct Shops {
   // HSET and EXPIRE.
   void renew_session(std::size_t host, core::Duration ttl) {
     fleet.call(host, session, [ttl](node::RecordAccess& records) {
-      records.collection(session).put(types::Type::hash, {"user", "ann"});
+      records.collection(session).put(crdt::Type::hash, {"user", "ann"});
       records.amend(session, static_cast<std::uint64_t>(records.node_time().after(ttl / 1ms)));
     });
     fleet.run_for(500ms);
@@ -62,7 +62,7 @@ struct Shops {
     core::Duration ttl{};
     fleet.call(host, session, [&](node::RecordAccess& records) {
       const auto state = records.describe(session);
-      if (state.type != types::Type::hash) return;
+      if (state.type != crdt::Type::hash) return;
       ttl = 1ms * records.node_time().until(static_cast<std::int64_t>(state.expiry_ms));
     });
     fleet.run_for(100ms);

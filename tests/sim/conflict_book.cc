@@ -6,11 +6,11 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "crdt/element.h"
+#include "crdt/stub.h"
 #include "sim/sibling_book.h"
 #include "sim/type_book.h"
 #include "support/writes.h"
-#include "types/element.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 
@@ -149,14 +149,14 @@ bool ConflictBook::is_no_loss(std::size_t host, const testing::Write& change,
   if (!core::is_element(change.key) || !change.before) return false;
   const auto key = core::split_element(change.key);
   if (change.before->stamp <= floors_[{core::Bytes{key.base}, host}]) return true;
-  if (change.before->tombstone) return types::is_placeholder(change.key, *change.before);
+  if (change.before->tombstone) return crdt::is_placeholder(change.key, *change.before);
   // The host saw it expire, and has no value to journal.
-  if (types::is_stub(change.key, elements_[{change.key, host}])) return true;
-  const auto before = types::split_value(key, elements_[{change.key, host}].value);
+  if (crdt::is_stub(change.key, elements_[{change.key, host}])) return true;
+  const auto before = crdt::split_value(key, elements_[{change.key, host}].value);
   return elements_[{core::encode_key_ttl(key.base, before.generation.id), host}].head.is_expired(
              now_ms) ||
          (!change.after.head.tombstone &&
-          before.payload == types::split_value(key, change.after.value).payload);
+          before.payload == crdt::split_value(key, change.after.value).payload);
 }
 
 void ConflictBook::on_start(std::size_t host, const Contents& contents) {

@@ -14,11 +14,11 @@
 
 #include "core/key.h"
 #include "core/prng.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "sim/fleet.h"
 #include "sim/world.h"
-#include "types/stub.h"
 
 namespace starling::sim::dead_data_test {
 namespace {
@@ -180,7 +180,7 @@ struct OfficeAndShop {
   void put_field(std::size_t number, std::size_t field) {
     fleet.call(office, session(number), [=, value = random_value()](node::RecordAccess& records) {
       records.collection(session(number))
-          .put(types::Type::hash, {.name = std::format("{}", field), .value = value});
+          .put(crdt::Type::hash, {.name = std::format("{}", field), .value = value});
     });
     fleet.run_for(5ms);
   }
@@ -281,7 +281,7 @@ struct LargeStores : OfficeAndShop {
   void write_hash(std::size_t host, std::size_t bytes, std::uint64_t ttl_ms) {
     const auto key = session(written++);
     fleet.call(host, key, [=](node::RecordAccess& records) {
-      records.collection(key).put(types::Type::hash, {"data", core::Bytes(bytes, 'v')});
+      records.collection(key).put(crdt::Type::hash, {"data", core::Bytes(bytes, 'v')});
       records.amend(key, records.now_ms() + ttl_ms);
     });
   }
@@ -297,7 +297,7 @@ struct LargeStores : OfficeAndShop {
     fleet.start(shop);
     fleet.run_for(5min);
     before = status(shop);
-    const auto due_ms = (expired_ms + types::element_stub_delay_ms) / step_ms * step_ms + step_ms;
+    const auto due_ms = (expired_ms + crdt::element_stub_delay_ms) / step_ms * step_ms + step_ms;
     fleet.run_for(std::chrono::milliseconds{due_ms - fleet.host(shop).node_time().ms()} - 1s);
   }
   void set_free_space(std::uint64_t bytes) {

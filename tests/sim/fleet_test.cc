@@ -31,7 +31,7 @@ TEST_CASE("a call sets a number with a TTL and increments it, although no read f
   const auto expiry_ms = fleet.host(0).node_time().ms() + 60'000;
   fleet.call(0, key, [&](node::RecordAccess& records) {
     records.put(key, "1", expiry_ms);
-    records.collection(key).add(types::Decimal::from_integer(1));
+    records.collection(key).add(crdt::Decimal::from_integer(1));
   });
   CHECK(fleet.run_until([&] { return fleet.host(0).status()->keys[0] == 1; }, 1s));
 }

@@ -5,14 +5,14 @@
 #include <utility>
 
 #include "core/key.h"
+#include "crdt/element.h"
+#include "crdt/generations.h"
+#include "crdt/stub.h"
 #include "membership/roster.h"
 #include "node/api/entry.h"
 #include "node/api/options.h"
 #include "sim/checkers.h"
 #include "support/writes.h"
-#include "types/element.h"
-#include "types/generations.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -35,8 +35,8 @@ Holdings::Version version_of(const testing::Write& change) {
   Holdings::Version version{Rank{head}, core::purgeable_from(head), head};
   if (core::is_element(change.key)) {
     version.generation =
-        types::split_value(core::split_element(change.key), change.after.value).generation.id;
-    version.is_stub = types::is_stub(change.key, change.after);
+        crdt::split_value(core::split_element(change.key), change.after.value).generation.id;
+    version.is_stub = crdt::is_stub(change.key, change.after);
   }
   return version;
 }
@@ -51,9 +51,9 @@ bool has_revived_stub(const ports::Removal& removal, const ports::Batch& changes
   for (const auto& change : changes.records.all()) {
     if (change.key != key) continue;
     if (change.kind == ports::Change::Kind::withdrawn &&
-        types::is_element_stub(change.after, change.value))
+        crdt::is_element_stub(change.after, change.value))
       stub = change.after;
-    if (change.is_write() && stub && types::is_placeholder_for(key, change.after, *stub))
+    if (change.is_write() && stub && crdt::is_placeholder_for(key, change.after, *stub))
       return true;
   }
   return false;
@@ -115,7 +115,7 @@ void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
     return;
   }
   // A withdrawal only ends the element that is stored already, which was checked when it came.
-  if (types::is_withdrawal(version.head) && change.before &&
+  if (crdt::is_withdrawal(version.head) && change.before &&
       change.before->stamp == version.head.stamp) {
     return;
   }
@@ -150,7 +150,7 @@ bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::
   const auto has_ended = [&](const core::Stamp& id, core::BytesView value, core::BytesView ttl) {
     const bool has_value = head_at(value).stamp == id && id >= head_at(split.base).stamp;
     const auto head = head_at(has_value ? value : ttl);
-    return types::End::of(head).is_final(horizon);
+    return crdt::End::of(head).is_final(horizon);
   };
   if (has_ended(version.generation, split.base,
                 core::encode_key_ttl(split.base, version.generation)))
@@ -257,7 +257,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
                              head.stamp == known.stamp && head.expiry_ms == known.expiry_ms;
   // The placeholder of an expired field has no amendment. Both records are dead.
   const bool is_placeholder =
-      has_passed(node.horizon, known) && types::is_placeholder_for(change.key, head, known);
+      has_passed(node.horizon, known) && crdt::is_placeholder_for(change.key, head, known);
   const bool may_be_older = follows_purged || is_reinstated || is_placeholder;
   if (!is_new && version.rank < newest->second.rank && !may_be_older) {
     const auto& [rank, may_go, later, generation, is_stub] = newest->second;

@@ -7,13 +7,13 @@
 #include "core/generation.h"
 #include "core/key.h"
 #include "core/little_endian.h"
+#include "crdt/share.h"
+#include "crdt/stub.h"
 #include "node/api/options.h"
 #include "replica/state/heard_writes.h"
 #include "sim/bound_book.h"
 #include "sim/checkers.h"
 #include "support/rosters.h"
-#include "types/share.h"
-#include "types/stub.h"
 
 namespace starling::sim::holdings_test {
 namespace {
@@ -451,7 +451,7 @@ TEST_CASE("a placeholder may drop the amendment of a field only if that has expi
     for (const auto node : {node_a, node_b}) hold(node, field);
     pair.set(node_a, Meta::completeness, 5);
     pair.set(node_a, Meta::horizon, 5);
-    hold(node_a, {types::placeholder_for({.stamp = of_placeholder})});
+    hold(node_a, {crdt::placeholder_for({.stamp = of_placeholder})});
     return pair.broken();
   };
   CHECK(found(4, at(2)) == "");

@@ -5,14 +5,14 @@
 #include <ranges>
 
 #include "core/key.h"
-#include "types/key_metadata.h"
+#include "crdt/key_metadata.h"
 
 namespace starling::sim {
 namespace {
 
 using core::Kind;
-using types::KeyMetadata;
-using types::Type;
+using crdt::KeyMetadata;
+using crdt::Type;
 
 auto beginning_with(const Contents& contents, const core::Bytes& prefix) {
   return std::ranges::subrange{contents.lower_bound(prefix),
@@ -25,10 +25,10 @@ std::set<core::Bytes> keys_beginning(const Contents& contents, const core::Bytes
 }
 
 // By the key of the element.
-std::map<core::Bytes, types::Reading> readings_of(const Stored& stored, const core::Bytes& base,
-                                                  const types::Floors& floors,
-                                                  types::Reading::Admit admit) {
-  std::map<core::Bytes, types::Reading> readings;
+std::map<core::Bytes, crdt::Reading> readings_of(const Stored& stored, const core::Bytes& base,
+                                                 const crdt::Floors& floors,
+                                                 crdt::Reading::Admit admit) {
+  std::map<core::Bytes, crdt::Reading> readings;
   for (const auto& [key, record] : beginning_with(stored.records, core::begin_of_elements(base))) {
     if (record.head.tombstone) continue;
     const auto split = core::split_element(key);
@@ -50,18 +50,18 @@ std::uint64_t stored_end_of(const Stored& stored, const core::Bytes& base,
 // Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
 // the order, with or without its record.
 std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMetadata& entry) {
-  const auto by_score = types::begin_of_index(base, entry.indexes.epoch, Kind::scored);
-  const auto by_expiry = types::begin_of_index(base, entry.indexes.epoch, Kind::field);
+  const auto by_score = crdt::begin_of_index(base, entry.indexes.epoch, Kind::scored);
+  const auto by_expiry = crdt::begin_of_index(base, entry.indexes.epoch, Kind::field);
   const auto expiring = keys_beginning(stored.derived, by_expiry);
   std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
   std::set<core::Bytes> scored;
-  types::Decimal gain;
+  crdt::Decimal gain;
   bool hides_live_part = false;
-  const auto is_counted = [&](const types::Part& part) {
+  const auto is_counted = [&](const crdt::Part& part) {
     if (entry.has(part.generation)) return true;
     const auto end_ms =
-        types::earlier_end(stored_end_of(stored, base, part.generation.id), part.end_ms);
-    hides_live_part |= !types::is_over(end_ms, stored.now_ms);
+        crdt::earlier_end(stored_end_of(stored, base, part.generation.id), part.end_ms);
+    hides_live_part |= !crdt::is_over(end_ms, stored.now_ms);
     return false;
   };
   for (const auto& [element, reading] : readings_of(stored, base, entry.floors(), is_counted)) {
@@ -70,12 +70,12 @@ std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMet
     const auto sub_key = core::unescape(key.escaped);
     if (key.kind == Kind::number) gain = gain + *reading.gain;
     if (key.kind == Kind::scored) {
-      scored.insert(types::index_key(by_score, types::rank_of_score(reading.score), sub_key));
+      scored.insert(crdt::index_key(by_score, crdt::rank_of_score(reading.score), sub_key));
     }
     if (reading.expiry_ms == 0) {
-      ++counts[types::type_of(key.kind)];
+      ++counts[crdt::type_of(key.kind)];
     } else if (reading.expiry_ms > stored.now_ms &&
-               !expiring.contains(types::index_key(by_expiry, reading.expiry_ms, sub_key))) {
+               !expiring.contains(crdt::index_key(by_expiry, reading.expiry_ms, sub_key))) {
       return "a field is missing in the order of expiries";
     }
   }
@@ -83,11 +83,11 @@ std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMet
        {Type::string, Type::hash, Type::set, Type::zset, Type::list, Type::stream}) {
     if (entry.of(type).count == counts[type]) continue;
     return std::format("it counts {} of the type {}, and has {}", entry.of(type).count,
-                       types::name_of(type), counts[type]);
+                       crdt::name_of(type), counts[type]);
   }
   if (hides_live_part) return "it leaves out a generation that has not ended";
   for (const auto& one : entry.counts.generations) gain = gain - one.gain;
-  if (gain != types::Decimal{}) return "its total is not that of the shares";
+  if (gain != crdt::Decimal{}) return "its total is not that of the shares";
   if (entry.counts.expiring != expiring.size())
     return "it counts other expiring fields than it sorts";
   return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
@@ -147,10 +147,10 @@ Violations check_swept(std::size_t host, const Stored& stored) {
     const auto elements = core::begin_of_elements(base);
     std::erase_if(orders, [&](const core::Bytes& key) {
       return key.starts_with(
-                 types::begin_of_index(base, entry.indexes.epoch, types::StreamIndex::writers)) ||
-             (entry.indexes.has_marks && key.starts_with(types::mark_key(base, elements))) ||
+                 crdt::begin_of_index(base, entry.indexes.epoch, crdt::StreamIndex::writers)) ||
+             (entry.indexes.has_marks && key.starts_with(crdt::mark_key(base, elements))) ||
              (entry.indexes.has_names &&
-              key.starts_with(types::name_index_key(base, entry.indexes.epoch, elements)));
+              key.starts_with(crdt::name_index_key(base, entry.indexes.epoch, elements)));
     });
     const auto of_queues =
         entry.of(Type::list).count + 2 * entry.stream.shown + entry.stream.waiting;

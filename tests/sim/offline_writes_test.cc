@@ -18,7 +18,7 @@ namespace starling::sim::offline_writes_test {
 namespace {
 
 using namespace std::chrono_literals;
-using types::Type;
+using crdt::Type;
 using Fields = std::map<core::Bytes, core::Bytes>;
 
 constexpr std::size_t office = 0;
@@ -149,7 +149,7 @@ TEST_CASE_FIXTURE(Shop, "a field that was added offline survives a purged PERSIS
 TEST_CASE_FIXTURE(Shop, "a counter whose TTL was extended offline is rescued with its whole sum") {
   const auto add = [&](std::int64_t amount, std::chrono::minutes ttl) {
     call(shop,
-         [&](auto& records) { records.collection(key).add(types::Decimal::from_integer(amount)); });
+         [&](auto& records) { records.collection(key).add(crdt::Decimal::from_integer(amount)); });
     expire(shop, ttl);
   };
   add(100, 1min);

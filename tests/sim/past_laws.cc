@@ -10,7 +10,7 @@
 namespace starling::sim {
 namespace {
 
-using types::Type;
+using crdt::Type;
 
 // A write, or the increments of one share.
 struct Part {
@@ -119,7 +119,7 @@ KeyView view_under_rule(const std::vector<const Version*>& versions, core::Hlc u
 Item item_at(core::BytesView place) {
   if (!core::is_element(place)) return {};
   const auto split = core::split_element(place);
-  return {types::type_of(split.kind), core::unescape(split.escaped)};
+  return {crdt::type_of(split.kind), core::unescape(split.escaped)};
 }
 
 KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms) {
@@ -142,9 +142,9 @@ void KeyAnswer::add(const history::PastKey& part) {
   for (const auto& [name, value] : part.values) {
     view.type = part.type;
     view.end_ms = end_of(part.expiry_ms);
-    view.values[types::sub_key_of(name)] += amount_of(part.key, part.type, value.text, value.score);
+    view.values[crdt::sub_key_of(name)] += amount_of(part.key, part.type, value.text, value.score);
     if (part.type != Type::string && value.expiry_ms != 0)
-      view.field_ends[types::sub_key_of(name)] = value.expiry_ms;
+      view.field_ends[crdt::sub_key_of(name)] = value.expiry_ms;
   }
 }
 

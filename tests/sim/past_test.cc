@@ -24,9 +24,9 @@ void change_hash(Fleet& fleet, std::size_t host, std::uint64_t dice) {
     if (dice == 0) {
       records.erase(key);
     } else if (dice < 4) {
-      records.collection(key).add_to_field(name, types::Decimal::from_integer(1));
+      records.collection(key).add_to_field(name, crdt::Decimal::from_integer(1));
     } else {
-      records.collection(key).put(types::Type::hash, {name, std::to_string(dice)});
+      records.collection(key).put(crdt::Type::hash, {name, std::to_string(dice)});
     }
     return {};
   };
@@ -159,7 +159,7 @@ TEST_CASE("the judge of an undo accepts one sum: that of the increments which ar
   const auto key = core::encode_key("typed-0-0");
   const auto share_of = [&](core::NodeId member, std::int64_t sum, core::Cut cut) {
     const core::Stamp first{core::end_of({1}), member};
-    const auto share = types::Share::of({types::Decimal::from_integer(sum)}, core::end_of(cut));
+    const auto share = crdt::Share::of({crdt::Decimal::from_integer(sum)}, core::end_of(cut));
     return Version{core::encode_share(core::encode_element(key, core::Kind::number, {}),
                                       {{first.hlc, {}}}, member, 0),
                    {{.stamp = first, .amended = {core::end_of(cut), member}}, share.encode()}};
@@ -168,7 +168,7 @@ TEST_CASE("the judge of an undo accepts one sum: that of the increments which ar
                        share_of({1}, 1 + 2 + 4, {6}), share_of({2}, 8, {4})};
   Versions versions;
   for (const auto& one : all) versions.add(one);
-  const auto counter = [](Writes sum) { return KeyView{types::Type::string, {{{}, sum}}}; };
+  const auto counter = [](Writes sum) { return KeyView{crdt::Type::string, {{{}, sum}}}; };
   CHECK(view_at(key, versions.of(key), core::end_of({5}), 5'000) == counter(1 + 2 + 8));
   const UndoneKey undone{key, {{3}, {5}, {{1}}}, {{versions.of(key), {}}}, {}, 9'000};
   for (Writes sum = 0; sum < 32; ++sum) {

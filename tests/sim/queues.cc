@@ -63,7 +63,7 @@ class QueueRun {
   // The value of an entry or item: its writer, and a number that grows.
   using Tag = std::pair<std::size_t, std::size_t>;
   struct Reader {
-    types::StreamId cursor{};
+    crdt::StreamId cursor{};
     std::set<Tag> read{};
     std::uint64_t waiting = 0;
   };
@@ -75,7 +75,7 @@ class QueueRun {
   };
   // What one run of a call has seen.
   struct Seen {
-    std::array<std::vector<std::pair<types::StreamId, Tag>>, jobs> entries{};
+    std::array<std::vector<std::pair<crdt::StreamId, Tag>>, jobs> entries{};
     std::array<std::uint64_t, jobs> waiting{};
     std::vector<Tag> popped{};
     std::vector<Tag> list{};
@@ -172,7 +172,7 @@ class QueueRun {
     fleet_.deliver(host, std::move(call));
   }
 
-  static void trim(replica::Stream stream, types::StreamId last, std::uint64_t kept) {
+  static void trim(replica::Stream stream, crdt::StreamId last, std::uint64_t kept) {
     std::vector<core::Bytes> names;
     stream.each({{}, last}, core::Direction::forwards, [&](const replica::Stream::Entry& entry) {
       if (names.size() + kept < stream.state().shown) names.emplace_back(entry.name);
@@ -187,7 +187,7 @@ class QueueRun {
     if (key == edited) return edit(replica::List{collection}, tag, dice);
     if (key == capped && dice.chance(1, 12)) collection.replace({{.tombstone = true}});
     replica::Stream{collection}.add(std::array<core::Bytes, 2>{"f", text_of(tag)});
-    if (key == capped) trim(replica::Stream{collection}, types::StreamId::max(), 5);
+    if (key == capped) trim(replica::Stream{collection}, crdt::StreamId::max(), 5);
   }
 
   static void edit(replica::List list, const Tag& tag, core::Prng dice) {
@@ -211,7 +211,7 @@ class QueueRun {
       stream.each(replica::IdRange::after(readers[key].cursor), core::Direction::forwards,
                   [&](const replica::Stream::Entry& entry) {
                     seen.entries[key].emplace_back(entry.id,
-                                                   tag_of(types::fields_of(entry.payload)[1]));
+                                                   tag_of(crdt::fields_of(entry.payload)[1]));
                     return true;
                   });
       seen.waiting[key] = stream.state().waiting;

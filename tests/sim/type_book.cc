@@ -6,14 +6,14 @@
 #include <format>
 
 #include "core/key.h"
+#include "crdt/stub.h"
 #include "support/writes.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
 
 using Act = Command::Act;
-using types::Type;
+using crdt::Type;
 
 std::string end_text(std::uint64_t end_ms) {
   return end_ms == no_end ? "" : std::format(" until {}", end_ms);
@@ -22,11 +22,11 @@ std::string end_text(std::uint64_t end_ms) {
 core::Bytes place_of(const Command& command) {
   const auto& [type, name] = command.item;
   if (type == Type::string && command.act != Act::add) return command.key;
-  return types::element_key(command.key, types::kind_of(type), name);
+  return crdt::element_key(command.key, crdt::kind_of(type), name);
 }
 
-types::Share share_in(core::BytesView key, const core::Record& record) {
-  return types::share_in(core::split_element(key), record).value_or(types::Share{});
+crdt::Share share_in(core::BytesView key, const core::Record& record) {
+  return crdt::share_in(core::split_element(key), record).value_or(crdt::Share{});
 }
 
 // A host that has stored `change` has no more need of `record`.
@@ -48,9 +48,9 @@ Writes increments_in(core::BytesView key, const core::Record& record) {
 
 }
 
-Writes writes_in(const types::Tally& tally) {
+Writes writes_in(const crdt::Tally& tally) {
   const auto [decimal, score] = tally.total().sum;
-  return static_cast<Writes>(decimal.bits() / types::Decimal::units_of_one) +
+  return static_cast<Writes>(decimal.bits() / crdt::Decimal::units_of_one) +
          static_cast<Writes>(score);
 }
 
@@ -68,7 +68,7 @@ std::uint64_t KeyView::end_of(const core::Bytes& field) const {
 }
 
 std::string KeyView::text() const {
-  auto text = std::string{types::name_of(type)} + end_text(end_ms);
+  auto text = std::string{crdt::name_of(type)} + end_text(end_ms);
   for (const auto& [name, value] : values) {
     text += std::format(" ({:.1}", name);
     for (auto rest = value; rest != 0; rest &= rest - 1)
@@ -278,7 +278,7 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
   for (const auto& change : changes.records.all()) {
     if (change.kind != ports::Change::Kind::withdrawn) continue;
     const auto found = keys_.find(core::key_for_users(change.key));
-    if (found != keys_.end() && types::is_element_stub(change.after, change.value)) {
+    if (found != keys_.end() && crdt::is_element_stub(change.after, change.value)) {
       note_dropped_value(
           found->second,
           {core::Bytes{change.key}, change.before, {change.after, core::Bytes{change.value}}});
@@ -381,7 +381,7 @@ bool TypeBook::note_dropped_value(Key& key, const testing::Write& change) {
     return entry.act == Act::put && is_in(entry, change.key, change.after);
   });
   if (write == key.entries.end()) return false;
-  write->is_stubbed |= types::is_stub(change.key, change.after);
+  write->is_stubbed |= crdt::is_stub(change.key, change.after);
   if (!head.tombstone) return false;
   if (!write->is_stubbed && !write->is_voided && !absent_.contains(head.stamp.origin)) {
     violations_.push_back({"stamps unique", text_of(*write) + " has become a tombstone"});
@@ -565,7 +565,7 @@ std::string TypeBook::text_of(const Entry& write) {
   const auto number = write.amount == 0 ? "" : std::format(" {}", std::countr_zero(write.amount));
   return std::format("{}{} of {} {} {:.1} on host {} at {}",
                      acts[static_cast<std::size_t>(write.act)], number, text_of_key(write.key),
-                     types::name_of(write.item.type), write.item.name, write.host,
+                     crdt::name_of(write.item.type), write.item.name, write.host,
                      stamp_text(write.made));
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// All commands on hashes, sets, sorted sets and counters, and the laws of src/types/README.md.
+// All commands on hashes, sets, sorted sets and counters, and the laws of src/crdt/README.md.
 // Write number i of a key writes or adds 2^i, so each value tells which writes count.
 //
 // In the end a host must read what one Redis server would hold that had run the commands in the
@@ -20,11 +20,11 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/element.h"
 #include "sim/checkers.h"
 #include "sim/history.h"
 #include "sim/plan.h"
 #include "support/writes.h"
-#include "types/element.h"
 
 namespace starling::sim {
 
@@ -35,12 +35,12 @@ Contents without_typed_keys(Contents contents);
 
 using Writes = std::uint64_t;  // A set of the writes of one key: the sum of their amounts.
 // The increments that a tally has added up.
-Writes writes_in(const types::Tally& tally);
+Writes writes_in(const crdt::Tally& tally);
 inline constexpr std::size_t writes_of_key_max = 48;  // A score holds their sum exactly.
 
 // The key itself if `type` is string, else one of its elements.
 struct Item {
-  types::Type type = types::Type::string;
+  crdt::Type type = crdt::Type::string;
   core::Bytes name{};
 
   friend auto operator<=>(const Item&, const Item&) = default;
@@ -62,7 +62,7 @@ inline constexpr std::uint64_t no_end = ~std::uint64_t{0};
 
 // What a host reads of a key.
 struct KeyView {
-  types::Type type = types::Type::none;
+  crdt::Type type = crdt::Type::none;
   std::map<core::Bytes, Writes> values{};  // By name; zero for a member of a set.
   std::uint64_t end_ms = no_end;
   std::map<core::Bytes, std::uint64_t> field_ends{};  // Of the fields that have a TTL.

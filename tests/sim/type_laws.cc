@@ -11,7 +11,7 @@ namespace starling::sim {
 namespace {
 
 using Act = Command::Act;
-using types::Type;
+using crdt::Type;
 
 // In the order in which they are tried.
 constexpr std::array typed_exemptions{Exemption::hidden_type,

@@ -12,7 +12,7 @@ namespace starling::sim {
 namespace {
 
 using Act = Command::Act;
-using types::Type;
+using crdt::Type;
 
 constexpr std::array typed_kinds{Type::string, Type::hash, Type::set, Type::zset};
 constexpr std::size_t session_field_bytes = 400;
@@ -48,7 +48,7 @@ bool perform(node::RecordAccess& records, const Command& command, const KeyView&
   if (view.type != Type::none && view.type != type) return false;
   if (amount == 0 && !view.values.contains(name)) return false;
   auto& collection = records.collection(key);
-  const auto gain = types::Decimal::from_integer(static_cast<std::int64_t>(amount));
+  const auto gain = crdt::Decimal::from_integer(static_cast<std::int64_t>(amount));
   const auto score = static_cast<double>(amount);
   if (act == Act::expire) {
     collection.amend_field(name, expiry_ms);

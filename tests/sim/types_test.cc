@@ -3,22 +3,22 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
+#include "crdt/key_metadata.h"
 #include "sim/holdings.h"
 #include "sim/metadata_check.h"
 #include "sim/type_book.h"
 #include "support/writes.h"
-#include "types/key_metadata.h"
 
 namespace starling::sim::types_test {
 namespace {
 
 using Act = Command::Act;
 using core::Kind;
-using types::Type;
+using crdt::Type;
 
 const auto base = core::encode_key("typed-key");
 const Item field{Type::hash, "f"};
-const auto field_key = types::element_key(base, Kind::field, "f");
+const auto field_key = crdt::element_key(base, Kind::field, "f");
 
 core::Stamp stamp_of(std::uint64_t ms, std::size_t host = 0) {
   return {core::Hlc::from_ms(ms), {0x10000 + host}};
@@ -37,14 +37,14 @@ struct Story {
                          std::uint64_t end_ms = no_end) {
     ports::KeyedRecord made{
         base, {{.stamp = stamp_of(++ms, host), .tombstone = command.act == Act::erase}}};
-    const auto kind = types::kind_of(command.item.type);
+    const auto kind = crdt::kind_of(command.item.type);
     if (command.item != Item{} || command.act == Act::add) {
-      made.key = types::element_key(base, kind, command.item.name);
+      made.key = crdt::element_key(base, kind, command.item.name);
     }
     if (command.act == Act::add) {
       made.key = core::encode_share(made.key, {stamp_of(1)}, made.record.head.stamp.origin, ms);
-      const auto sum = types::Decimal::from_integer(static_cast<std::int64_t>(command.amount));
-      made.record.value = types::Share::of({sum}, {ms}).encode();
+      const auto sum = crdt::Decimal::from_integer(static_cast<std::int64_t>(command.amount));
+      made.record.value = crdt::Share::of({sum}, {ms}).encode();
     }
     if (command.act == Act::expire) {
       made.key = command.item == field ? core::encode_field_ttl(field_key, stamp_of(ms))
@@ -371,16 +371,16 @@ TEST_CASE(
 }
 
 TEST_CASE("the key metadata and the order of scores must be what the records say") {
-  const auto member = types::element_key(base, Kind::scored, "m");
+  const auto member = crdt::element_key(base, Kind::scored, "m");
   const auto place = [](double score, std::uint64_t epoch = 0) {
-    return types::index_key(types::begin_of_index(base, epoch, Kind::scored),
-                            types::rank_of_score(score), "m");
+    return crdt::index_key(crdt::begin_of_index(base, epoch, Kind::scored),
+                           crdt::rank_of_score(score), "m");
   };
   const core::Generation generation{{{1}, {}}};
   const auto scored = [&](double score) {
-    return types::element_value(generation, "m", types::encode_score(score));
+    return crdt::element_value(generation, "m", crdt::encode_score(score));
   };
-  types::KeyMetadata entry;
+  crdt::KeyMetadata entry;
   entry.counts.generations = {{.generation = generation, .lasting = 1}};
   entry.of(Type::zset).count = 1;
   Stored stored{{{member, {{.stamp = stamp_of(5)}, scored(2)}}},
@@ -390,7 +390,7 @@ TEST_CASE("the key metadata and the order of scores must be what the records say
   CHECK(first_of(check_gone(0, stored, base)) == "an ended key leaves nothing");
   SUBCASE("no entry") { stored.derived.erase(core::metadata_key(base)); }
   SUBCASE("a wrong count") {
-    stored.records[types::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);
+    stored.records[crdt::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);
   }
   SUBCASE("a wrong score") { stored.records[member].value = scored(3); }
   SUBCASE("an old order") { stored.derived[place(2, 7)]; }

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <ranges>
 
+#include "crdt/stub.h"
 #include "sim/past_laws.h"
 #include "sim/sibling_book.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
@@ -102,7 +102,7 @@ class UndoBounds {
       auto fate = fate_of(place, stamp, true);
       if (place != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
       const auto is_placeholder = [&](const Version* other) {
-        return types::is_placeholder_for(place, other->head, one->head);
+        return crdt::is_placeholder_for(place, other->head, one->head);
       };
       if (one == at(place).back() && std::ranges::any_of(at(place), is_placeholder))
         dropped[item_at(place)] |= one->amount;
@@ -221,7 +221,7 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
   const auto since = core::end_of(selection.since);
   bool has_selected = false;
   bool has_others = false;
-  std::set<types::Type> types;
+  std::set<crdt::Type> types;
   std::set ends{no_end};
   for (const auto& host : hosts) {
     for (const auto* one : host.received | all_versions) {
@@ -249,7 +249,7 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
   auto then = view_at(key, hosts.front().received, since, now_ms);
   const bool is_agreed = then == view_at(key, hosts.back().received, since, now_ms);
   // A hidden collection of another type is not restored, and neither is its longer TTL.
-  if (then.type > types::Type::string && types.size() > 1 + types.count(types::Type::string))
+  if (then.type > crdt::Type::string && types.size() > 1 + types.count(crdt::Type::string))
     then.end_ms = std::min(then.end_ms, after.end_ms);
   if (!has_others && !may_leave && is_agreed && after != then &&
       revived_writes(undone, before).empty())

@@ -4,16 +4,16 @@
 #include <charconv>
 #include <ranges>
 
+#include "crdt/stub.h"
 #include "merkle/hash.h"
 #include "sim/sibling_book.h"
-#include "types/stub.h"
 
 namespace starling::sim {
 
-Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score) {
+Writes amount_of(core::BytesView key, crdt::Type type, core::BytesView text, double score) {
   if (!is_typed(key)) return merkle::value_hash(text);
-  if (type == types::Type::set) return 1;
-  if (type == types::Type::zset) return static_cast<Writes>(score);
+  if (type == crdt::Type::set) return 1;
+  if (type == crdt::Type::zset) return static_cast<Writes>(score);
   auto amount = ~Writes{0};
   std::from_chars(text.data(), text.data() + text.size(), amount);
   return amount;
@@ -24,21 +24,21 @@ Version::Version(core::BytesView key, const core::Record& record)
   if (!is_typed(key)) amount = head.value_hash;
   if (!is_typed(key) || record.value.empty()) return;
   if (!core::is_element(key)) {
-    amount = amount_of(key, types::Type::string, record.value, 0);
+    amount = amount_of(key, crdt::Type::string, record.value, 0);
     return;
   }
   const auto split = core::split_element(key);
-  const auto parts = types::split_value(split, record.value);
+  const auto parts = crdt::split_value(split, record.value);
   generation = parts.generation.id;
-  if (types::is_stub(key, record)) return;
+  if (crdt::is_stub(key, record)) return;
   if (split.is_share) {
-    const auto share = types::Share::decode(parts.payload).value();
+    const auto share = crdt::Share::decode(parts.payload).value();
     amount = writes_in(share.added);
     taken = writes_in(share.taken);
     added_at = share.added.last();
   } else {
-    amount = amount_of(key, types::type_of(split.kind), parts.payload,
-                       split.kind == core::Kind::scored ? types::decode_score(parts.payload) : 0);
+    amount = amount_of(key, crdt::type_of(split.kind), parts.payload,
+                       split.kind == core::Kind::scored ? crdt::decode_score(parts.payload) : 0);
   }
 }
 

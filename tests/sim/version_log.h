@@ -27,7 +27,7 @@ struct Version : core::Record {
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
-Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score);
+Writes amount_of(core::BytesView key, crdt::Type type, core::BytesView text, double score);
 
 template <typename Map>
 const Map::mapped_type& at_or_empty(const Map& map, core::BytesView key) {

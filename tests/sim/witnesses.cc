@@ -82,7 +82,7 @@ void Witnesses::compare(const Look& look, const Versions& received, core::Cut ho
   std::map<core::Bytes, std::string> found;
   const auto take = [&](const history::LastingItem& item) {
     found[core::encode_key(anchors::name_at(item.position).key)] +=
-        std::string{types::name_of(item.type)} + " " + item.name + "=" +
+        std::string{crdt::name_of(item.type)} + " " + item.name + "=" +
         core::to_hex(merkle::value_hash(anchors::value_of(item))) + ";";
   };
   if (!history::read_lasting(look.store, range, hour, look.node,

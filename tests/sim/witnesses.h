@@ -40,7 +40,7 @@ class Witnesses {
   std::map<std::size_t, store::Disk> disks_;
   std::map<std::size_t, std::vector<core::Cut>> signed_;
   // By key, and what lasts of it by the received versions: the first such host, and its items.
-  std::map<std::tuple<core::Bytes, types::Type, std::map<core::Bytes, Writes>>,
+  std::map<std::tuple<core::Bytes, crdt::Type, std::map<core::Bytes, Writes>>,
            std::pair<std::size_t, std::string>>
       items_;
   std::vector<Violation> broken_;

@@ -160,7 +160,7 @@ void World::count_meanwhile(std::size_t host, const core::Bytes& key) {
   call.reply_to = hosts_[host]->reply_to(operator_id, ++orders_);
   call.is_write = call.may_run_again = true;
   call.body = [key](node::RecordAccess& records) -> core::Bytes {
-    records.collection(key).add(types::Decimal::from_integer(late_increment));
+    records.collection(key).add(crdt::Decimal::from_integer(late_increment));
     return {};
   };
   hosts_[host]->deliver(std::move(call));

@@ -14,17 +14,17 @@ FOLDER = pathlib.Path(__file__).resolve().parents[2] / "src/replica"
 # can_leave_out() in guards.h lists the same guards.
 PATCHES = [
     ("share_per_generation", "write/collection.cc", "entry_.has_element_shares |= type != Type::string;",
-     "if (entry_.is_empty()) reset_shares(types::range_of_element(begin));"),
+     "if (entry_.is_empty()) reset_shares(crdt::range_of_element(begin));"),
     ("delete_leaves_ttl", "write/collection.cc", "const auto* const written = transaction_.write(key_, std::move(base),",
      "amend(0);"),
     ("longest_generation", "write/collection_ttl.cc", "const auto& [generation, end_ms] = *longest;",
      "if (!entry_.counts.generations.empty()) return entry_.counts.generations.front().generation;"),
-    ("expire_all", "write/collection_ttl.cc", "write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));",
-     "if (id != longest_generation(types::Type::string).value_or(types::Candidate{}).generation.id) continue;"),
+    ("expire_all", "write/collection_ttl.cc", "write_ttl(id, crdt::earlier_end(expiry_ms, deadline_ms));",
+     "if (id != longest_generation(crdt::Type::string).value_or(crdt::Candidate{}).generation.id) continue;"),
     ("trim_leaves_floor", "write/stream.cc", "state_.max_deleted_id = max_deleted_id;",
      "if (state_.shown == 0) return collection_.replace({{.tombstone = true}});"),
     ("id_on_arrival", "write/stream.cc", "state_.last_id = id;",
-     "id = {types::entry_of_name(name)->hlc.value};"),
+     "id = {crdt::entry_of_name(name)->hlc.value};"),
 ]
 
 

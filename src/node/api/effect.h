@@ -105,7 +105,7 @@ struct KeysChanged {
     core::Bytes key;  // Encoded.
     How how;
     std::uint64_t expiry_ms = 0;
-    types::Type type = types::Type::string;  // Of the elements or shares that have changed.
+    crdt::Type type = crdt::Type::string;  // Of the elements or shares that have changed.
   };
   std::vector<Change> changes;
   // Every key whose visible value may have changed, even if Redis would emit no event. See Listen.

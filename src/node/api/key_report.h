@@ -11,7 +11,7 @@
 #include "core/ids.h"
 #include "core/record.h"
 #include "core/stamp.h"
-#include "types/element.h"
+#include "crdt/element.h"
 
 namespace starling::node {
 
@@ -37,7 +37,7 @@ struct KeyFinding {
   std::uint64_t elements_hash = 0;
   core::Stamp floor{};  // For an element: the stamp of the base record of its key.
   // What clients read of the key or element.
-  types::Type type = types::Type::none;
+  crdt::Type type = crdt::Type::none;
   std::uint64_t values_hash = 0;
   std::uint64_t ttls_hash = 0;
   std::string sum{};  // The number, if it has increments.

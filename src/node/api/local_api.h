@@ -78,7 +78,7 @@ struct Holders {
 };
 struct ScannedKey {
   core::Bytes key;  // Encoded.
-  types::Type type = types::Type::string;
+  crdt::Type type = crdt::Type::string;
 };
 struct Scanned {
   std::vector<ScannedKey> live;  // Neither deleted nor expired.

@@ -10,8 +10,8 @@
 namespace starling::node {
 namespace {
 
+using crdt::Type;
 using ports::Want;
-using types::Type;
 
 core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
   const bool counts = record != nullptr && !record->head.is_expired(now_ms);
@@ -23,7 +23,7 @@ KeyState state_with_siblings(replica::Collection& collection) {
   auto state = collection.state();
   if (state.type != Type::string) return state;
   if (const auto combined = collection.longest_combined())
-    state.expiry_ms = types::later_end(state.expiry_ms, combined->expiry_ms);
+    state.expiry_ms = crdt::later_end(state.expiry_ms, combined->expiry_ms);
   return state;
 }
 
@@ -138,7 +138,7 @@ const core::Record* CallAccess::get(core::BytesView key) {
   const auto* const string = string_of(key, call_->want);
   if (!gain) return string;
   auto sum =
-      types::sum_of(string ? std::optional<core::BytesView>{string->value} : std::nullopt, *gain);
+      crdt::sum_of(string ? std::optional<core::BytesView>{string->value} : std::nullopt, *gain);
   if (!sum) return string;
   made_ = core::Record{{.expiry_ms = state.expiry_ms}, *std::move(sum)};
   return &*made_;
@@ -217,7 +217,7 @@ bool CallAccess::erase(core::BytesView key) {
 void CallAccess::amend_string(core::BytesView key, std::uint64_t expiry_ms) {
   const auto* const string = transaction_.hold(key, Want::values);
   if (string == nullptr) return;
-  if (core::space_of(key) < core::databases && types::Decimal::parse(string->record.value)) {
+  if (core::space_of(key) < core::databases && crdt::Decimal::parse(string->record.value)) {
     collection(key).amend(expiry_ms);
   } else {
     transaction_.amend(key, expiry_ms);
@@ -236,7 +236,7 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
   for (const auto& [place, stored] : transaction_.siblings_of(key, Want::values)) {
     const auto& sibling = stored->record;
     if (!sibling.head.is_live(now_ms())) continue;
-    if (types::Decimal::parse(sibling.value)) {
+    if (crdt::Decimal::parse(sibling.value)) {
       collection(key).amend_sibling(place, sibling.head.stamp, expiry_ms);
     } else {
       transaction_.amend(place, expiry_ms);

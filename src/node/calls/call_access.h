@@ -1,7 +1,7 @@
 #pragma once
 // Implements RecordAccess for a running body. It presents keys as clients see them, on top of the
 // replica's transaction. A string may be assembled from siblings (core/siblings.h) and shares
-// (types/).
+// (crdt/).
 
 #include <map>
 #include <optional>

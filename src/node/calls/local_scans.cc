@@ -67,8 +67,8 @@ void LocalCalls::list_metadata(Scan scan) {
                 [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& [key, record, bytes] : listing.records) {
                     const auto type =
-                        types::KeyMetadata::decode(record.value).type_at(clock_.hlc().ms());
-                    if (type == types::Type::none) continue;
+                        crdt::KeyMetadata::decode(record.value).type_at(clock_.hlc().ms());
+                    if (type == crdt::Type::none) continue;
                     scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
                   }
                   if (listing.covered.end < entries.end) {

@@ -33,7 +33,7 @@ void KeyChanges::on_changed(const ports::Change& change) {
     // elements that the record replaces. Later elements survive it.
     if (!change.may_end_elements || (before && before->stamp == after.stamp)) return;
     if (core::space_of(key) >= core::databases) return;
-    if (!types::is_withdrawal(after) && !(before && before->is_live(since_ms))) on_expired(key);
+    if (!crdt::is_withdrawal(after) && !(before && before->is_live(since_ms))) on_expired(key);
     return;
   }
   if (core::space_of(key) == core::siblings) {
@@ -58,7 +58,7 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
   if (!before || !before->is_live(replica_.written_since_ms())) {
     how = How::created;
   } else if (before->stamp == after.stamp) {
-    if (types::is_withdrawal(after)) return;
+    if (crdt::is_withdrawal(after)) return;
     how = after.expiry_ms == 0 ? How::expiry_removed : How::expiry_set;
   }
   changed_.changes.push_back({key, how, after.expiry_ms});
@@ -126,7 +126,7 @@ void KeyChanges::on_element(const core::ElementKey& key,
   if (key.is_ttl) {
     on_ttl_record(key, after);
   } else if (after.is_reset()) {
-    taken_.emplace(key.base, types::type_of(key.kind));
+    taken_.emplace(key.base, crdt::type_of(key.kind));
   } else if (after.tombstone) {
     // A field or score may have consisted of shares only.
     const bool may_have_lived =
@@ -146,7 +146,7 @@ void KeyChanges::on_element(const core::ElementKey& key,
 
 void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
   if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.base);
-  const auto type = types::type_of(key.kind);
+  const auto type = crdt::type_of(key.kind);
   auto& changes = changed_.changes;
   const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
                            changes.back().how == how && changes.back().type == type;
@@ -211,7 +211,7 @@ KeysChanged KeyChanges::take() {
   for (const auto& base : replica_.sweeper.take_released()) {
     touch(base);
     if (wanted_.to_changes)
-      changed_.changes.push_back({base, How::element_written, 0, types::Type::stream});
+      changed_.changes.push_back({base, How::element_written, 0, crdt::Type::stream});
   }
   if (!taken_.empty()) {
     for (const auto& change : changed_.changes) taken_.erase(change.key);
@@ -272,7 +272,7 @@ void KeyChanges::plan_check(const ports::Change& change) {
                           !after.is_expired(since_ms) && (is_ttl || !after.tombstone);
   const bool may_end =
       before && before->is_live(since_ms) &&
-      (types::is_withdrawal(after) || (is_element && !is_ttl && after.is_expired(since_ms)));
+      (crdt::is_withdrawal(after) || (is_element && !is_ttl && after.is_expired(since_ms)));
   const bool may_mislead = is_element ? !is_ttl || after.kind == core::ChangeKind::write
                                       : change.may_end_elements && !after.is_live(since_ms);
   if (may_revive) checks_[core::Bytes{base}].add(Seems::absent);
@@ -285,8 +285,8 @@ void KeyChanges::plan_check(const ports::Change& change) {
 KeysChanged::Change KeyChanges::event_for(const core::Bytes& base) {
   auto& collection = replica_.transaction.collection(base);
   const auto type = collection.state().type;
-  if (type > types::Type::string) return {base, How::element_written, 0, type};
-  if (type == types::Type::none && !collection.longest_combined()) return {base, How::deleted};
+  if (type > crdt::Type::string) return {base, How::element_written, 0, type};
+  if (type == crdt::Type::none && !collection.longest_combined()) return {base, How::deleted};
   return {base, collection.entry().is_empty() ? How::written : How::incremented};
 }
 

@@ -86,7 +86,7 @@ class KeyChanges {
   std::set<core::Bytes> replaced_;  // Keys whose replacement came later than its elements.
   std::map<core::Bytes, Check> checks_;
   // Keys with a share that a replacement has taken. The replacing record may arrive separately.
-  std::map<core::Bytes, types::Type> taken_;
+  std::map<core::Bytes, crdt::Type> taken_;
 };
 
 }

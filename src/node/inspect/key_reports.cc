@@ -115,7 +115,7 @@ struct KeyReports::Tally {
     }
     if (!stays || !head.is_live(now_ms) || excerpt.key == key) return;
     if (!place.is_ttl) {
-      if (ended.contains(types::split_value(place, excerpt.record.value).generation.id)) return;
+      if (ended.contains(crdt::split_value(place, excerpt.record.value).generation.id)) return;
       ++finding.elements;
     }
     finding.elements_hash += digest_key.item(excerpt.key, head).low;
@@ -158,7 +158,7 @@ struct KeyReports::Tally {
     finding.ttls_hash = read.ttls_hash + read.state.expiry_ms;
     if (finding.elements == 0) finding.elements_hash = 0;  // A TTL without data.
     count_siblings(storage.index.digest_key());
-    if (finding.elements > 0 && types::Decimal::parse(read.state.value)) {
+    if (finding.elements > 0 && crdt::Decimal::parse(read.state.value)) {
       finding.sum = read.state.value.substr(0, KeyFinding::sum_bytes_max);
     }
     return finding;
@@ -211,7 +211,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
         if (storage_.records.metadata_filter().may_have(base)) {
           tally->ranges = {core::range_beginning(core::begin_of_elements(base))};
           if (base != key) {
-            tally->ranges = {types::range_of_element(key),
+            tally->ranges = {crdt::range_of_element(key),
                              core::range_beginning(core::begin_of_elements(base, core::Kind::ttl))};
           }
         }

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "crdt/stream.h"
+#include "crdt/stub.h"
 #include "node/limits.h"
 #include "replica/write/rewrite.h"
-#include "types/stream.h"
-#include "types/stub.h"
 
 namespace starling::node {
 namespace {
@@ -31,11 +31,11 @@ bool are_versions_of_one_share(const ports::Kept& a, const ports::Kept& b) {
   if (a.key != b.key || !core::is_share(a.key) || a.record.head.stamp != b.record.head.stamp)
     return false;
   const auto key = core::split_element(a.key);
-  return types::is_well_formed(key, a.record) && types::is_well_formed(key, b.record);
+  return crdt::is_well_formed(key, a.record) && crdt::is_well_formed(key, b.record);
 }
 
 // The increments of a counter do not count: they stay beside a rescued value.
-bool has_elements_after(const types::KeyMetadata& metadata, const core::Stamp& stamp) {
+bool has_elements_after(const crdt::KeyMetadata& metadata, const core::Stamp& stamp) {
   return std::ranges::any_of(metadata.counts.types | std::views::drop(1),
                              [&](const auto& of) { return of.count > 0 && of.newest > stamp; });
 }
@@ -45,12 +45,12 @@ core::Bytes place_on_list(const ports::Kept& listed) {
 }
 
 // The version of a rescued share that the cluster has; empty if it has none.
-types::Share present_share(replica::Transaction& transaction, const ports::Kept& listed) {
+crdt::Share present_share(replica::Transaction& transaction, const ports::Kept& listed) {
   const auto* const present = transaction.hold(listed.key, ports::Want::values);
   if (present == nullptr || present->presence != ports::Presence::found ||
       present->record.head.stamp != listed.record.head.stamp)
     return {};
-  return types::share_in(core::split_element(listed.key), present->record).value_or(types::Share{});
+  return crdt::share_in(core::split_element(listed.key), present->record).value_or(crdt::Share{});
 }
 
 // The increments that the rescued share has replaced, and that the cluster still counts. Often they
@@ -59,9 +59,9 @@ std::optional<history::Take> unheard_take(replica::Transaction& transaction,
                                           const ports::Kept& listed) {
   if (!core::is_share(listed.key)) return std::nullopt;
   const auto key = core::split_element(listed.key);
-  if (!types::is_well_formed(key, listed.record)) return std::nullopt;
+  if (!crdt::is_well_formed(key, listed.record)) return std::nullopt;
   const auto known = present_share(transaction, listed);
-  const auto rescued = *types::share_in(key, listed.record);
+  const auto rescued = *crdt::share_in(key, listed.record);
   auto up_to = meet(rescued.replaced.value_or(rescued.taken), known.added);
   if (known.taken.includes(up_to)) return std::nullopt;
   return history::Take{listed.key, listed.record.head.stamp, std::move(up_to)};
@@ -138,8 +138,7 @@ void Rescue::select_records(Job& job) {
     std::vector places{place_on_list(one)};
     for (; joins && next != listed.end() && are_versions_of_one_share(one, *next); ++next) {
       places.push_back(place_on_list(*next));
-      one.record =
-          types::join_shares(core::split_element(one.key), next->record, one.record).record;
+      one.record = crdt::join_shares(core::split_element(one.key), next->record, one.record).record;
       if (next->mark == ports::Mark::unsent) one.mark = ports::Mark::unsent;
     }
     const bool may_have_more_versions =
@@ -291,8 +290,8 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
 core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const auto key = core::split_element(listed.key);
   auto record = listed.record;
-  if (!types::is_well_formed(key, record)) return record;
-  auto share = *types::share_in(key, record);
+  if (!crdt::is_well_formed(key, record)) return record;
+  auto share = *crdt::share_in(key, record);
   share.take_up_to(present_share(replica_.transaction, listed).added);
   const auto& deliveries = replica_.writer.former_deliveries();
   // A share that was fully delivered is marked because of its TTL, so all of it is missing.
@@ -303,9 +302,9 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
       deliveries.has_witness({share.heard.last, key.owner()},
                              storage_.stability.membership_history())) {
     const auto all = share.added.total();
-    share = types::Share::of(all.sum - share.heard.sum, all.last);
+    share = crdt::Share::of(all.sum - share.heard.sum, all.last);
   }
-  types::set_share(key, record, share);
+  crdt::set_share(key, record, share);
   return record;
 }
 
@@ -313,13 +312,13 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
   // The clock was set back after this stub had arrived.
-  if (types::is_string_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
+  if (crdt::is_string_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
     return RescueOutcome::corrupt;
   auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
   // Applying an entry of a stream writes a new marker.
   if (entry.present && !entry.present->tombstone && !rescued.tombstone &&
-      entry.key == types::element_key(core::key_for_users(entry.key),
-                                      types::kind_of(types::Type::stream), types::stream_marker))
+      entry.key == crdt::element_key(core::key_for_users(entry.key),
+                                     crdt::kind_of(crdt::Type::stream), crdt::stream_marker))
     return RescueOutcome::waits;
   // A later version of a share replaces only the increments that it includes.
   const bool has_uncounted = entry.share && !entry.share->head.is_reset();
@@ -386,8 +385,8 @@ bool Rescue::follows_applied_delete(const core::Stamp& rescued,
 RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   const auto key = core::split_element(listed.key);
-  const bool is_stub = types::is_stub(listed.key, listed.record);
-  if (!is_stub && !types::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
+  const bool is_stub = crdt::is_stub(listed.key, listed.record);
+  if (!is_stub && !crdt::is_well_formed(key, listed.record)) return RescueOutcome::corrupt;
   auto& collection = transaction.collection(key.base);
   if (key.is_ttl) {  // What it ends comes later on the list.
     replica::rewrite(collection, listed.key, listed.record, nullptr);
@@ -396,8 +395,8 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   const auto field_ms =
       key.is_share && key.kind == core::Kind::field ? collection.field_expiry_of(key) : 0;
   if (listed.record.head.is_expired(transaction.now_ms()) ||
-      types::is_over(field_ms, transaction.now_ms()) ||
-      collection.has_ended(types::split_value(key, listed.record.value).generation)) {
+      crdt::is_over(field_ms, transaction.now_ms()) ||
+      collection.has_ended(crdt::split_value(key, listed.record.value).generation)) {
     return RescueOutcome::written;
   }
   // The clock was set back, or the TTL was extended, after the value had been dropped.

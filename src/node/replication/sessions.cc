@@ -9,11 +9,11 @@
 
 #include "core/guards.h"
 #include "core/key.h"
+#include "crdt/stub.h"
+#include "crdt/ttl_keys.h"
 #include "node/limits.h"
 #include "reconcile/common/size.h"
 #include "stability/replacement.h"
-#include "types/stub.h"
-#include "types/ttl_keys.h"
 
 namespace starling::node {
 
@@ -22,7 +22,7 @@ using reconcile::Outcome;
 namespace {
 
 // By a clock that may be far ahead, nothing counts as expired.
-types::StubFilter stub_filter_for(const replica::Storage& storage, const replica::Clock& clock) {
+crdt::StubFilter stub_filter_for(const replica::Storage& storage, const replica::Clock& clock) {
   return {clock.is_trusted() ? clock.hlc().ms() : 0, storage.are_all_upgraded};
 }
 
@@ -33,9 +33,9 @@ std::vector<core::Bytes> missing_ttl_keys(const std::vector<Keyed>& records, std
   std::set<core::Bytes> missing;
   for (const auto& one : records) {
     // An element is older than the end of its generation.
-    if (one.record.head.stamp.hlc.ms() + types::element_stub_delay_ms > now_ms) continue;
-    if (one.record.value.size() < types::stubbed_value_bytes_min) continue;
-    auto keys = types::ttl_keys_of(one.key, one.record);
+    if (one.record.head.stamp.hlc.ms() + crdt::element_stub_delay_ms > now_ms) continue;
+    if (one.record.value.size() < crdt::stubbed_value_bytes_min) continue;
+    auto keys = crdt::ttl_keys_of(one.key, one.record);
     if (!keys.empty()) missing.insert(std::move(keys.front()));
   }
   for (const auto& one : records) missing.erase(one.key);
@@ -56,7 +56,7 @@ void drop_expired_values(replica::Storage& storage, const replica::Clock& clock,
   storage.read(std::move(keys), [&storage, &clock, records = std::move(records),
                                  done = std::move(done)](auto ttls) mutable {
     for (auto& one : records) {
-      const auto ttl_keys = types::ttl_keys_of(one.key, one.record);
+      const auto ttl_keys = crdt::ttl_keys_of(one.key, one.record);
       if (ttl_keys.empty()) continue;
       const auto ttl = std::ranges::lower_bound(ttls, ttl_keys.front(), {},
                                                 [](auto& read) -> auto& { return read.first; });
@@ -592,8 +592,7 @@ void Sessions::perform(reconcile::SetAside&& leave) {
       // An unsent TTL change affects the record's mark.
       const auto& stored = storage_.records.pinned(key);
       if (stored.presence != ports::Presence::found || stored.bytes_left_out > 0) continue;
-      for (auto& ttl_key : types::ttl_keys_of(key, stored.record))
-        all.push_back(std::move(ttl_key));
+      for (auto& ttl_key : crdt::ttl_keys_of(key, stored.record)) all.push_back(std::move(ttl_key));
     }
     if (all.size() == keys.size()) return drop();
     storage_.when_readable(std::move(all), ports::Want::values, bytes, std::move(drop));

@@ -172,7 +172,7 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
 }
 
 // A tombstone with the stamp of the element is no delete: we have only dropped the value
-// (types::is_placeholder_for).
+// (crdt::is_placeholder_for).
 void OfferJob::note_placeholder(core::BytesView key, const core::RecordHead& ours) {
   if (!ours.tombstone || !core::is_element(key)) return;
   for (const auto place : offered_at(key)) {

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "core/range.h"
+#include "crdt/element.h"
 #include "ports/store.h"
-#include "types/element.h"
 
 namespace starling::replica {
 
@@ -29,7 +29,7 @@ class CachedRow {
   CachedRow(core::BytesView key, const core::Record& record);
 
   core::BytesView key() const { return core::BytesView{bytes_}.substr(0, key_bytes_); }
-  types::Row row() const {
+  crdt::Row row() const {
     const auto value = core::BytesView{bytes_}.substr(key_bytes_);
     return {key(), value, stamp_, expiry_ms_, is_reset_, is_retired_};
   }

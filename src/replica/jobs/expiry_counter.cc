@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "crdt/generations.h"
 #include "replica/limits.h"
-#include "types/generations.h"
 
 namespace starling::replica {
 namespace {
@@ -26,7 +26,7 @@ bool ExpiryCounter::is_recounting() const {
 void ExpiryCounter::end_turn() {
   if (!started_at_) started_at_ = clock_.instant();
   const auto up_to = core::end_of({clock_.hlc().ms() / 1000});
-  sweep_from_ms_ = types::earlier_end(sweep_from_ms_, up_to.ms());
+  sweep_from_ms_ = crdt::earlier_end(sweep_from_ms_, up_to.ms());
   auto& dead = storage_.records.dead();
   // Other sweeps may keep the next listing waiting.
   has_backlog_ |= dead.needs_listing(backlog_bound(storage_, clock_));

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "crdt/generations.h"
 #include "replica/limits.h"
-#include "types/generations.h"
 
 namespace starling::replica {
 namespace {
@@ -58,7 +58,7 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
     if (has_ended && !is_reported(key, *before)) on_expired_(key);
     expired_in_batch_.erase(key);
   }
-  if (!has_ttl(key, after) || types::is_withdrawal(after)) return;
+  if (!has_ttl(key, after) || crdt::is_withdrawal(after)) return;
   if (is_listed_in_time(after) && !reported_->has_passed(key, after)) {
     core::take_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {

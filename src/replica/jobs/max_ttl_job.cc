@@ -7,9 +7,9 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "crdt/element.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
-#include "types/element.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -209,13 +209,13 @@ void MaxTtlJob::note_if_ended(const core::Bytes& key, const core::RecordHead& he
 bool MaxTtlJob::has_expired(core::BytesView key, const core::Record& record) const {
   if (!core::is_element(key)) return false;
   const auto element = core::split_element(key);
-  if (types::is_stub(key, record)) return true;
-  if (element.is_ttl || !types::is_well_formed(element, record)) return false;
+  if (crdt::is_stub(key, record)) return true;
+  if (element.is_ttl || !crdt::is_well_formed(element, record)) return false;
   const auto is_ended_by = [&](const core::Bytes& ttl_record) {
     const auto end = ended_.find(ttl_record);
     return end != ended_.end() && record.head.made().hlc.ms() <= end->second;
   };
-  const auto generation = types::split_value(element, record.value).generation;
+  const auto generation = crdt::split_value(element, record.value).generation;
   return is_ended_by(core::encode_key_ttl(element.base, generation.id)) ||
          (element.is_share && element.kind == core::Kind::field &&
           is_ended_by(core::encode_field_ttl(element.element, element.first_generation())));

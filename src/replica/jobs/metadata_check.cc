@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "core/limits.h"
-#include "types/key_metadata.h"
+#include "crdt/key_metadata.h"
 
 namespace starling::replica {
 namespace {
@@ -32,8 +32,8 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
  private:
   struct Key {
     std::optional<core::Bytes> stored{};  // Its entry in the first listing.
-    types::KeyMetadata entry{};
-    types::KeyMetadata found{};  // Only the counts. Fields with a TTL are in `expiring`.
+    crdt::KeyMetadata entry{};
+    crdt::KeyMetadata found{};  // Only the counts. Fields with a TTL are in `expiring`.
     bool is_unreadable = false;
 
     bool is_wrong() const;
@@ -50,7 +50,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
   void on_entries(const ports::Listing& listing) {
     for (const auto& [key, record, bytes] : listing.records) {
       keys_[core::Bytes{core::base_of_derived(key)}] = {record.value,
-                                                        types::KeyMetadata::decode(record.value)};
+                                                        crdt::KeyMetadata::decode(record.value)};
     }
     if (listing.covered.end < range_.end && !listing.records.empty()) {
       rest_ = {core::end_of_prefix(listing.records.back().key), range_.end};
@@ -85,10 +85,10 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     if (key.element != element_) end_element();
     element_ = key.element;
     const auto& entry = keys_[core::Bytes{key.base}].entry;
-    const auto lives = [&](const types::Part& part) {
+    const auto lives = [&](const crdt::Part& part) {
       return entry.has(part.generation) || entry.hidden_since_ms == 0;
     };
-    reading_.add(key, types::Row::of(encoded, record.value, record.head), entry.floors(),
+    reading_.add(key, crdt::Row::of(encoded, record.value, record.head), entry.floors(),
                  clock_.hlc().ms(), lives);
   }
 
@@ -98,7 +98,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     const auto key = core::split_element(element_);
     auto& found = keys_[core::Bytes{key.base}].found;
     if (reading.expiry_ms == 0) {
-      ++found.of(types::type_of(key.kind)).count;
+      ++found.of(crdt::type_of(key.kind)).count;
     } else if (reading.is_live) {
       ++found.counts.expiring;
     }
@@ -141,18 +141,18 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
   std::map<core::Bytes, Key> keys_;  // By base record.
   core::Range elements_;             // Still to be counted.
   core::Bytes element_;              // Its shares may follow in the next listing.
-  types::Reading reading_;           // Of `element_`. Its views are not used.
+  crdt::Reading reading_;            // Of `element_`. Its views are not used.
 };
 
 bool MetadataCheck::Key::is_wrong() const {
   if (is_unreadable || !entry.sweep.has_exact_counts()) return false;
   // An expired field counts until it is reaped, and its record may be purged before that.
   if (found.counts.expiring > entry.counts.expiring) return true;
-  using enum types::Type;
+  using enum crdt::Type;
   return found.of(hash).count + entry.counts.expiring != entry.of(hash).count ||
          std::ranges::any_of(
-             std::array{string, set, zset, types::Type::list, stream},
-             [this](types::Type type) { return found.of(type).count != entry.of(type).count; });
+             std::array{string, set, zset, crdt::Type::list, stream},
+             [this](crdt::Type type) { return found.of(type).count != entry.of(type).count; });
 }
 
 }

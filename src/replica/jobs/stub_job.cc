@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "core/limits.h"
+#include "crdt/key_metadata.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
-#include "types/key_metadata.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 
@@ -97,7 +97,7 @@ core::Hlc StubJob::string_bound() const {
 
 core::Hlc StubJob::element_bound() const {
   const auto now_ms = present_ms();
-  const auto bound_ms = now_ms - std::min(now_ms, types::element_stub_delay_ms);
+  const auto bound_ms = now_ms - std::min(now_ms, crdt::element_stub_delay_ms);
   return core::Hlc::from_ms(bound_ms - bound_ms % limits::element_stub_step_ms);
 }
 
@@ -125,7 +125,7 @@ void StubJob::on_listed(Cursor& cursor, core::Hlc up_to, const ports::PurgeListi
     if (head.is_dead_when_made() || core::is_element(key) != wants_elements) continue;
     // The purge is about to remove it.
     if (storage_.index.has_passed(key, head) && storage_.stability.is_current()) continue;
-    if (types::has_droppable_value(key, head, value_bytes)) {
+    if (crdt::has_droppable_value(key, head, value_bytes)) {
       keys.push_back(key);
       bytes += wants_elements ? value_bytes : 0;
     } else if (core::is_ttl_record(key)) {
@@ -166,7 +166,7 @@ void StubJob::stub_string(const core::Bytes& key, std::uint64_t expired_by_ms) {
   const auto& stored = records.pinned(key);
   const auto& head = stored.record.head;
   if (stored.presence != ports::Presence::found || !head.is_expired(expired_by_ms)) return;
-  if (types::has_droppable_value(key, head, stored.value_bytes()))
+  if (crdt::has_droppable_value(key, head, stored.value_bytes()))
     records.write_stub(records.pin_of(key), {});
 }
 
@@ -199,7 +199,7 @@ void StubJob::sweep_if_needed(const core::Bytes& metadata_key, std::uint64_t exp
   const auto& stored = storage_.records.pinned(metadata_key);
   if (stored.presence != ports::Presence::found) return;
   // If no sweep has noticed the end yet, the one that ExpiryCounter starts will make the stubs.
-  if (types::KeyMetadata::decode(stored.record.value).needs_stubs(expired_by_ms))
+  if (crdt::KeyMetadata::decode(stored.record.value).needs_stubs(expired_by_ms))
     sweeper_.visit(core::base_of_derived(metadata_key));
 }
 

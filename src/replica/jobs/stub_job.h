@@ -1,5 +1,5 @@
 #pragma once
-// Replaces expired values by stubs (types/stub.h), the oldest first, while dead data exceeds its
+// Replaces expired values by stubs (crdt/stub.h), the oldest first, while dead data exceeds its
 // budget or the disk is low on space. Two cursors walk the purge index:
 //
 //   ── stubs ──│── only elements are whole ──│── all values are whole ──│

@@ -11,13 +11,13 @@
 #include "core/key.h"
 #include "core/limits.h"
 #include "core/siblings.h"
+#include "crdt/generations.h"
+#include "crdt/key_metadata.h"
+#include "crdt/stub.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "stability/replacement.h"
 #include "stability/rules.h"
-#include "types/generations.h"
-#include "types/key_metadata.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -48,7 +48,7 @@ bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
 // The stored version lacks the value that this amendment has left out.
 bool amends_stub(const core::Record& record, const ports::ReadResult& stored) {
   return record.is_bare && amends(record.head, stored) &&
-         types::is_string_stub(stored.record.head, stored.value_bytes());
+         crdt::is_string_stub(stored.record.head, stored.value_bytes());
 }
 
 // The stub amends a value that is stored here. That stays, so that an operator can undo the EXPIRE.
@@ -56,8 +56,8 @@ bool keeps_stored_value(const DiskWatch& disk, const ports::KeyedRecord& incomin
                         const ports::ReadResult& stored) {
   const auto& [key, record] = incoming;
   if (disk.is_tight()) return false;
-  if (!amends(record.head, stored) || !types::is_stub(key, record)) return false;
-  const bool has_value = stored.bytes_left_out > 0 || !types::is_stub(key, stored.record);
+  if (!amends(record.head, stored) || !crdt::is_stub(key, record)) return false;
+  const bool has_value = stored.bytes_left_out > 0 || !crdt::is_stub(key, stored.record);
   return has_value && core::holds(core::Guard::stub_keeps_stored_value);
 }
 
@@ -66,10 +66,10 @@ bool keeps_stored_value(const DiskWatch& disk, const ports::KeyedRecord& incomin
 bool lacks_needed_value(Collection& collection, const ports::KeyedRecord& incoming,
                         const ports::ReadResult& stored, std::uint64_t now_ms) {
   const auto& [key, record] = incoming;
-  if (record.is_bare) return amends(record.head, stored) && types::is_stub(key, stored.record);
-  if (!types::is_stub(key, record) || record.head.is_expired(now_ms)) return false;
+  if (record.is_bare) return amends(record.head, stored) && crdt::is_stub(key, stored.record);
+  if (!crdt::is_stub(key, record) || record.head.is_expired(now_ms)) return false;
   if (stored.presence == ports::Presence::found && record.head <= stored.record.head) return false;
-  const auto generation = types::split_value(core::split_element(key), record.value).generation;
+  const auto generation = crdt::split_value(core::split_element(key), record.value).generation;
   return !collection.has_ended(generation) && core::holds(core::Guard::stub_has_ended);
 }
 
@@ -168,12 +168,12 @@ PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult
 bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
-  if (!types::is_possible_at(key, head)) return false;
+  if (!crdt::is_possible_at(key, head)) return false;
   if (record.is_bare) return true;
-  if (types::is_stub(key, record))
-    return !core::is_element(key) || types::has_valid_prefix(core::split_element(key), record);
+  if (crdt::is_stub(key, record))
+    return !core::is_element(key) || crdt::has_valid_prefix(core::split_element(key), record);
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
-  if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
+  if (core::is_element(key)) return crdt::is_well_formed(core::split_element(key), record);
   return !head.tombstone || head.expiry_ms == 0;
 }
 
@@ -194,7 +194,7 @@ void keep_row_of_dead(history::Recorder& recorder, const ports::KeyedRecord& dea
 bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
                          const core::Record& b) {
   return !a.value.empty() && !b.value.empty() &&
-         types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
+         crdt::split_value(key, a.value).payload == crdt::split_value(key, b.value).payload;
 }
 
 // Call it for each record that enters the batch. If the saved frontiers and the mark of a handover
@@ -213,18 +213,18 @@ void account_for_stored(Storage& storage, LocalWriter& writer, const core::Stamp
 // before `incoming`, which has its value, is stored at `place`.
 void journal_if_withdrawn(Storage& storage, const core::Bytes& place, const core::Record& incoming,
                           core::Hlc now) {
-  if (!types::is_withdrawal(incoming.head) || core::is_element(place)) return;
+  if (!crdt::is_withdrawal(incoming.head) || core::is_element(place)) return;
   auto& records = storage.records;
   const auto& stored = records.pinned(place);
   const auto& head = stored.record.head;
   if (!amends(incoming.head, stored) || incoming.head <= head || !head.is_live(now.ms())) return;
   const auto base = core::key_for_users(place);
   const auto at = core::metadata_key(base);
-  types::KeyMetadata metadata;
+  crdt::KeyMetadata metadata;
   if (records.is_pinned(at) && records.pinned(at).presence == ports::Presence::found)
-    types::KeyMetadata::decode(records.pinned(at).record.value, metadata);
+    crdt::KeyMetadata::decode(records.pinned(at).record.value, metadata);
   const auto winner =
-      metadata.winner_to_journal(types::Type::string, incoming.head.made(), now.ms());
+      metadata.winner_to_journal(crdt::Type::string, incoming.head.made(), now.ms());
   if (!winner) return;
   auto lost = incoming;
   lost.head = head;
@@ -416,7 +416,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   }
   if (record.head.is_retired() && core::holds(core::Guard::merge_reinstates_ttl) &&
       collection.has_gain_under(key))
-    record.head = types::reinstated(record.head);
+    record.head = crdt::reinstated(record.head);
   const bool is_found = stored->presence == ports::Presence::found;
   const auto& ours = stored->record;
   // An older version of a share may still be the newest one of some cut.
@@ -428,7 +428,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   std::optional<core::Record> withdrawn;
   std::optional<core::Stamp> divided;
   if (is_joined) {
-    auto joined = types::join_shares(split, ours, record);
+    auto joined = crdt::join_shares(split, ours, record);
     shows_rollback =
         joined.has_diverged || (joined.has_new_increments && split.owner() == storage_.options.id);
     // The peer is missing a reset that is in no tree.
@@ -444,15 +444,15 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
   const bool is_same_write = is_found && ours.head.stamp == record.head.stamp;
   const bool looks_lost = wins && was_lost(work, record.head, *stored);
-  const bool is_refetched = looks_lost && (types::is_placeholder_for(key, ours.head, record.head) ||
+  const bool is_refetched = looks_lost && (crdt::is_placeholder_for(key, ours.head, record.head) ||
                                            collection.may_be_revived(split, record));
   const auto& loser = wins ? ours : record;
   const bool is_no_conflict =
       split.is_ttl || (is_same_write && ours.head.tombstone != record.head.tombstone) ||
-      types::is_stub(key, loser) || types::is_placeholder(key, loser.head) ||
+      crdt::is_stub(key, loser) || crdt::is_placeholder(key, loser.head) ||
       (is_found && !split.is_share &&
        (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
-  if (wins && split.suffix.empty() && types::is_withdrawal(record.head) &&
+  if (wins && split.suffix.empty() && crdt::is_withdrawal(record.head) &&
       amends(record.head, *stored))
     withdrawn = ours;
   if (withdrawn && !collection.is_hidden(split, ours))
@@ -617,7 +617,7 @@ void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadR
     ports::Kept conflict{key, loser, winner, clock_.hlc(), loser.value.size()};
     if (!is_found) conflict.record.is_bare = true;
     const auto winner_bytes = wins ? record.value.size() : stored.value_bytes();
-    if (winner_bytes > limits::conflict_winner_bytes_max || types::is_stub(key, winner)) {
+    if (winner_bytes > limits::conflict_winner_bytes_max || crdt::is_stub(key, winner)) {
       conflict.winner.value = {};
       conflict.winner.is_bare = true;
     }
@@ -763,7 +763,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
   if (record.is_bare && (!amends_ours || is_share || amends_stub(record, stored))) return false;
   // For the stubs of elements, see lacks_needed_value().
   const bool is_string_stub =
-      !core::is_element(incoming.key) && types::is_stub(incoming.key, record);
+      !core::is_element(incoming.key) && crdt::is_stub(incoming.key, record);
   if (is_string_stub && head.is_live(clock_.hlc().ms()) && core::holds(core::Guard::stub_has_ended))
     return false;
   // Before its expiry, the stub would be a value that is missing.
@@ -800,7 +800,7 @@ bool Merger::is_requested(const stability::RepairTerms& terms, const ports::Keye
   const auto& head = incoming.record.head;
   if (stability.is_unseen(stability::stamp_to_judge(head))) return true;
   const auto& ours = stored.record.head;
-  if (types::is_placeholder_for(incoming.key, ours, head)) return true;
+  if (crdt::is_placeholder_for(incoming.key, ours, head)) return true;
   const bool holds_version =
       stored.presence == ports::Presence::found && !storage_.index.has_passed(incoming.key, ours);
   if (holds_version && stability.membership_history().is_unseen_successor(head.stamp, ours.stamp))
@@ -817,7 +817,7 @@ bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
   const bool is_gone = stored.presence == ports::Presence::absent ||
                        storage_.index.has_passed(key, stored.record.head);
   return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
-         types::is_fresh_amendment(record.head, stability.completeness());
+         crdt::is_fresh_amendment(record.head, stability.completeness());
 }
 
 // The rumour is a late copy of an element. Its generation may have been removed meanwhile, with

@@ -5,8 +5,8 @@
 
 #include "core/assert.h"
 #include "core/time.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -64,9 +64,9 @@ void DeadRecords::count_bytes(const Version& version) {
     const auto cut = core::cut_of(*from);
     move == Move::in ? histogram.add(cut, bytes) : histogram.remove(cut, bytes);
   };
-  const bool is_droppable = types::has_droppable_value(key, head, value_bytes);
+  const bool is_droppable = crdt::has_droppable_value(key, head, value_bytes);
   const bool is_element = core::is_element(key);
-  const auto stub_bytes = is_element ? types::element_stub_bytes : 0;
+  const auto stub_bytes = is_element ? crdt::element_stub_bytes : 0;
   apply(bytes_, value_bytes);
   apply(heads_, is_droppable ? stub_bytes : value_bytes);
   apply(heads_with_whole_elements_, is_droppable && !is_element ? 0 : value_bytes);

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "crdt/key_metadata.h"
 #include "merkle/hash.h"
-#include "types/key_metadata.h"
 
 namespace starling::replica {
 namespace {
@@ -32,8 +32,8 @@ void MetadataFilter::load_filter(core::BytesView base) const {
 void MetadataFilter::on_change(core::BytesView base, std::optional<core::BytesView> before,
                                std::optional<core::BytesView> after) {
   auto& keys = keys_[core::space_of(base)];
-  if (before && types::KeyMetadata::is_key(*before)) --keys;
-  if (after && types::KeyMetadata::is_key(*after)) ++keys;
+  if (before && crdt::KeyMetadata::is_key(*before)) --keys;
+  if (after && crdt::KeyMetadata::is_key(*after)) ++keys;
   if (before.has_value() == after.has_value()) return;
   cells_.resize(filter_cells);
   after ? ++entries_ : --entries_;

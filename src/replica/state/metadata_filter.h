@@ -1,5 +1,5 @@
 #pragma once
-// A counting Bloom filter over the keys that have key metadata (types/key_metadata.h), which avoids
+// A counting Bloom filter over the keys that have key metadata (crdt/key_metadata.h), which avoids
 // a metadata read for plain strings. It uses 1 MiB. With 100,000 entries the false positive rate is
 // 3%, and each false positive costs one read.
 

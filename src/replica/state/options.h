@@ -15,6 +15,7 @@
 #include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
+#include "crdt/key_metadata.h"
 #include "history/recorder.h"
 #include "ports/store.h"
 #include "replica/limits.h"
@@ -22,7 +23,6 @@
 #include "replica/state/metadata_filter.h"
 #include "replica/state/sibling_places.h"
 #include "stability/window.h"
-#include "types/key_metadata.h"
 
 namespace starling::replica {
 
@@ -59,10 +59,10 @@ inline constexpr int max_ttl_seconds_bits = 32;
 
 // Returns the dead elements that only this metadata entry accounts for. There are none under a
 // max_ttl, where each element expires individually and is purged without updating the entry.
-inline types::KeyMetadata::Hidden hidden_in(core::BytesView base, core::BytesView entry,
-                                            const core::BySpace& max_ttls) {
+inline crdt::KeyMetadata::Hidden hidden_in(core::BytesView base, core::BytesView entry,
+                                           const core::BySpace& max_ttls) {
   if (max_ttls[core::space_of(base)] << (64 - max_ttl_seconds_bits) != 0) return {};
-  return types::KeyMetadata::hidden_in(entry);
+  return crdt::KeyMetadata::hidden_in(entry);
 }
 
 struct Persisted {
@@ -96,9 +96,9 @@ struct Persisted {
   // Call it for each entry of the key metadata, after the other fields are set.
   void note_entry(core::BytesView key, core::BytesView value) {
     metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
-    const auto entry = types::KeyMetadata::decode(value);
+    const auto entry = crdt::KeyMetadata::decode(value);
     needs_sweeps = needs_sweeps || entry.may_need_sweep(horizon);
-    next_end_ms = types::earlier_end(next_end_ms, entry.next_end_ms());
+    next_end_ms = crdt::earlier_end(next_end_ms, entry.next_end_ms());
     const auto hidden = hidden_in(core::base_of_derived(key), value, max_ttl_seconds);
     if (!dead_heads) dead_heads = purgeable.dead;
     dead_heads->add(hidden.ended, hidden.head_bytes);

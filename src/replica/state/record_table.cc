@@ -9,8 +9,8 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -229,8 +229,8 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   const auto held = holder.head;  // A copy: `holder` shows later changes of the key.
   if (record.head == holder.head) return MergeOutcome::known;
   const bool is_conflict = record.head.made() == held.made() &&
-                           !types::is_placeholder_for(key, held, record.head) &&
-                           !types::is_placeholder_for(key, record.head, held);
+                           !crdt::is_placeholder_for(key, held, record.head) &&
+                           !crdt::is_placeholder_for(key, record.head, held);
   if (core::wins_over(record, holder)) {
     change(*pin.entry_, std::move(record), false);
     return is_conflict ? MergeOutcome::conflict : MergeOutcome::taken;

@@ -87,7 +87,7 @@ class RecordTable {
   void write_local(Pin pin, core::Record&& record);
   // The record is the join of the stored version of a share and that of a peer.
   void write_joined(const core::Bytes& key, core::Record record);
-  // Replaces the value of the stored record by that of its stub (types/stub.h). The head stays, so
+  // Replaces the value of the stored record by that of its stub (crdt/stub.h). The head stays, so
   // neither the index nor any observer sees a change.
   void write_stub(Pin pin, core::Bytes value);
   // Sets a derived entry (core/key.h), or removes it if `after` is absent.

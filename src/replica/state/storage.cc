@@ -135,11 +135,11 @@ void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) d
                               }});
 }
 
-void Storage::prefetch(core::BytesView base, types::Type type, core::BytesView name) {
+void Storage::prefetch(core::BytesView base, crdt::Type type, core::BytesView name) {
   // The place of a share depends on the key metadata.
   key_buffer_.clear();
-  if (type != types::Type::string && name.size() <= core::limits::short_name_bytes_max)
-    core::encode_element(base, types::kind_of(type), name, key_buffer_);
+  if (type != crdt::Type::string && name.size() <= core::limits::short_name_bytes_max)
+    core::encode_element(base, crdt::kind_of(type), name, key_buffer_);
   records.prefetch(base, key_buffer_);
 }
 
@@ -173,7 +173,7 @@ void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
   auto invalidate = [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
     if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
-    const auto entry = types::KeyMetadata::in_doubt(pin.stored().record.value);
+    const auto entry = crdt::KeyMetadata::in_doubt(pin.stored().record.value);
     records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));
   };

@@ -15,6 +15,7 @@
 
 #include "core/conflict_rules.h"
 #include "core/notice.h"
+#include "crdt/element.h"
 #include "merkle/index.h"
 #include "replica/state/clock.h"
 #include "replica/state/counters.h"
@@ -29,7 +30,6 @@
 #include "replica/state/refusal.h"
 #include "replica/state/request.h"
 #include "stability/stability.h"
-#include "types/element.h"
 
 namespace starling::replica {
 
@@ -98,7 +98,7 @@ class Storage {
   // not change them, because writes may have come meanwhile. Corrupt records are absent or marked.
   void read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) done);
   // As RecordTable::prefetch, for a call on the element `name`. Type::string means a counter.
-  void prefetch(core::BytesView base, types::Type type, core::BytesView name);
+  void prefetch(core::BytesView base, crdt::Type type, core::BytesView name);
 
   // ---- damage -----------------------------------------------------------------------------------
   // The stored bytes of the key are unreadable. The key counts as missing until it is written
@@ -151,7 +151,7 @@ class Storage {
   Counters counters;
   // Every member runs release 0.5 or later, according to the committed roster.
   bool are_all_upgraded = false;
-  // When this process last found that it had dropped a value which is live again (types/stub.h).
+  // When this process last found that it had dropped a value which is live again (crdt/stub.h).
   core::Hlc last_placeholder_at{};
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;

@@ -10,20 +10,20 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "crdt/list_position.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 #include "stability/replacement.h"
-#include "types/list_position.h"
 
 namespace starling::replica {
 
 using core::Direction;
 using core::Kind;
-using types::Reading;
-using types::Row;
-using types::Type;
+using crdt::Reading;
+using crdt::Row;
+using crdt::Type;
 
 ScoreRange ScoreRange::all() {
   constexpr auto infinity = std::numeric_limits<double>::infinity();
@@ -50,7 +50,7 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     is_stored_ = stored != nullptr && stored->presence != ports::Presence::absent;
   }
   if (is_stored_) {
-    types::KeyMetadata::decode(stored->record.value, entry_);
+    crdt::KeyMetadata::decode(stored->record.value, entry_);
     was_key_ = entry_.is_key();
   }
   // The filter has false positives. The stored flag serves until the rules are loaded.
@@ -65,7 +65,7 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
   follow_base();
   if (takes_new_epoch && entry_.stream.ids_epoch != 0) {
     transaction.note_unused(
-        types::begin_of_index(key_, entry_.indexes.epoch, types::StreamIndex::writers));
+        crdt::begin_of_index(key_, entry_.indexes.epoch, crdt::StreamIndex::writers));
   }
   lacks_name_index_ = !entry_.indexes.has_names && entry_.is_cluttered();
   if (entry_.counts.expiring > 0) {
@@ -89,12 +89,12 @@ void Collection::flush() {
   is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
   if (!is_changed_) return;
   if (!entry_.sweep.is_counting() && !entry_.may_hide_writes())
-    entry_.sweep.journaled_for = types::Type::none;
+    entry_.sweep.journaled_for = crdt::Type::none;
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
-    const auto end = types::index_key(begin, std::exchange(entry_.counts.last_expiry_ms, 0) + 1);
+    const auto end = crdt::index_key(begin, std::exchange(entry_.counts.last_expiry_ms, 0) + 1);
     const auto take_last = [&](const Row& row) {
-      entry_.counts.last_expiry_ms = types::split_index_entry(begin, row).rank;
+      entry_.counts.last_expiry_ms = crdt::split_index_entry(begin, row).rank;
       return false;
     };
     if (entry_.counts.expiring > 0)
@@ -108,12 +108,12 @@ void Collection::flush() {
 // ---- reading ------------------------------------------------------------------------------------
 
 core::Bytes Collection::begin_of_index(Kind kind) const {
-  return types::begin_of_index(key_, entry_.indexes.epoch, kind);
+  return crdt::begin_of_index(key_, entry_.indexes.epoch, kind);
 }
 
 core::Range Collection::expired_fields() const {
   auto begin = begin_of_index(Kind::field);
-  auto end = types::index_key(begin, now_ms_ + 1);
+  auto end = crdt::index_key(begin, now_ms_ + 1);
   return {std::move(begin), std::move(end)};
 }
 
@@ -125,7 +125,7 @@ std::uint64_t Collection::count_expired() {
 }
 
 bool Collection::has_many_expired() {
-  return count_expired() * field_weight_ >= types::dead_weight_free;
+  return count_expired() * field_weight_ >= crdt::dead_weight_free;
 }
 
 // Such a key is absent, but DBSIZE counts it until a sweep has reaped its fields.
@@ -139,7 +139,7 @@ std::uint64_t Collection::size_of(Type type) {
   if (type == Type::stream) return entry_.stream.shown;
   const auto counted = entry_.of(type).count;
   const auto expired = type == Type::hash ? count_expired() : 0;
-  if (expired * field_weight_ >= types::dead_weight_free) transaction_.sweeper_.visit(key_);
+  if (expired * field_weight_ >= crdt::dead_weight_free) transaction_.sweeper_.visit(key_);
   return counted - std::min(counted, expired);
 }
 
@@ -183,14 +183,14 @@ std::optional<Collection::Arrival> Collection::arrival() {
 }
 
 // Empty: the element has none.
-types::Mark Collection::mark_of(core::BytesView element) {
+crdt::Mark Collection::mark_of(core::BytesView element) {
   if (!entry_.indexes.has_marks || !entry_.has_element_shares) return {};
-  const auto* const stored = transaction_.read(types::mark_key(key_, element), ports::Want::values);
+  const auto* const stored = transaction_.read(crdt::mark_key(key_, element), ports::Want::values);
   // This run is dropped, and need not list all shares.
   if (stored == nullptr) return {.live_from = no_generation, .untaken_from = no_generation};
   if (stored->presence != ports::Presence::found) return {};
-  const auto mark = types::Mark::decode(stored->record.value);
-  return mark.epoch == entry_.indexes.counted_epoch ? mark : types::Mark{};
+  const auto mark = crdt::Mark::decode(stored->record.value);
+  return mark.epoch == entry_.indexes.counted_epoch ? mark : crdt::Mark{};
 }
 
 Reading Collection::read(core::BytesView element, core::Hlc mark, Admit admit) {
@@ -209,7 +209,7 @@ Reading Collection::read(core::BytesView element, core::Hlc mark, Admit admit) {
     }
   }
   if (!has_shares) return reading;
-  auto range = types::range_of_element(element);
+  auto range = crdt::range_of_element(element);
   if (has_mark) range.begin = core::encode_field_ttl(element, {mark, {}});
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
     reading.add(core::split_element(row.key, key_.size()), row, floors, now_ms_, admit);
@@ -254,7 +254,7 @@ Element Collection::element_of(const core::ElementKey& key, const Reading& readi
     element.name = name = core::unescape(key.escaped);
   }
   if (key.kind == Kind::scored) return element;
-  auto sum = reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt;
+  auto sum = reading.gain ? crdt::sum_of(reading.payload, *reading.gain) : std::nullopt;
   element.value = sum ? text = *std::move(sum) : reading.payload.value_or(core::BytesView{});
   return element;
 }
@@ -262,7 +262,7 @@ Element Collection::element_of(const core::ElementKey& key, const Reading& readi
 std::optional<Element> Collection::find(Type type, core::BytesView name) {
   if (!transaction_.spend(name.size() / limits::bytes_per_work)) return std::nullopt;
   if (entry_.of(type).count == 0) return std::nullopt;
-  const auto key = types::element_key(key_, types::kind_of(type), name);
+  const auto key = crdt::element_key(key_, crdt::kind_of(type), name);
   const auto reading = read(key);
   if (!reading.is_live) return std::nullopt;
   core::Bytes unused;
@@ -274,7 +274,7 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
 void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit visit) {
   if (entry_.of(type).count == 0) return;
   if (lacks_name_index_ || has_many_expired()) return transaction_.wait_for_count(key_);
-  const auto kind = types::kind_of(type);
+  const auto kind = crdt::kind_of(type);
   auto range = core::range_beginning(core::begin_of_elements(key_, kind));
   if (!from.empty()) range.begin = core::encode_element(key_, kind, from);
   if (entry_.indexes.has_names) return each_by_name(range, skip, visit);
@@ -288,9 +288,9 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
 // Reads the elements that the name index has in `range`, one by one.
 void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visit visit) {
   const auto prefix = core::begin_of_elements(key_);
-  const auto index_bytes = types::name_index_key(key_, entry_.indexes.epoch, prefix).size();
-  const core::Range names{types::name_index_key(key_, entry_.indexes.epoch, range.begin),
-                          types::name_index_key(key_, entry_.indexes.epoch, range.end)};
+  const auto index_bytes = crdt::name_index_key(key_, entry_.indexes.epoch, prefix).size();
+  const core::Range names{crdt::name_index_key(key_, entry_.indexes.epoch, range.begin),
+                          crdt::name_index_key(key_, entry_.indexes.epoch, range.end)};
   ReadAhead ahead{.left = limits::dead_shares_max, .growth = 2};
   transaction_.each(names, Direction::forwards, skip, [&](const Row& row) {
     const auto place = core::Bytes{prefix}.append(row.key.substr(index_bytes));
@@ -315,9 +315,9 @@ bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& a
 core::Range Collection::range_of(const ScoreRange& range) const {
   const auto begin = begin_of_index(Kind::scored);
   const auto key_of = [&](const ScorePlace& place) {
-    const auto rank = types::rank_of_score(place.score);
-    if (!place.name) return types::index_key(begin, rank + (place.is_behind ? 1 : 0));
-    auto key = types::index_key(begin, rank, types::sub_key_of(*place.name));
+    const auto rank = crdt::rank_of_score(place.score);
+    if (!place.name) return crdt::index_key(begin, rank + (place.is_behind ? 1 : 0));
+    auto key = crdt::index_key(begin, rank, crdt::sub_key_of(*place.name));
     return place.is_behind ? key + '\0' : key;
   };
   return {key_of(range.begin), key_of(range.end)};
@@ -328,8 +328,8 @@ void Collection::each_by_score(const ScoreRange& range, Direction direction, std
   if (entry_.of(Type::zset).count == 0) return;
   const auto begin = begin_of_index(Kind::scored);
   transaction_.each(range_of(range), direction, skip, [&](const Row& row) {
-    const auto [rank, name] = types::split_index_entry(begin, row);
-    return visit({.name = name, .score = types::score_of_rank(rank)});
+    const auto [rank, name] = crdt::split_index_entry(begin, row);
+    return visit({.name = name, .score = crdt::score_of_rank(rank)});
   });
 }
 
@@ -337,9 +337,9 @@ std::uint64_t Collection::count(const ScoreRange& range) {
   return entry_.of(Type::zset).count == 0 ? 0 : transaction_.count(range_of(range));
 }
 
-std::optional<types::Decimal> Collection::gain() {
+std::optional<crdt::Decimal> Collection::gain() {
   if (entry_.of(Type::string).count == 0) return std::nullopt;
-  types::Decimal sum;
+  crdt::Decimal sum;
   for (const auto& one : entry_.counts.generations) sum = sum + one.gain;
   return sum;
 }
@@ -354,9 +354,9 @@ std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& ke
   }
   const bool is_scored = key.kind == Kind::scored;
   if (!reading.is_counted || (!is_scored && reading.expiry_ms == 0)) return std::nullopt;
-  return types::index_key(begin_of_index(key.kind),
-                          is_scored ? types::rank_of_score(reading.score) : reading.expiry_ms,
-                          key.escaped.contains('\0') ? core::unescape(key.escaped) : key.escaped);
+  return crdt::index_key(begin_of_index(key.kind),
+                         is_scored ? crdt::rank_of_score(reading.score) : reading.expiry_ms,
+                         key.escaped.contains('\0') ? core::unescape(key.escaped) : key.escaped);
 }
 
 // The record of an expired field is purged without the entry, and its place in the index is reaped
@@ -393,7 +393,7 @@ void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
   }
   if (key.kind != Kind::number) lower(entry_.counts.weight, reading.weight);
-  lower_count(entry_.of(types::type_of(key.kind)).count, 1);
+  lower_count(entry_.of(crdt::type_of(key.kind)).count, 1);
 }
 
 void Collection::count(const core::ElementKey& key, const Reading& reading) {
@@ -409,7 +409,7 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
     entry_.dead_weight += reading.weight;
     return entry_.note_hidden(reading.expiry_ms, now_ms_);
   }
-  auto& [counted, newest] = entry_.of(types::type_of(key.kind));
+  auto& [counted, newest] = entry_.of(crdt::type_of(key.kind));
   newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
   if (const auto place = place_in_index(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
@@ -425,20 +425,20 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
   if (key.kind == Kind::item && !entry_.has_positions_ahead) {
-    entry_.has_positions_ahead = types::is_ahead_of(core::unescape(key.escaped), reading.written);
+    entry_.has_positions_ahead = crdt::is_ahead_of(core::unescape(key.escaped), reading.written);
   }
   if (key.kind != Kind::number) entry_.counts.weight += reading.weight;
   ++counted;
 }
 
 // Counts the part in its generation. False: that has ended.
-bool Collection::add_part(const types::Part& part) {
+bool Collection::add_part(const crdt::Part& part) {
   if (part.is_share && part.end_ms != 0) entry_.note_removable(core::Hlc::from_ms(part.end_ms));
   auto* const generation = admit(part.generation);
   if (generation == nullptr) return false;
   generation->add(part);
   if (part.end_ms > now_ms_) {
-    entry_.counts.first_expiry_ms = types::earlier_end(entry_.counts.first_expiry_ms, part.end_ms);
+    entry_.counts.first_expiry_ms = crdt::earlier_end(entry_.counts.first_expiry_ms, part.end_ms);
   }
   return true;
 }
@@ -447,15 +447,15 @@ void Collection::set_name_entry(const core::ElementKey& key, bool is_live) {
   if (!entry_.indexes.has_names || key.kind == Kind::number) return;
   if (++names_written_ > limits::names_at_once_max) return entry_.indexes.drop_names();
   entry_.indexes.has_entries = true;
-  transaction_.set_derived(types::name_index_key(key_, entry_.indexes.epoch, key.element),
+  transaction_.set_derived(crdt::name_index_key(key_, entry_.indexes.epoch, key.element),
                            is_live ? std::optional{core::Bytes{}} : std::nullopt);
 }
 
-void Collection::set_mark(core::BytesView element, types::Mark mark) {
+void Collection::set_mark(core::BytesView element, crdt::Mark mark) {
   mark.epoch = entry_.indexes.counted_epoch;
   entry_.indexes.has_marks = true;
   entry_.note_hidden(now_ms_, now_ms_);
-  transaction_.set_derived(types::mark_key(key_, element), mark.encode());
+  transaction_.set_derived(crdt::mark_key(key_, element), mark.encode());
 }
 
 bool Collection::change_element(core::BytesView element, core::Hlc oldest,
@@ -475,7 +475,7 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
   // The sweep that this call has asked for could not tell the new share from the replaced ones.
   if (entry_.sweep.clears_marked && stored_mark.is_clearing && mark < stored_mark.live_from)
     transaction_.refuse_as_too_large();
-  const auto before = read(element, mark, [this](const types::Part& part) {
+  const auto before = read(element, mark, [this](const crdt::Part& part) {
     auto* const generation = entry_.find(part.generation);
     if (generation != nullptr) generation->remove(part);
     return generation != nullptr;
@@ -511,7 +511,7 @@ bool Collection::write_element(core::BytesView element, core::Record record, cor
     if (entry_.has_shares && entry_.has_element_shares && !keeps_increments_)
       reset_shares_of(element);
     if (entry_.has_element_shares && core::split_element(element, key_.size()).kind == Kind::field)
-      retire_ttl_records(types::range_of_element(element));
+      retire_ttl_records(crdt::range_of_element(element));
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
   });
@@ -530,8 +530,8 @@ void Collection::write_share(core::BytesView key, core::BytesView long_name, cor
                              const core::Stamp& since, const core::Stamp& now) {
   const auto generation = core::split_element(key, key_.size()).generation();
   core::Record record{{.stamp = since}};
-  types::describe_share(record.head, payload, generation);
-  record.value = types::share_value(long_name, std::move(payload));
+  crdt::describe_share(record.head, payload, generation);
+  record.value = crdt::share_value(long_name, std::move(payload));
   if (now != since) record.head.amended = now;
   transaction_.write_stamped(key, std::move(record));
 }
@@ -553,8 +553,8 @@ void Collection::take_share(core::BytesView key, TakenBy by) {
   const auto* const stored = transaction_.hold(key, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto head = stored->record.head;
-  const auto value = types::split_value(core::split_element(key), stored->record.value);
-  auto share = types::Share::decode(value.payload);
+  const auto value = crdt::split_value(core::split_element(key), stored->record.value);
+  auto share = crdt::Share::decode(value.payload);
   if (!share) return;
   if (by == TakenBy::withdrawal) {
     share->withdraw();
@@ -567,7 +567,7 @@ void Collection::take_share(core::BytesView key, TakenBy by) {
 
 // Expired increments are replaced too, because another host may have extended their TTL.
 void Collection::reset_shares_of(core::BytesView element) {
-  auto range = types::range_of_element(element);
+  auto range = crdt::range_of_element(element);
   auto mark = mark_of(element);
   if (mark.live_from == core::Hlc{}) return reset_shares(range);
   range.begin = core::encode_field_ttl(element, {mark.live_from, {}});
@@ -588,8 +588,8 @@ void Collection::take(const history::Take& planned) {
   const auto* const stored = transaction_.hold(planned.key, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto head = stored->record.head;
-  const auto value = types::split_value(core::split_element(planned.key), stored->record.value);
-  auto share = types::Share::decode(value.payload);
+  const auto value = crdt::split_value(core::split_element(planned.key), stored->record.value);
+  auto share = crdt::Share::decode(value.payload);
   if (!share || head.stamp != planned.stamp || share->taken.includes(planned.up_to)) return;
   share->take_up_to(planned.up_to);
   write_share(planned.key, value.long_name, share->encode(), head.stamp,
@@ -612,7 +612,7 @@ core::Range Collection::range_of_shares() const {
 }
 
 bool Collection::has_many_shares() {
-  const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * types::row_weight;
+  const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * crdt::row_weight;
   if (!entry_.has_shares || (!entry_.has_element_shares && !has_many_dead)) return false;
   return is_too_long_to_clear(range_of_shares());
 }
@@ -629,11 +629,11 @@ bool Collection::is_too_long_to_clear(const core::Range& range) {
 
 bool Collection::put(Type type, const Element& element) {
   const auto generation = generation_to_write(type);
-  core::Record record{{.expiry_ms = types::earlier_end(element.expiry_ms, generation.deadline_ms)},
-                      types::element_value(
-                          generation, element.name,
-                          type == Type::zset ? types::encode_score(element.score) : element.value)};
-  return !write_element(types::element_key(key_, types::kind_of(type), element.name),
+  core::Record record{
+      {.expiry_ms = crdt::earlier_end(element.expiry_ms, generation.deadline_ms)},
+      crdt::element_value(generation, element.name,
+                          type == Type::zset ? crdt::encode_score(element.score) : element.value)};
+  return !write_element(crdt::element_key(key_, crdt::kind_of(type), element.name),
                         std::move(record), generation.id.hlc);
 }
 
@@ -651,12 +651,12 @@ bool Collection::pin_unused(core::BytesView key) {
 // The name contains `now`, which is from new_stamp().
 void Collection::put_new(Type type, const Element& element, const core::Generation& generation,
                          const core::Stamp& now) {
-  const auto key = types::element_key(key_, types::kind_of(type), element.name);
+  const auto key = crdt::element_key(key_, crdt::kind_of(type), element.name);
   if (!pin_unused(key)) return;
   change_element(key, no_generation, [&](const Reading&) {
     entry_.has_elements = true;
     transaction_.write_stamped(key, {{.stamp = now, .expiry_ms = generation.deadline_ms},
-                                     types::element_value(generation, {}, element.value)});
+                                     crdt::element_value(generation, {}, element.value)});
   });
 }
 
@@ -671,14 +671,14 @@ bool Collection::erase(Type type, core::BytesView name) {
     replace({{.tombstone = true}});
     return true;
   }
-  write_element(types::element_key(key_, types::kind_of(type), name), {{.tombstone = true}}, {});
+  write_element(crdt::element_key(key_, crdt::kind_of(type), name), {{.tombstone = true}}, {});
   return true;
 }
 
 core::Bytes Collection::erase_up_to(const core::Stamp& floor, const core::Bytes& from) {
   auto rest = core::range_beginning(core::begin_of_elements(key_));
   rest.begin = std::max(rest.begin, from);
-  const auto marker = types::element_key(key_, Kind::entry, types::stream_marker);
+  const auto marker = crdt::element_key(key_, Kind::entry, crdt::stream_marker);
   std::vector<core::Bytes> older;
   std::uint64_t weight = 0;
   core::Bytes next;
@@ -687,7 +687,7 @@ core::Bytes Collection::erase_up_to(const core::Stamp& floor, const core::Bytes&
       next = row.key;
       return false;
     }
-    weight += types::row_weight + row.key.size() + row.value.size();
+    weight += crdt::row_weight + row.key.size() + row.value.size();
     const bool is_ended = entry_.floor < row.stamp && row.stamp <= floor && row.key != marker;
     if (is_ended && core::split_element(row.key).suffix.empty()) older.emplace_back(row.key);
     return true;
@@ -702,7 +702,7 @@ bool Collection::can_continue(const Row& share) const {
   if (entry_.floors().ends(true, share.stamp)) return false;
   if (!share.is_reset || !core::holds(core::Guard::purged_share_ends)) return true;
   const auto key = core::split_element(share.key, key_.size());
-  const auto reset = types::Share::decode(types::split_value(key, share.value).payload);
+  const auto reset = crdt::Share::decode(crdt::split_value(key, share.value).payload);
   return reset && reset->added.last() > storage_.stability.highest_possible_horizon();
 }
 
@@ -733,9 +733,9 @@ const ports::ReadResult* Collection::hold_own_share(core::Bytes& key,
   return stored;
 }
 
-void Collection::add_to_share(Type type, core::BytesView name, types::Amount amount) {
+void Collection::add_to_share(Type type, core::BytesView name, crdt::Amount amount) {
   const auto generation = generation_to_write(type);
-  auto begin = types::element_key(key_, types::kind_of(type), name);
+  auto begin = crdt::element_key(key_, crdt::kind_of(type), name);
   entry_.has_element_shares |= type != Type::string;
   if (type == Type::hash) begin = field_generation_to_write(begin);
   const auto self = storage_.options.id;
@@ -759,7 +759,7 @@ void Collection::add_to_share(Type type, core::BytesView name, types::Amount amo
   }
   const auto split = core::split_element(key, key_.size());
   change_element(split.element, first, [&](const Reading&) {
-    const auto before = stored != nullptr ? types::split_value(split, stored->record.value).payload
+    const auto before = stored != nullptr ? crdt::split_value(split, stored->record.value).payload
                                           : core::BytesView{};
     note_share(split);
     write_share(key, name, writer_.increment(before, split.kind, amount, now.hlc),
@@ -767,9 +767,9 @@ void Collection::add_to_share(Type type, core::BytesView name, types::Amount amo
   });
 }
 
-void Collection::add(types::Decimal amount) { add_to_share(Type::string, {}, {amount}); }
+void Collection::add(crdt::Decimal amount) { add_to_share(Type::string, {}, {amount}); }
 
-void Collection::add_to_field(core::BytesView name, types::Decimal amount) {
+void Collection::add_to_field(core::BytesView name, crdt::Decimal amount) {
   add_to_share(Type::hash, name, {amount});
 }
 

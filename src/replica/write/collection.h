@@ -1,6 +1,6 @@
 #pragma once
 // Accesses one key, including its elements and shares, within a transaction. Applies the CRDT rules
-// from `types/`, and updates the key metadata and indexes on every change.
+// from `crdt/`, and updates the key metadata and indexes on every change.
 //
 // After a cache miss, any function may behave as if the missing records did not exist. This is
 // harmless, because the run is discarded and retried. Callers need not check, but must terminate.
@@ -12,19 +12,19 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
+#include "crdt/element.h"
+#include "crdt/key_metadata.h"
 #include "history/query.h"
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
 #include "replica/write/local_writer.h"
-#include "types/element.h"
-#include "types/key_metadata.h"
 
 namespace starling::replica {
 
 class Transaction;
 
 struct KeyState {
-  types::Type type = types::Type::none;
+  crdt::Type type = crdt::Type::none;
   std::uint64_t expiry_ms = 0;  // 0: never.
   std::uint64_t size = 0;       // Number of elements; 0 for a string.
 };
@@ -60,7 +60,7 @@ class Collection {
   struct Buffers {
     core::Bytes key;
     core::Bytes metadata_key;
-    std::vector<types::LiveGeneration> generations;
+    std::vector<crdt::LiveGeneration> generations;
     core::Context writers;
   };
 
@@ -75,15 +75,15 @@ class Collection {
   std::optional<core::RecordHead> longest_combined();
   // Whether a sibling holds the string that began this generation. It may have expired.
   bool is_of_sibling(const core::Stamp& generation);
-  const types::KeyMetadata& entry() const { return entry_; }
+  const crdt::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------
   // `type` is not string. The caller has checked that the key has this type or none.
-  std::optional<Element> find(types::Type type, core::BytesView name);
-  // Visits elements in order of names, from the sub-key `from` on (types::sub_key_of). First skips
+  std::optional<Element> find(crdt::Type type, core::BytesView name);
+  // Visits elements in order of names, from the sub-key `from` on (crdt::sub_key_of). First skips
   // about `skip` elements, mostly without reading them. That suits a random choice, and may skip
   // past the last element.
-  void each(types::Type type, core::BytesView from, std::uint64_t skip, Visit visit);
+  void each(crdt::Type type, core::BytesView from, std::uint64_t skip, Visit visit);
   // Leaves out exactly `skip` members first.
   void each_by_score(const ScoreRange& range, core::Direction direction, std::uint64_t skip,
                      Visit visit);
@@ -91,22 +91,22 @@ class Collection {
 
   // Writes the element, even if it is there already: that beats an older removal on another node.
   // Replaces the increments that this node has seen. True: the element is new.
-  bool put(types::Type type, const Element& element);
+  bool put(crdt::Type type, const Element& element);
   // False, and nothing is written, if the element is absent.
-  bool erase(types::Type type, core::BytesView name);
+  bool erase(crdt::Type type, core::BytesView name);
   // Changes only the TTL of a field that exists. 0: it has none.
   void amend_field(core::BytesView name, std::uint64_t expiry_ms);
 
   // ---- numbers ----------------------------------------------------------------------------------
   // These change the share of this node, and create what is absent. The caller has checked that the
   // present value is a number, and that the sum is in range.
-  void add(types::Decimal amount);
-  void add_to_field(core::BytesView name, types::Decimal amount);
+  void add(crdt::Decimal amount);
+  void add_to_field(core::BytesView name, crdt::Decimal amount);
   // Returns the new score. It may differ from the sum in its last bit. Requires that the sum is not
   // NaN.
   double add_to_score(core::BytesView name, double amount);
   // The sum that the shares add to the string; none if the key has no live share.
-  std::optional<types::Decimal> gain();
+  std::optional<crdt::Decimal> gain();
 
   // ---- the base record --------------------------------------------------------------------------
   // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
@@ -182,7 +182,7 @@ class Collection {
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with
   // the same stamp. That still beats older versions, but loses to the element itself.
   void replace_by_tombstone(core::BytesView key);
-  // These two uphold the rule of types::reinstated(). The first says whether a share has a gain in
+  // These two uphold the rule of crdt::reinstated(). The first says whether a share has a gain in
   // the generation of this TTL record, even if that has ended.
   bool has_gain_under(core::BytesView ttl_place);
   // Stages and returns the TTL record that the caller must store along with this share, if any.
@@ -202,8 +202,8 @@ class Collection {
     std::size_t left = 4;
     std::size_t growth = 1;  // For each record that is in memory.
   };
-  using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
-  using Admit = types::Reading::Admit;
+  using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const crdt::Reading&)>;
+  using Admit = crdt::Reading::Admit;
   static constexpr core::Hlc no_generation{~std::uint64_t{0}};
 
   // Gives the transaction the metadata entry, if that has changed.
@@ -216,17 +216,17 @@ class Collection {
   core::Hlc horizon() const { return storage_.stability.horizon(); }
 
   auto is_listed() const {
-    return [this](const types::Part& part) { return entry_.has(part.generation); };
+    return [this](const crdt::Part& part) { return entry_.has(part.generation); };
   }
-  types::Mark mark_of(core::BytesView element);
-  types::Reading read(core::BytesView element) {
+  crdt::Mark mark_of(core::BytesView element);
+  crdt::Reading read(core::BytesView element) {
     return read(element, mark_of(element).live_from, is_listed());
   }
-  types::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
+  crdt::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
   void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
   void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
   bool visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit);
-  static Element element_of(const core::ElementKey& key, const types::Reading& reading,
+  static Element element_of(const core::ElementKey& key, const crdt::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
   core::Bytes begin_of_index(core::Kind kind) const;
   core::Range range_of(const ScoreRange& range) const;
@@ -234,40 +234,40 @@ class Collection {
   std::uint64_t count_expired();
   bool has_many_expired();
   bool has_only_expired() const;
-  std::uint64_t size_of(types::Type type);
+  std::uint64_t size_of(crdt::Type type);
 
   // Runs `change`, which changes records of this element, and updates the key metadata and the
   // indexes. Returns whether the element was live before. `oldest`: no share that sorts before this
   // generation can come to life.
   bool change_element(core::BytesView element, core::Hlc oldest,
-                      core::FunctionRef<void(const types::Reading& before)> change);
+                      core::FunctionRef<void(const crdt::Reading& before)> change);
   std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
-                                            const types::Reading& reading) const;
+                                            const crdt::Reading& reading) const;
   bool has_place(core::BytesView place);
   void lower_count(std::uint64_t& counted, std::uint64_t by);
-  void uncount(const core::ElementKey& key, const types::Reading& reading);
-  void count(const core::ElementKey& key, const types::Reading& reading);
-  bool add_part(const types::Part& part);
+  void uncount(const core::ElementKey& key, const crdt::Reading& reading);
+  void count(const core::ElementKey& key, const crdt::Reading& reading);
+  bool add_part(const crdt::Part& part);
   void set_name_entry(const core::ElementKey& key, bool is_live);
-  void set_mark(core::BytesView element, types::Mark mark);
+  void set_mark(core::BytesView element, crdt::Mark mark);
 
   // collection_ttl.cc
   std::optional<core::RecordHead> head_at(core::BytesView key);
   bool is_of_string(const core::Stamp& generation) const {
     return base_ && !base_->tombstone && base_->stamp == generation;
   }
-  types::End end_of(const core::Stamp& generation);
-  std::pair<types::End, core::Bytes> field_end_of(const core::ElementKey& share);
-  types::LiveGeneration* admit(const core::Generation& generation);
+  crdt::End end_of(const core::Stamp& generation);
+  std::pair<crdt::End, core::Bytes> field_end_of(const core::ElementKey& share);
+  crdt::LiveGeneration* admit(const core::Generation& generation);
   void note_stub(const core::Generation& generation);
-  void follow_ttl(const core::Stamp& generation, const types::End& before);
+  void follow_ttl(const core::Stamp& generation, const crdt::End& before);
   void note_ttl_record(const core::Stamp& generation);
   std::uint64_t deadline_from(core::Hlc begin) const;
-  types::Candidate generation_of_string(const core::RecordHead& string) const;
+  crdt::Candidate generation_of_string(const core::RecordHead& string) const;
   core::Generation generation_of_sibling(const core::RecordHead& sibling);
-  std::optional<types::Candidate> longest_generation(types::Type type) const;
-  core::Generation generation_to_write(types::Type type);
-  bool may_be_set_aside(const types::Candidate& candidate);
+  std::optional<crdt::Candidate> longest_generation(crdt::Type type) const;
+  core::Generation generation_to_write(crdt::Type type);
+  bool may_be_set_aside(const crdt::Candidate& candidate);
   core::Generation reuse_generation();
   core::Generation begin_generation(std::uint64_t end_ms);
   core::Bytes field_generation_to_write(core::BytesView field);
@@ -287,7 +287,7 @@ class Collection {
   core::Hlc stamps_above() const;
   core::Stamp new_stamp(const core::Generation& generation);
   bool pin_unused(core::BytesView key);
-  void put_new(types::Type type, const Element& element, const core::Generation& generation,
+  void put_new(crdt::Type type, const Element& element, const core::Generation& generation,
                const core::Stamp& now);
   bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
   void note_share(const core::ElementKey& key);
@@ -299,16 +299,16 @@ class Collection {
   void reset_shares_of(core::BytesView element);
   void take(const history::Take& planned);
   void write_beside_increments(const core::Record& base);
-  bool can_continue(const types::Row& share) const;
+  bool can_continue(const crdt::Row& share) const;
   const ports::ReadResult* hold_own_share(core::Bytes& key, const core::Generation& generation);
-  void add_to_share(types::Type type, core::BytesView name, types::Amount amount);
+  void add_to_share(crdt::Type type, core::BytesView name, crdt::Amount amount);
   core::Range range_of_shares() const;
   bool has_many_shares();
   bool is_too_long_to_clear(const core::Range& range);
 
-  static core::Record record_of(const types::Row& row);
+  static core::Record record_of(const crdt::Row& row);
   core::Record record_at(core::BytesView key);
-  std::optional<core::Bytes> ended_by(const types::Row& row);
+  std::optional<core::Bytes> ended_by(const crdt::Row& row);
   void change_base(const core::Record& record, core::FunctionRef<void()> store);
   void stage_base(const core::Record& record);
   core::Record winner_for_journal() const;
@@ -325,7 +325,7 @@ class Collection {
   core::Bytes metadata_key_;
   const std::uint64_t now_ms_;
   std::optional<core::RecordHead> base_;
-  types::KeyMetadata entry_;
+  crdt::KeyMetadata entry_;
   bool is_stored_ = false;  // The store has `entry_`.
   bool was_key_ = false;
   bool is_changed_ = false;
@@ -337,8 +337,8 @@ class Collection {
   bool lacks_name_index_ = false;
   std::uint64_t field_weight_ = 0;  // On average.
   std::size_t names_written_ = 0;
-  std::uint64_t entries_dropped_ = 0;          // See Counters::stream_entries_dropped.
-  std::optional<types::StreamId> id_to_give_;  // While Stream::add() runs.
+  std::uint64_t entries_dropped_ = 0;         // See Counters::stream_entries_dropped.
+  std::optional<crdt::StreamId> id_to_give_;  // While Stream::add() runs.
   std::optional<core::Generation> resumed_;
   bool keeps_increments_ = false;
   core::Bytes text_;  // The value that find() has computed.

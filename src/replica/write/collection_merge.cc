@@ -6,26 +6,26 @@
 
 #include "core/assert.h"
 #include "core/guards.h"
+#include "crdt/stub.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 
 using core::Direction;
 using core::Kind;
-using types::Reading;
-using types::Row;
+using crdt::Reading;
+using crdt::Row;
 
 namespace {
 
 // For a share, that is its last increment.
 core::Stamp last_write_of(const core::ElementKey& key, const core::Record& record) {
   const auto& stamp = record.head.stamp;
-  const auto share = key.is_share ? types::share_in(key, record) : std::nullopt;
+  const auto share = key.is_share ? crdt::share_in(key, record) : std::nullopt;
   return {share ? share->added.last() : stamp.hlc, stamp.origin};
 }
 
@@ -36,7 +36,7 @@ bool is_ttl_in_doubt(const stability::Stability& stability, const core::ElementK
   if (stability.is_current()) return false;
   const auto& history = stability.membership_history();
   const auto write = last_write_of(key, expired);
-  const auto began = types::split_value(key, expired.value).generation.id.hlc;
+  const auto began = crdt::split_value(key, expired.value).generation.id.hlc;
   return !history.was_received(write) && !history.began_during_absence(began, write.origin);
 }
 
@@ -53,7 +53,7 @@ std::optional<core::Bytes> Collection::ended_by(const Row& row) {
   if (key.is_ttl || row.is_reset) return std::nullopt;
   if (!key.is_share && row.stamp <= entry_.floor) return key_;
   const auto passed = core::holds(core::Guard::ended_stay) ? horizon() : clock_.hlc();
-  const auto generation = types::split_value(key, row.value).generation;
+  const auto generation = crdt::split_value(key, row.value).generation;
   if (!entry_.has(generation) && end_of(generation.id).is_final(passed)) {
     return is_of_string(generation.id) ? key_ : core::encode_key_ttl(key_, generation.id);
   }
@@ -69,28 +69,28 @@ bool Collection::is_covered(const core::ElementKey& key, const core::RecordHead&
 bool Collection::is_hidden(const core::ElementKey& key, const core::Record& record) {
   if (is_covered(key, record.head)) return true;
   if (record.head.tombstone) return false;
-  const auto generation = types::split_value(key, record.value).generation;
+  const auto generation = crdt::split_value(key, record.value).generation;
   return !entry_.has(generation) && has_ended(generation);
 }
 
 // The TTL record that revives a generation is above the horizon until all members have repaired.
 bool Collection::may_be_revived(const core::ElementKey& key, const core::Record& record) {
   if (!storage_.are_all_upgraded || !key.suffix.empty()) return false;
-  if (!types::has_droppable_payload(Row::of(key.element, record.value, record.head))) return false;
-  const auto generation = types::split_value(key, record.value).generation;
+  if (!crdt::has_droppable_payload(Row::of(key.element, record.value, record.head))) return false;
+  const auto generation = crdt::split_value(key, record.value).generation;
   const auto ttl = head_at(core::encode_key_ttl(key_, generation.id));
   return ttl && ttl->made().hlc > horizon();
 }
 
 void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
-  if (types::is_stub(key, loser)) return;  // It had expired, and cannot be restored.
+  if (crdt::is_stub(key, loser)) return;  // It had expired, and cannot be restored.
   const auto share =
-      core::is_share(key) ? types::share_in(core::split_element(key), loser) : std::nullopt;
+      core::is_share(key) ? crdt::share_in(core::split_element(key), loser) : std::nullopt;
   if (share) {
     // The stamps of the entry span only the lost increments.
     auto& head = loser.head;
     const auto last = share->added.last();
-    head.stamp = types::stamp_of_gain(head, *share);
+    head.stamp = crdt::stamp_of_gain(head, *share);
     head.amended = last > head.stamp.hlc ? core::Stamp{last, head.stamp.origin} : core::Stamp{};
   }
   const auto bytes = loser.value.size();
@@ -122,9 +122,9 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     const bool knows_ttl =
         stability.is_of_absent(write) && transaction_.sweeper_.has_fetched_ttls();
     const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
-    const bool is_late = write.hlc >= types::End::of(ttl.head).final_at;
+    const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;
     const auto value = split.is_share ? split.first_generation() : core::Stamp{};
-    const bool is_withdrawn = value.origin && ttl.head.expiry_ms == types::end_if_withdrawn(value);
+    const bool is_withdrawn = value.origin && ttl.head.expiry_ms == crdt::end_if_withdrawn(value);
     if ((is_late || is_unheard || is_withdrawn) &&
         core::holds(core::Guard::late_writes_journaled)) {
       journal(key, dead, std::move(ttl));
@@ -161,10 +161,10 @@ void Collection::stub_if_expired(core::BytesView element, std::uint64_t expired_
   const auto* const stored = transaction_.hold(element, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto& record = stored->record;
-  auto stub = types::stub_of_element(element, record.head, record.value, 0, expired_by_ms);
+  auto stub = crdt::stub_of_element(element, record.head, record.value, 0, expired_by_ms);
   if (!stub) return;
   const auto changes = entry_.changes;
-  change_element(element, no_generation, [&](const types::Reading&) {
+  change_element(element, no_generation, [&](const crdt::Reading&) {
     transaction_.replace_by_stub(element, *std::move(stub));
   });
   entry_.changes = changes;  // Clients see no difference, so version() stays.
@@ -192,10 +192,10 @@ void Collection::journal_gains(core::BytesView element) {
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto& text = stored->record;
   if (!text.head.is_live(now_ms_) || (!is_number && is_hidden(key, text))) return;
-  if (types::Decimal::parse(is_number ? text.value : types::split_value(key, text.value).payload)) {
+  if (crdt::Decimal::parse(is_number ? text.value : crdt::split_value(key, text.value).payload)) {
     return;
   }
-  transaction_.each(types::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
+  transaction_.each(crdt::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
     Reading one;
     one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, is_listed());
     if (one.gain) journal(row.key, record_of(row), text);
@@ -206,7 +206,7 @@ void Collection::journal_gains(core::BytesView element) {
 void Collection::journal_withdrawn(core::BytesView key, core::Record lost,
                                    const core::RecordHead& withdrawal) {
   if (!lost.head.is_live(now_ms_)) return;
-  const auto type = types::type_of(core::split_element(key).kind);
+  const auto type = crdt::type_of(core::split_element(key).kind);
   auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_);
   // If this is only a part of the gain, the merger drops the entry for the whole.
   if (!winner && core::is_share(key))
@@ -219,7 +219,7 @@ void Collection::journal_gains_if_withdrawn(core::BytesView key, const core::Rec
   if (!entry_.has_shares || !head.is_amended() || core::is_share(key)) return;
   const auto split = core::is_element(key) ? core::split_element(key) : core::ElementKey{};
   const auto value = split.is_ttl ? split.first_generation() : head.stamp;
-  if (!value.origin || head.expiry_ms != types::end_if_withdrawn(value)) return;
+  if (!value.origin || head.expiry_ms != crdt::end_if_withdrawn(value)) return;
   const bool is_string = key == key_ || split.kind == Kind::ttl;
   const auto element =
       is_string ? core::encode_element(key_, Kind::number, {}) : core::Bytes{split.element};
@@ -252,7 +252,7 @@ core::Record Collection::winner_for_journal() const {
 // Replaces the base record by running `store`, and leaves the shares as they are.
 void Collection::change_base(const core::Record& record, core::FunctionRef<void()> store) {
   // The generation of a string has the TTL of that string only while it is there.
-  std::vector<std::pair<core::Stamp, types::End>> ends;
+  std::vector<std::pair<core::Stamp, crdt::End>> ends;
   for (const auto& head : {base_, std::optional{record.head}}) {
     if (!entry_.has_shares || !head || head->tombstone || !head->stamp.origin) continue;
     if (ends.empty() || ends[0].first != head->stamp)
@@ -272,9 +272,9 @@ void Collection::stage_base(const core::Record& record) {
 void Collection::stage(core::BytesView key, const core::Record& record) {
   is_changed_ = true;
   // The record may bring a hidden write that this node must withdraw.
-  if (entry_.sweep.journaled_for != types::Type::none && entry_.has_two_types() &&
+  if (entry_.sweep.journaled_for != crdt::Type::none && entry_.has_two_types() &&
       !record.head.is_expired(now_ms_) &&
-      !key.starts_with(core::begin_of_elements(key_, types::kind_of(entry_.winning_type())))) {
+      !key.starts_with(core::begin_of_elements(key_, crdt::kind_of(entry_.winning_type())))) {
     transaction_.sweeper_.visit(key_);
   }
   journal_gains_if_withdrawn(key, record.head);
@@ -306,13 +306,13 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
   });
   // A host that returns may bring the TTL of a field from below the horizon. Its increments must go
   // now, because the horizon cannot move until that host and this node agree on them.
-  if (!split.is_share && types::End::of(record.head).is_final(horizon())) follow_base();
+  if (!split.is_share && crdt::End::of(record.head).is_final(horizon())) follow_base();
   if (split.is_ttl) return;
   if (entry_.stubbed.up_to_ms != 0 && !record.head.tombstone && is_hidden(split, record))
     entry_.stubbed.up_to_ms = 0;
-  if (entry_.sweep.is_counting()) entry_.sweep.journaled_for = types::Type::none;
+  if (entry_.sweep.is_counting()) entry_.sweep.journaled_for = crdt::Type::none;
   const bool is_of_other_type = entry_.has_two_types() && !entry_.sweep.is_counting() &&
-                                entry_.type_at(now_ms_) > types::type_of(split.kind);
+                                entry_.type_at(now_ms_) > crdt::type_of(split.kind);
   if (is_of_other_type && record.head.is_live(now_ms_) && !is_hidden(split, record)) {
     journal(key, record, winner_for_journal());
   }

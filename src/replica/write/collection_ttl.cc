@@ -1,19 +1,19 @@
-// The generations of one key and of its fields: types/generations.h.
+// The generations of one key and of its fields: crdt/generations.h.
 
 #include <algorithm>
 #include <vector>
 
 #include "core/guards.h"
 #include "core/siblings.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 
 using core::Guard;
-using types::End;
+using crdt::End;
 
 namespace {
 
@@ -52,8 +52,7 @@ std::optional<core::RecordHead> Collection::longest_combined() {
   std::optional<core::RecordHead> longest;
   for (const auto* const write : core::survivors(writes)) {
     const auto& head = write->head;
-    if (head.is_live(now_ms_) &&
-        (!longest || types::ends_later(head.expiry_ms, longest->expiry_ms)))
+    if (head.is_live(now_ms_) && (!longest || crdt::ends_later(head.expiry_ms, longest->expiry_ms)))
       longest = head;
   }
   return longest;
@@ -79,9 +78,9 @@ std::pair<End, core::Bytes> Collection::field_end_of(const core::ElementKey& sha
 }
 
 // The entry of the generation, which is made if need be. Null: it has ended.
-types::LiveGeneration* Collection::admit(const core::Generation& generation) {
+crdt::LiveGeneration* Collection::admit(const core::Generation& generation) {
   if (auto* const known = entry_.find(generation)) return known;
-  const types::LiveGeneration found{generation, end_of(generation.id)};
+  const crdt::LiveGeneration found{generation, end_of(generation.id)};
   if (!found.has_ended(now_ms_, horizon())) return &entry_.counts.generations.emplace_back(found);
   entry_.note_hidden(found.end_ms(), now_ms_);
   return nullptr;
@@ -89,7 +88,7 @@ types::LiveGeneration* Collection::admit(const core::Generation& generation) {
 
 // A stub is not counted, but must be removed with its generation, or be found if that runs again.
 void Collection::note_stub(const core::Generation& generation) {
-  const types::LiveGeneration found{generation, end_of(generation.id)};
+  const crdt::LiveGeneration found{generation, end_of(generation.id)};
   if (found.has_ended(now_ms_, horizon())) entry_.note_hidden(found.end_ms(), now_ms_);
 }
 
@@ -109,7 +108,7 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
     entry_.sweep.request_recount();
     // Busy keys are revived all the time, but have no stubs. A peer may have sent one by its own
     // clock, which can be some minutes ahead.
-    is_revived_ |= before.ms + types::element_stub_delay_ms / 2 <= now_ms_;
+    is_revived_ |= before.ms + crdt::element_stub_delay_ms / 2 <= now_ms_;
     return;
   }
   // The shares of a counter lie together, so the other generations need no count.
@@ -118,8 +117,8 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
                            core::encode_field_ttl(number, {{generation.hlc.value + 1}, {}})};
   each_reading(
       shares, 0,
-      [&](const types::Part& part) { return part.generation.id == generation && add_part(part); },
-      [this](const core::ElementKey& key, const types::Reading& reading) {
+      [&](const crdt::Part& part) { return part.generation.id == generation && add_part(part); },
+      [this](const core::ElementKey& key, const crdt::Reading& reading) {
         count(key, reading);
         return true;
       });
@@ -140,7 +139,7 @@ std::uint64_t Collection::deadline_from(core::Hlc begin) const {
 }
 
 // A string keeps the limit under which it was written, and so do its increments.
-types::Candidate Collection::generation_of_string(const core::RecordHead& string) const {
+crdt::Candidate Collection::generation_of_string(const core::RecordHead& string) const {
   const auto limit = storage_.max_ttl.of(key_, string.stamp.hlc);
   const auto deadline_ms = limit ? limit->expiry_for(string.stamp.hlc.ms(), 0) : 0;
   return {{string.stamp, deadline_ms}, string.expiry_ms};
@@ -157,33 +156,33 @@ core::Generation Collection::generation_of_sibling(const core::RecordHead& sibli
 }
 
 // Of the generations that are read and can take this type, the one that ends last.
-std::optional<types::Candidate> Collection::longest_generation(types::Type type) const {
-  std::optional<types::Candidate> longest;
-  const bool is_number = type == types::Type::string;
+std::optional<crdt::Candidate> Collection::longest_generation(crdt::Type type) const {
+  std::optional<crdt::Candidate> longest;
+  const bool is_number = type == crdt::Type::string;
   if (is_number && entry_.has_live_string) longest = generation_of_string(*base_);
   // A concurrent EXPIRE skips an empty generation, so avoid one that may be empty.
   auto occupied = longest;
   for (const auto& one : entry_.counts.generations) {
     if (!one.is_read(now_ms_) || (!is_number && one.generation.id.origin)) continue;
-    const types::Candidate candidate{one.generation, one.end_ms()};
-    types::prefer(longest, candidate);
-    if (!one.may_be_empty()) types::prefer(occupied, candidate);
+    const crdt::Candidate candidate{one.generation, one.end_ms()};
+    crdt::prefer(longest, candidate);
+    if (!one.may_be_empty()) crdt::prefer(occupied, candidate);
   }
   return occupied && occupied->end_ms == longest->end_ms ? occupied : longest;
 }
 
-core::Generation Collection::generation_to_write(types::Type type) {
+core::Generation Collection::generation_to_write(crdt::Type type) {
   if (transaction_.has_deferred_delete(key_)) replace({{.tombstone = true}});
   if (resumed_) return *resumed_;
   if (entry_.counts.expiring > 0 &&
-      state().type == types::Type::none) {  // Its fields have all expired.
+      state().type == crdt::Type::none) {  // Its fields have all expired.
     entry_.note_hidden(entry_.counts.last_expiry_ms, now_ms_);
     entry_.count_nothing();
   }
   const auto longest = longest_generation(type);
   // An increment must last as long as the value that it adds to, which may be a sibling's.
-  const auto combined = type == types::Type::string ? longest_combined() : std::nullopt;
-  if (combined && (!longest || types::ends_later(combined->expiry_ms, longest->end_ms)))
+  const auto combined = type == crdt::Type::string ? longest_combined() : std::nullopt;
+  if (combined && (!longest || crdt::ends_later(combined->expiry_ms, longest->end_ms)))
     return generation_of_sibling(*combined);
   if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
   const auto& [generation, end_ms] = *longest;
@@ -197,11 +196,11 @@ core::Generation Collection::generation_to_write(types::Type type) {
 // A write in this generation would break a max_ttl that its creator did not know. Or it would
 // outlive a TTL that this node has brought into the cluster, and is about to put on the rescue
 // list.
-bool Collection::may_be_set_aside(const types::Candidate& candidate) {
+bool Collection::may_be_set_aside(const crdt::Candidate& candidate) {
   const auto& [id, deadline_ms] = candidate.generation;
   if (storage_.max_ttl.of(key_)) {
-    return types::ends_later(deadline_ms, deadline_from(clock_.hlc())) ||
-           types::is_over(deadline_ms, now_ms_);
+    return crdt::ends_later(deadline_ms, deadline_from(clock_.hlc())) ||
+           crdt::is_over(deadline_ms, now_ms_);
   }
   if (candidate.end_ms == 0 || storage_.stability.is_current()) return false;
   const auto head = is_of_string(id) ? base_ : head_at(core::encode_key_ttl(key_, id));
@@ -214,7 +213,7 @@ core::Generation Collection::reuse_generation() {
   const core::Stamp newest{entry_.newest_generation, {}};
   const auto end = newest.hlc == core::Hlc{} ? End{} : end_of(newest);
   if (end.ms == 0 || end.has_come(now_ms_, horizon())) {
-    return {types::new_generation(clock_.hlc(), horizon(), newest.hlc)};
+    return {crdt::new_generation(clock_.hlc(), horizon(), newest.hlc)};
   }
   if (core::holds(Guard::reuse_removes_ttl)) write_ttl(newest, 0, core::ChangeKind::creation);
   return {newest};
@@ -223,29 +222,29 @@ core::Generation Collection::reuse_generation() {
 // A generation with a TTL from its beginning, which this node does not mean to share with others.
 core::Generation Collection::begin_generation(std::uint64_t end_ms) {
   const auto deadline_ms = deadline_from(core::Hlc::from_ms(now_ms_));
-  end_ms = types::earlier_end(end_ms, deadline_ms);
+  end_ms = crdt::earlier_end(end_ms, deadline_ms);
   for (const auto& one : entry_.counts.generations) {  // An earlier write may have begun it.
     const bool fits = !one.generation.id.origin && one.is_read(now_ms_) && one.end_ms() == end_ms;
     if (fits && !may_be_set_aside({one.generation, end_ms})) return one.generation;
   }
   const auto newest = std::max(clock_.hlc(), entry_.newest_generation);
-  const auto id = types::new_generation(newest, horizon(), newest);
+  const auto id = crdt::new_generation(newest, horizon(), newest);
   write_ttl(id, end_ms, core::ChangeKind::creation);
   return {id, deadline_ms};
 }
 
 bool Collection::has_ended(const core::Generation& generation) {
-  return types::LiveGeneration{generation, end_of(generation.id)}.has_ended(now_ms_, horizon());
+  return crdt::LiveGeneration{generation, end_of(generation.id)}.has_ended(now_ms_, horizon());
 }
 
 Collection::FormerTtl Collection::former_ttl_of(const core::ElementKey& key,
                                                 const core::Record& lost) {
   const auto has_run_out = [&](const core::Stamp& id, std::uint64_t end_ms) {
-    return types::is_over(end_ms, now_ms_) && !(id.origin && end_ms == types::end_if_withdrawn(id));
+    return crdt::is_over(end_ms, now_ms_) && !(id.origin && end_ms == crdt::end_if_withdrawn(id));
   };
-  const auto generation = types::split_value(key, lost.value).generation;
+  const auto generation = crdt::split_value(key, lost.value).generation;
   const auto end_ms = end_of(generation.id).ms;
-  if (has_run_out(generation.id, end_ms) || types::is_over(generation.deadline_ms, now_ms_))
+  if (has_run_out(generation.id, end_ms) || crdt::is_over(generation.deadline_ms, now_ms_))
     return FormerTtl::expired;
   bool is_known = end_ms != 0 || entry_.has(generation) || is_of_string(generation.id);
   if (key.is_share && key.kind == core::Kind::field) {
@@ -260,26 +259,26 @@ Collection::FormerTtl Collection::former_ttl_of(const core::ElementKey& key,
 
 void Collection::resume(const core::Generation& former) {
   const core::Generation generation{restorable(former.id, clock_), former.deadline_ms};
-  const auto end_ms = types::earlier_end(end_of(generation.id).ms, generation.deadline_ms);
+  const auto end_ms = crdt::earlier_end(end_of(generation.id).ms, generation.deadline_ms);
   if (end_ms == 0 || has_ended(generation)) return;
   resumed_ = may_be_set_aside({generation, end_ms}) ? begin_generation(end_ms) : generation;
 }
 
 // The beginning of the key of a share that adds to this field.
 core::Bytes Collection::field_generation_to_write(core::BytesView field) {
-  std::optional<types::Candidate> longest;
+  std::optional<crdt::Candidate> longest;
   const auto mark = mark_of(field).live_from;
-  const auto reading = read(field, mark, [&](const types::Part& part) {
+  const auto reading = read(field, mark, [&](const crdt::Part& part) {
     if (!entry_.has(part.generation)) return false;
-    if (!types::is_over(part.end_ms, now_ms_)) {
-      types::prefer(longest, {{part.field_generation}, part.end_ms});
+    if (!crdt::is_over(part.end_ms, now_ms_)) {
+      crdt::prefer(longest, {{part.field_generation}, part.end_ms});
     }
     return true;
   });
   if (!longest) {
     const auto newest =
         mark == no_generation ? core::Hlc{} : std::max(reading.newest_generation, mark);
-    return core::encode_field_ttl(field, types::new_generation(clock_.hlc(), horizon(), newest));
+    return core::encode_field_ttl(field, crdt::new_generation(clock_.hlc(), horizon(), newest));
   }
   auto place = core::encode_field_ttl(field, longest->generation.id);
   if (longest->generation.id == reading.written && longest->end_ms != 0) {
@@ -310,14 +309,14 @@ core::Hlc Collection::last_change_of(core::BytesView place) {
 void Collection::copy_ttl(core::BytesView place, const core::RecordHead& value) {
   if (!core::holds(Guard::increment_copies_ttl) || head_at(place)) return;
   const auto now = transaction_.stamp_above(value.made().hlc);
-  transaction_.write_stamped(place, {types::ttl_record_of(value, now)});
+  transaction_.write_stamped(place, {crdt::ttl_record_of(value, now)});
   note_ttl_record(value.stamp);
 }
 
 void Collection::write_ttl_record(core::BytesView place, std::uint64_t end_ms,
                                   core::ChangeKind kind) {
-  auto head = types::ttl_record(types::later_end(end_ms, now_ms_),
-                                transaction_.stamp_above(last_change_of(place)));
+  auto head = crdt::ttl_record(crdt::later_end(end_ms, now_ms_),
+                               transaction_.stamp_above(last_change_of(place)));
   head.kind = kind;
   transaction_.write_stamped(place, {head});
 }
@@ -351,7 +350,7 @@ void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
   if (amended == nullptr || !has_record) return;
   const auto head = amended->head;
   const auto now = transaction_.stamp_above(head.made().hlc);
-  transaction_.write_stamped(ttl_place, {types::ttl_record_of(head, now)});
+  transaction_.write_stamped(ttl_place, {crdt::ttl_record_of(head, now)});
   note_ttl_record(head.stamp);
   entry_.has_element_shares |= core::is_element(key);
 }
@@ -364,12 +363,12 @@ void Collection::amend(std::uint64_t expiry_ms) {
     if (!one.is_read(now_ms_) || is_of_string(id)) continue;
     if (awaits_value(id, known) && !is_of_sibling(id))
       return transaction_.refuse(Refusal::value_in_transit);
-    write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));
+    write_ttl(id, crdt::earlier_end(expiry_ms, deadline_ms));
   }
   const auto* const string =
       entry_.has_live_string ? transaction_.hold(key_, ports::Want::values) : nullptr;
   if (string != nullptr) {
-    const bool is_number = types::Decimal::parse(string->record.value).has_value();
+    const bool is_number = crdt::Decimal::parse(string->record.value).has_value();
     amend_value(key_, core::encode_key_ttl(key_, known), expiry_ms,
                 is_number && needs_ttl_record(key_));
     base_ = head_at(key_);
@@ -385,24 +384,24 @@ void Collection::amend_sibling(core::BytesView place, core::Stamp stamp, std::ui
 }
 
 void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
-  const auto key = types::element_key(key_, core::Kind::field, name);
+  const auto key = crdt::element_key(key_, core::Kind::field, name);
   const auto value = head_at(key).value_or(core::RecordHead{});
   const auto known = std::max(value.stamp, entry_.floor);
-  std::vector<types::Part> parts;  // One of each generation of the field.
-  read(key, mark_of(key).live_from, [&](const types::Part& part) {
-    if (entry_.has(part.generation) && !types::is_over(part.end_ms, now_ms_) &&
-        !std::ranges::contains(parts, part.field_generation, &types::Part::field_generation)) {
+  std::vector<crdt::Part> parts;  // One of each generation of the field.
+  read(key, mark_of(key).live_from, [&](const crdt::Part& part) {
+    if (entry_.has(part.generation) && !crdt::is_over(part.end_ms, now_ms_) &&
+        !std::ranges::contains(parts, part.field_generation, &crdt::Part::field_generation)) {
       parts.push_back(part);
     }
     return false;
   });
-  change_element(key, no_generation, [&](const types::Reading& before) {
-    const bool is_number = !before.payload || types::Decimal::parse(*before.payload);
+  change_element(key, no_generation, [&](const crdt::Reading& before) {
+    const bool is_number = !before.payload || crdt::Decimal::parse(*before.payload);
     for (const auto& part : parts) {
       const auto& id = part.field_generation;
       const auto place = core::encode_field_ttl(key, id);
       if (id == value.stamp && id > entry_.floor) {
-        const auto end_ms = types::earlier_end(expiry_ms, part.generation.deadline_ms);
+        const auto end_ms = crdt::earlier_end(expiry_ms, part.generation.deadline_ms);
         amend_value(key, place, end_ms, is_number && needs_ttl_record(key));
       } else if (awaits_value(id, known)) {
         transaction_.refuse(Refusal::value_in_transit);
@@ -443,12 +442,12 @@ bool Collection::has_data_under(core::BytesView ttl_place) {
   bool has_gain = false;
   each_reading(
       core::range_beginning(core::Bytes{ttl_place}), 0,
-      [&](const types::Part&) { return has_gain = true; },
+      [&](const crdt::Part&) { return has_gain = true; },
       [](const auto&, const auto&) { return true; });
   return has_gain;
 }
 
-// ---- retired TTL records: see types::reinstated() -----------------------------------------------
+// ---- retired TTL records: see crdt::reinstated() -----------------------------------------------
 
 bool Collection::has_gain_under(core::BytesView ttl_place) {
   if (!entry_.has_shares) return false;
@@ -460,7 +459,7 @@ bool Collection::has_gain_under(core::BytesView ttl_place) {
   const core::Range shares{core::encode_field_ttl(element, {id.hlc, {}}),
                            core::encode_field_ttl(element, {{id.hlc.value + 1}, {}})};
   bool has_gain = false;
-  transaction_.each(shares, core::Direction::forwards, 0, [&](const types::Row& row) {
+  transaction_.each(shares, core::Direction::forwards, 0, [&](const crdt::Row& row) {
     const auto key = core::split_element(row.key, key_.size());
     has_gain = key.is_share && !row.is_reset && key.first_generation() == id;
     return !has_gain;
@@ -476,7 +475,7 @@ void Collection::retire_ttl_records(const core::Range& range) {
   if (storage_.max_ttl.find(key_) != nullptr) return;
   std::vector<core::Bytes> places;
   std::size_t rows = 0;
-  transaction_.each(range, core::Direction::backwards, 0, [&](const types::Row& row) {
+  transaction_.each(range, core::Direction::backwards, 0, [&](const crdt::Row& row) {
     const auto key = core::split_element(row.key, key_.size());
     // Other generations are those of collections and plain counters, which may be used again.
     const bool is_of_value = key.is_ttl && key.first_generation().origin;
@@ -515,7 +514,7 @@ std::optional<ports::KeyedRecord> Collection::reinstate_ttl_of(core::BytesView k
     return std::nullopt;
   auto ttl = retired_ttl_of(share);
   if (!ttl) return std::nullopt;
-  ttl->record.head = types::reinstated(ttl->record.head);
+  ttl->record.head = crdt::reinstated(ttl->record.head);
   stage(ttl->key, ttl->record);
   return ttl;
 }

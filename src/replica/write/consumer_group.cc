@@ -23,7 +23,7 @@ ConsumerGroup::Consumer decode_consumer(core::BytesView name, core::BytesView va
   return {core::Bytes{name}, take_number(value), take_number(value)};
 }
 
-ConsumerGroup::Pending decode_pending(types::StreamId id, core::BytesView value) {
+ConsumerGroup::Pending decode_pending(crdt::StreamId id, core::BytesView value) {
   const auto delivered_ms = take_number(value);
   const auto deliveries = take_number(value);
   return {id, core::Bytes{value}, delivered_ms, deliveries};
@@ -32,9 +32,9 @@ ConsumerGroup::Pending decode_pending(types::StreamId id, core::BytesView value)
 }
 
 ConsumerGroup::ConsumerGroup(Transaction& transaction, core::BytesView base, core::BytesView name,
-                             const types::Reading& element)
+                             const crdt::Reading& element)
     : transaction_{&transaction},
-      begin_{types::begin_of_groups(base) + types::entry_name(element.written)},
+      begin_{crdt::begin_of_groups(base) + crdt::entry_name(element.written)},
       name_{name},
       payload_{*element.payload} {}
 
@@ -45,7 +45,7 @@ bool ConsumerGroup::has_position() const {
 ConsumerGroup::Position ConsumerGroup::position() {
   const auto stored = transaction_->derived(begin_ + position_tag).value_or(core::Bytes{});
   const auto read = core::from_little_endian(stored);
-  return {types::StreamId::decode(stored), read == 0 ? std::nullopt : std::optional{read - 1}};
+  return {crdt::StreamId::decode(stored), read == 0 ? std::nullopt : std::optional{read - 1}};
 }
 
 void ConsumerGroup::set_position(const Position& position) {
@@ -57,7 +57,7 @@ void ConsumerGroup::set_position(const Position& position) {
 std::vector<ConsumerGroup::Consumer> ConsumerGroup::consumers() {
   std::vector<Consumer> found;
   const auto range = core::range_beginning(begin_ + consumer_tag);
-  transaction_->each(range, core::Direction::forwards, 0, [&](const types::Row& row) {
+  transaction_->each(range, core::Direction::forwards, 0, [&](const crdt::Row& row) {
     found.push_back(decode_consumer(row.key.substr(range.begin.size()), row.value));
     return true;
   });
@@ -89,8 +89,8 @@ core::Bytes ConsumerGroup::begin_of_pending(OfConsumer consumer) const {
 void ConsumerGroup::each_pending(OfConsumer consumer, const IdRange& range,
                                  core::FunctionRef<bool(const Pending&)> visit) {
   transaction_->each(range.keys(begin_of_pending(consumer)), core::Direction::forwards, 0,
-                     [&](const types::Row& row) {
-                       return visit(decode_pending(types::StreamId::decode(row.key), row.value));
+                     [&](const crdt::Row& row) {
+                       return visit(decode_pending(crdt::StreamId::decode(row.key), row.value));
                      });
 }
 
@@ -100,11 +100,11 @@ std::uint64_t ConsumerGroup::count_pending(OfConsumer consumer) {
 
 IdRange ConsumerGroup::pending_ids() {
   const auto all = IdRange{}.keys(begin_of_pending({}));
-  return {types::StreamId::decode(transaction_->first_key(all, core::Direction::forwards)),
-          types::StreamId::decode(transaction_->first_key(all, core::Direction::backwards))};
+  return {crdt::StreamId::decode(transaction_->first_key(all, core::Direction::forwards)),
+          crdt::StreamId::decode(transaction_->first_key(all, core::Direction::backwards))};
 }
 
-std::optional<ConsumerGroup::Pending> ConsumerGroup::pending(types::StreamId id) {
+std::optional<ConsumerGroup::Pending> ConsumerGroup::pending(crdt::StreamId id) {
   // The range cache answers also for an id that is new in each run of the call.
   std::optional<Pending> found;
   each_pending({}, {id, id}, [&](const Pending& entry) {
@@ -124,7 +124,7 @@ void ConsumerGroup::put(const Pending& entry) {
   }
 }
 
-bool ConsumerGroup::acknowledge(types::StreamId id) {
+bool ConsumerGroup::acknowledge(crdt::StreamId id) {
   const auto entry = pending(id);
   if (!entry) return false;
   for (const auto& of : {OfConsumer{}, OfConsumer{entry->consumer}}) {

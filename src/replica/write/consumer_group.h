@@ -14,8 +14,8 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
-#include "types/element.h"
-#include "types/stream.h"
+#include "crdt/element.h"
+#include "crdt/stream.h"
 
 namespace starling::replica {
 
@@ -23,11 +23,11 @@ class Transaction;
 
 // Includes both ends.
 struct IdRange {
-  types::StreamId first{};
-  types::StreamId last = types::StreamId::max();
+  crdt::StreamId first{};
+  crdt::StreamId last = crdt::StreamId::max();
 
-  static IdRange after(types::StreamId id) {
-    return id == types::StreamId::max() ? IdRange{id, {}} : IdRange{id.next()};
+  static IdRange after(crdt::StreamId id) {
+    return id == crdt::StreamId::max() ? IdRange{id, {}} : IdRange{id.next()};
   }
   core::Range keys(const core::Bytes& prefix) const {
     return {prefix + first.encode(), prefix + last.encode() + '\0'};
@@ -37,7 +37,7 @@ struct IdRange {
 class ConsumerGroup {
  public:
   struct Position {
-    types::StreamId last_id{};
+    crdt::StreamId last_id{};
     std::optional<std::uint64_t> entries_read{};  // None: unknown.
   };
   struct Consumer {
@@ -47,7 +47,7 @@ class ConsumerGroup {
   };
   // An entry that was delivered, and not acknowledged.
   struct Pending {
-    types::StreamId id;
+    crdt::StreamId id;
     core::Bytes consumer{};
     std::uint64_t delivered_ms = 0;
     std::uint64_t deliveries = 1;
@@ -56,12 +56,12 @@ class ConsumerGroup {
 
   // Created by Stream. Requires that `element` is live.
   ConsumerGroup(Transaction& transaction, core::BytesView base, core::BytesView name,
-                const types::Reading& element);
+                const crdt::Reading& element);
 
   const core::Bytes& name() const { return name_; }
   // No node owns it yet. Its only local state is then the position that it was created with.
   bool is_free() const { return payload_.empty(); }
-  types::GroupOwner owner() const { return types::owner_of(payload_); }
+  crdt::GroupOwner owner() const { return crdt::owner_of(payload_); }
 
   bool has_position() const;
   Position position();
@@ -80,11 +80,11 @@ class ConsumerGroup {
   std::uint64_t count_pending(OfConsumer consumer = {});
   // The first and the last pending id. Requires that there is one.
   IdRange pending_ids();
-  std::optional<Pending> pending(types::StreamId id);
+  std::optional<Pending> pending(crdt::StreamId id);
   // Takes the entry from any other consumer.
   void put(const Pending& entry);
   // False: the entry was not pending.
-  bool acknowledge(types::StreamId id);
+  bool acknowledge(crdt::StreamId id);
 
  private:
   friend class Stream;

@@ -6,10 +6,10 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
 #include "replica/write/transaction.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -36,15 +36,15 @@ core::Range elements_from(core::BytesView base, const core::Bytes& from) {
 }
 
 core::Range marks_of(core::BytesView base) {
-  return core::range_beginning(types::mark_key(base, core::begin_of_elements(base)));
+  return core::range_beginning(crdt::mark_key(base, core::begin_of_elements(base)));
 }
 
 // Visits the next part of `range`. Returns where the part after it begins; empty: there is none.
 core::Bytes visit_part(Transaction& transaction, const core::Range& range,
-                       core::FunctionRef<void(const types::Row&)> visit) {
+                       core::FunctionRef<void(const crdt::Row&)> visit) {
   Part part;
   core::Bytes next;
-  transaction.each(range, core::Direction::forwards, 0, [&](const types::Row& row) {
+  transaction.each(range, core::Direction::forwards, 0, [&](const crdt::Row& row) {
     if (part.is_full()) {
       next = row.key;
       return false;
@@ -108,7 +108,7 @@ bool KeySweep::keeps_calls_waiting() {
 // Neither calls nor records of peers have come since the delete, so it has seen all these shares.
 void KeySweep::clear_some() {
   auto part = elements_from(key_, progress_.cleared_to);
-  progress_.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
+  progress_.cleared_to = visit_part(transaction_, part, [](const crdt::Row&) {});
   if (!progress_.cleared_to.empty()) part.end = progress_.cleared_to;
   collection_.reset_shares(part, entry_.sweep.clears_up_to);
   if (!progress_.cleared_to.empty()) return;
@@ -122,11 +122,11 @@ void KeySweep::clear_some_marked() {
   const auto prefix_bytes = marks.begin.size();
   marks.begin = std::max(marks.begin, progress_.cleared_to);
   core::Bytes place;
-  types::Mark mark;
-  progress_.cleared_to = visit_part(transaction_, marks, [&](const types::Row& row) {
+  crdt::Mark mark;
+  progress_.cleared_to = visit_part(transaction_, marks, [&](const crdt::Row& row) {
     if (mark.is_clearing) return;
     place = row.key;
-    mark = types::Mark::decode(row.value);
+    mark = crdt::Mark::decode(row.value);
   });
   if (!mark.is_clearing) {
     entry_.sweep.clears_marked = !progress_.cleared_to.empty();
@@ -153,14 +153,14 @@ void KeySweep::count_some() {
     entry_.sweep.counted_to = core::begin_of_elements(key_);
   }
   // Counting changes records, so it comes after the visit. The rows stay where they are.
-  std::vector<std::pair<core::ElementKey, types::Reading>> found;
+  std::vector<std::pair<core::ElementKey, crdt::Reading>> found;
   Part part;
   core::Bytes next;
   collection_.each_reading(
       elements_from(key_, entry_.sweep.counted_to), 0,
-      [this](const types::Part& one) { return collection_.add_part(one); },
-      [&](const core::ElementKey& key, const types::Reading& reading) {
-        part.add(reading.weight + reading.dead_weight - types::row_weight);
+      [this](const crdt::Part& one) { return collection_.add_part(one); },
+      [&](const core::ElementKey& key, const crdt::Reading& reading) {
+        part.add(reading.weight + reading.dead_weight - crdt::row_weight);
         found.emplace_back(key, reading);
         if (part.is_full()) next = core::end_of_prefix(key.element);
         return next.empty();
@@ -181,7 +181,7 @@ void KeySweep::count_some() {
   entry_.tidy();
 }
 
-// If the generation of this stub runs again, its value must come from a peer: see types/stub.h.
+// If the generation of this stub runs again, its value must come from a peer: see crdt/stub.h.
 void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& generation) {
   if (collection_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
   if (!core::holds(core::Guard::revived_stub_tombstone)) return transaction_.remove(element, {});
@@ -205,18 +205,18 @@ void KeySweep::stub_some() {
     progress_.head_bytes = progress_.payloads_left = 0;
   }
   std::vector<std::pair<core::Bytes, core::Bytes>> stubs;
-  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+  from = visit_part(transaction_, elements_from(key_, from), [&](const crdt::Row& row) {
     const auto key = core::split_element(row.key, key_.size());
     // The purge index accounts for these.
     if (key.is_ttl || row.is_reset) return;
-    const auto value = types::split_value(key, row.value);
+    const auto value = crdt::split_value(key, row.value);
     if (entry_.has(value.generation)) return;
     auto kept_bytes = row.value.size();
-    if (types::has_droppable_payload(row)) {
+    if (crdt::has_droppable_payload(row)) {
       const auto end_ms = collection_.end_of(value.generation.id).ms;
       const auto head = collection_.head_at(row.key);
       auto stub =
-          head ? types::stub_of_element(row.key, *head, row.value, end_ms, bound_ms) : std::nullopt;
+          head ? crdt::stub_of_element(row.key, *head, row.value, end_ms, bound_ms) : std::nullopt;
       if (stub) {
         kept_bytes = stub->size();
         entry_.dead_weight -= std::min(entry_.dead_weight, row.value.size() - kept_bytes);
@@ -236,31 +236,31 @@ void KeySweep::stub_some() {
 }
 
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
-std::uint64_t KeySweep::look_at_kept(const types::Row& row) {
+std::uint64_t KeySweep::look_at_kept(const crdt::Row& row) {
   const auto key = core::split_element(row.key, key_.size());
-  bool is_dead = key.is_ttl || row.is_reset || types::is_over(row.expiry_ms, now_ms_);
+  bool is_dead = key.is_ttl || row.is_reset || crdt::is_over(row.expiry_ms, now_ms_);
   if (!key.is_ttl && !row.is_reset) {
-    const auto generation = types::split_value(key, row.value).generation;
+    const auto generation = crdt::split_value(key, row.value).generation;
     if (!entry_.has(generation)) {
       is_dead = true;
       entry_.note_removable(collection_.end_of(generation.id).final_at);
     }
     if (key.is_share && key.kind == core::Kind::field) {
       const auto end = collection_.field_end_of(key).first;
-      is_dead |= types::is_over(end.ms, now_ms_);
+      is_dead |= crdt::is_over(end.ms, now_ms_);
       entry_.note_removable(end.final_at);
     }
   }
   // The purger takes what has passed by its own expiry.
   const bool has_passed =
-      (row.is_reset || types::is_over(row.expiry_ms, horizon_.ms())) && row.stamp.hlc <= horizon_;
-  return is_dead && !has_passed ? types::row_weight + row.value.size() : 0;
+      (row.is_reset || crdt::is_over(row.expiry_ms, horizon_.ms())) && row.stamp.hlc <= horizon_;
+  return is_dead && !has_passed ? crdt::row_weight + row.value.size() : 0;
 }
 
 // First the marks, which sort before the elements.
 void KeySweep::remove_some() {
   auto& from = progress_.removed_to;
-  using enum types::SweepState::Removal;
+  using enum crdt::SweepState::Removal;
   if (std::exchange(entry_.sweep.removal, running) == due || from.empty()) {
     from.clear();
     progress_.dead_weight_before = entry_.dead_weight;
@@ -272,7 +272,7 @@ void KeySweep::remove_some() {
     if (!from.empty()) return;
   }
   std::vector<std::pair<core::Bytes, core::Stamp>> dead;
-  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+  from = visit_part(transaction_, elements_from(key_, from), [&](const crdt::Row& row) {
     if (collection_.ended_by(row)) {
       dead.emplace_back(row.key, row.stamp);
     } else {
@@ -317,13 +317,13 @@ core::Bytes KeySweep::remove_marks(const core::Bytes& from) {
   if (!from.empty()) range.begin = from;
   std::vector<core::Bytes> unused;
   bool has_others = !from.empty();
-  auto next = visit_part(transaction_, range, [&](const types::Row& row) {
-    const auto mark = types::Mark::decode(row.value).live_from;
+  auto next = visit_part(transaction_, range, [&](const crdt::Row& row) {
+    const auto mark = crdt::Mark::decode(row.value).live_from;
     const auto element = core::begin_of_elements(key_).append(row.key.substr(prefix_bytes));
     bool is_needed = false;
     transaction_.each({element + '\0', core::encode_field_ttl(element, {mark, {}})},
                       core::Direction::forwards, 0,
-                      [&](const types::Row&) { return !(is_needed = true); });
+                      [&](const crdt::Row&) { return !(is_needed = true); });
     has_others |= is_needed;
     if (!is_needed) unused.emplace_back(row.key);
   });
@@ -337,7 +337,7 @@ core::Bytes KeySweep::remove_marks(const core::Bytes& from) {
 // Removes the next part of the entries in `range`. Returns how many.
 std::size_t KeySweep::remove_index_entries(const core::Range& range) {
   std::vector<core::Bytes> keys;
-  visit_part(transaction_, range, [&](const types::Row& row) { keys.emplace_back(row.key); });
+  visit_part(transaction_, range, [&](const crdt::Row& row) { keys.emplace_back(row.key); });
   for (const auto& key : keys) {
     transaction_.set_derived(key, std::nullopt, Transaction::Known::present);
   }
@@ -345,7 +345,7 @@ std::size_t KeySweep::remove_index_entries(const core::Range& range) {
 }
 
 void KeySweep::remove_old_indexes() {
-  const auto next_epoch = types::begin_of_index(key_, entry_.indexes.epoch + 1, core::Kind::field);
+  const auto next_epoch = crdt::begin_of_index(key_, entry_.indexes.epoch + 1, core::Kind::field);
   const auto names = core::range_beginning(collection_.begin_of_index(core::Kind::member));
   entry_.indexes.has_obsolete =
       remove_index_entries({core::Bytes{core::index_prefix} + key_,
@@ -368,10 +368,10 @@ std::uint64_t KeySweep::reap_bound_ms() {
 bool KeySweep::reap(std::uint64_t up_to_ms) {
   if (entry_.counts.expiring == 0) return false;
   const auto begin = collection_.begin_of_index(core::Kind::field);
-  const core::Range expired{begin, types::index_key(begin, up_to_ms + 1)};
+  const core::Range expired{begin, crdt::index_key(begin, up_to_ms + 1)};
   std::vector<core::Bytes> named;
-  visit_part(transaction_, expired, [&](const types::Row& row) {
-    const auto [end_ms, sub_key] = types::split_index_entry(begin, row);
+  visit_part(transaction_, expired, [&](const crdt::Row& row) {
+    const auto [end_ms, sub_key] = crdt::split_index_entry(begin, row);
     if (entry_.indexes.has_names)
       named.push_back(core::encode_element(key_, core::Kind::field, sub_key));
     if (end_ms <= horizon_.ms()) return;
@@ -386,23 +386,23 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
   const std::uint64_t reaped = remove_index_entries(expired);
   collection_.lower_count(entry_.counts.expiring, reaped);
   entry_.counts.weight -= std::min(entry_.counts.weight, reaped * collection_.field_weight_);
-  collection_.lower_count(entry_.of(types::Type::hash).count, reaped);
+  collection_.lower_count(entry_.of(crdt::Type::hash).count, reaped);
   entry_.tidy();
   return reaped > 0;
 }
 
 // If the row is live, and of another type than the key: its stamp, or that of its last increment.
-std::optional<core::Stamp> KeySweep::hidden_write(const types::Row& row) const {
+std::optional<core::Stamp> KeySweep::hidden_write(const crdt::Row& row) const {
   const auto key = core::split_element(row.key);
-  types::Reading reading;
+  crdt::Reading reading;
   reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
-  if (!reading.is_live || types::type_of(key.kind) == entry_.winning_type()) return std::nullopt;
+  if (!reading.is_live || crdt::type_of(key.kind) == entry_.winning_type()) return std::nullopt;
   return reading.newest;
 }
 
 void KeySweep::journal_hidden() {
   const auto type = entry_.winning_type();
-  if (progress_.journaled_to.empty() && type != types::Type::string && collection_.base_ &&
+  if (progress_.journaled_to.empty() && type != crdt::Type::string && collection_.base_ &&
       collection_.base_->is_live(now_ms_)) {
     const auto* const string = transaction_.hold(key_, ports::Want::values);
     if (string != nullptr)
@@ -452,13 +452,13 @@ void KeySweep::withdraw_some() {
   if (entry_.has_live_string && can_withdraw(collection_.base_->stamp)) return withdraw_string();
   std::vector<core::Bytes> hidden;
   auto& from = progress_.withdrawn_to;
-  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+  from = visit_part(transaction_, elements_from(key_, from), [&](const crdt::Row& row) {
     const auto write = hidden_write(row);
     if (!write || !can_withdraw(*write)) return;
     collection_.journal(row.key, Collection::record_of(row), collection_.winner_for_journal());
     hidden.emplace_back(row.key);
   });
-  const auto winner = core::begin_of_elements(key_, types::kind_of(entry_.winning_type()));
+  const auto winner = core::begin_of_elements(key_, crdt::kind_of(entry_.winning_type()));
   if (from.starts_with(winner)) from = core::end_of_prefix(winner);
   progress_.has_withdrawn = from.empty();
 
@@ -467,10 +467,10 @@ void KeySweep::withdraw_some() {
     collection_.change_element(key.element, Collection::no_generation, [&](const auto& before) {
       if (key.is_share) return collection_.take_share(place, Collection::TakenBy::withdrawal);
       if (!before.payload) return;  // It is not in memory, or corrupt.
-      const auto end_ms = types::end_if_withdrawn(before.written);
+      const auto end_ms = crdt::end_if_withdrawn(before.written);
       if (key.kind == core::Kind::field) {
         collection_.amend_value(place, core::encode_field_ttl(place, before.written), end_ms,
-                                types::Decimal::parse(*before.payload).has_value());
+                                crdt::Decimal::parse(*before.payload).has_value());
       } else {
         transaction_.amend(place, end_ms);
       }
@@ -483,7 +483,7 @@ void KeySweep::withdraw_siblings() {
     const auto head = sibling->record.head;
     if (!head.is_live(now_ms_) || !can_withdraw(head.stamp)) continue;
     collection_.journal(key_, sibling->record, collection_.winner_for_journal());
-    transaction_.amend(place, types::end_if_withdrawn(head.stamp));
+    transaction_.amend(place, crdt::end_if_withdrawn(head.stamp));
   }
 }
 
@@ -496,15 +496,15 @@ void KeySweep::withdraw_string() {
   }
   const auto stamp = string->record.head.stamp;
   collection_.journal(key_, string->record, collection_.winner_for_journal());
-  collection_.amend_value(key_, core::encode_key_ttl(key_, stamp), types::end_if_withdrawn(stamp),
-                          types::Decimal::parse(string->record.value).has_value());
+  collection_.amend_value(key_, core::encode_key_ttl(key_, stamp), crdt::end_if_withdrawn(stamp),
+                          crdt::Decimal::parse(string->record.value).has_value());
   collection_.base_ = collection_.head_at(key_);
   entry_.follow_within_call(collection_.base_, now_ms_, horizon_);
 }
 
 void KeySweep::drop_if_unused() {
   if (!entry_.is_empty()) return;
-  if (entry_.stream.last_id != types::StreamId{})
+  if (entry_.stream.last_id != crdt::StreamId{})
     return entry_.count_nothing();  // Its writers are indexed.
   // An expired key keeps its TTL record until the purge. That is cheaper to read than a range.
   if (entry_.has_expired && entry_.removable_from > horizon_) {
@@ -513,7 +513,7 @@ void KeySweep::drop_if_unused() {
   }
   collection_.is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
-                    0, [this](const types::Row&) { return collection_.is_dropped_ = false; });
+                    0, [this](const crdt::Row&) { return collection_.is_dropped_ = false; });
   if (!collection_.is_dropped_ || !entry_.indexes.has_marks) return;
   entry_.indexes.has_obsolete = remove_index_entries(marks_of(key_)) > 0;
   collection_.is_dropped_ = !entry_.indexes.has_obsolete;

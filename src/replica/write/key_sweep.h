@@ -1,6 +1,6 @@
 #pragma once
 // Performs one step of a key's background work within a transaction: resetting shares, counting
-// elements, removing dead records, making stubs, or withdrawing hidden writes. types::SweepState
+// elements, removing dead records, making stubs, or withdrawing hidden writes. crdt::SweepState
 // records which work is due, and the Sweeper schedules the steps.
 
 #include <cstdint>
@@ -54,13 +54,13 @@ class KeySweep {
   void stub_some();
   void remove_some();
   void remove_dead(const core::Bytes& key, const core::Stamp& stamp);
-  std::uint64_t look_at_kept(const types::Row& row);
+  std::uint64_t look_at_kept(const crdt::Row& row);
   core::Bytes remove_marks(const core::Bytes& from);
   std::size_t remove_index_entries(const core::Range& range);
   void remove_old_indexes();
   std::uint64_t reap_bound_ms();
   bool reap(std::uint64_t up_to_ms);
-  std::optional<core::Stamp> hidden_write(const types::Row& row) const;
+  std::optional<core::Stamp> hidden_write(const crdt::Row& row) const;
   void journal_hidden();
   bool is_proven_conflict(const core::Stamp& write) const;
   bool can_withdraw(const core::Stamp& write);
@@ -72,7 +72,7 @@ class KeySweep {
   Collection& collection_;
   SweepProgress& progress_;
   Transaction& transaction_;
-  types::KeyMetadata& entry_;
+  crdt::KeyMetadata& entry_;
   const core::Bytes& key_;
   const std::uint64_t now_ms_;
   const core::Hlc horizon_;

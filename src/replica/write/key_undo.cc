@@ -22,7 +22,7 @@ bool KeyUndo::stays(const core::Stamp& change, const core::Stamp& seen) const {
 }
 
 KeyUndo::Outcome KeyUndo::perform() {
-  if (types::is_over(plan_.valid_until_ms, now_ms_)) return Outcome::outdated;
+  if (crdt::is_over(plan_.valid_until_ms, now_ms_)) return Outcome::outdated;
   const auto& base = collection_.base_;
   if ((base && stays(base->stamp, plan_.base_seen)) || has_newer_type())
     return Outcome::changed_since;
@@ -40,7 +40,7 @@ KeyUndo::Outcome KeyUndo::perform() {
         stays(head.amended, restore.seen.made()) ? head.expiry_ms : restore.expiry_ms;
     restore.key == key_ ? restore_string(restore, end_ms) : restore_element(restore, end_ms);
   }
-  const auto is_wrong = [&](const types::LiveGeneration& one) {
+  const auto is_wrong = [&](const crdt::LiveGeneration& one) {
     if (!one.is_read(now_ms_)) return false;
     if (one.end_ms() != expiry_ms) return true;
     // A selected TTL must not stay, or a further undo would take it back.
@@ -56,8 +56,8 @@ KeyUndo::Outcome KeyUndo::perform() {
 
 bool KeyUndo::has_newer_type() const {
   const bool writes_base = !plan_.restores.empty() && plan_.restores.front().key == key_;
-  const auto written = writes_base ? types::Type::string : plan_.type;
-  if (written == types::Type::none) return false;
+  const auto written = writes_base ? crdt::Type::string : plan_.type;
+  if (written == crdt::Type::none) return false;
   return std::ranges::any_of(entry_.counts.types, [&](const auto& one) {
     return &one != &entry_.of(written) && one.count > 0 && stays(one.newest, plan_.newest_seen);
   });
@@ -73,7 +73,7 @@ bool KeyUndo::has_newer_ttl(core::BytesView place) {
 void KeyUndo::end_string() {
   std::vector<core::Bytes> shares;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_, core::Kind::number)),
-                    core::Direction::forwards, 0, [&](const types::Row& row) {
+                    core::Direction::forwards, 0, [&](const crdt::Row& row) {
                       if (!row.is_reset) shares.emplace_back(row.key);
                       return true;
                     });
@@ -109,12 +109,12 @@ void KeyUndo::restore_element(const history::Restore& restore, std::uint64_t exp
   core::Generation generation;
   if (restore.payload) {
     generation =
-        collection_.generation_to_write(types::type_of(core::split_element(restore.key).kind));
-    record = {{.expiry_ms = types::earlier_end(expiry_ms, generation.deadline_ms)},
-              types::element_value(generation, restore.name, *restore.payload)};
+        collection_.generation_to_write(crdt::type_of(core::split_element(restore.key).kind));
+    record = {{.expiry_ms = crdt::earlier_end(expiry_ms, generation.deadline_ms)},
+              crdt::element_value(generation, restore.name, *restore.payload)};
   }
   if (entry_.sweep.is_removing()) collection_.journal_if_dead(restore.key);
-  collection_.change_element(restore.key, {}, [&](const types::Reading&) {
+  collection_.change_element(restore.key, {}, [&](const crdt::Reading&) {
     for (const auto& one : restore.takes) collection_.take(one);
     for (const auto& place : restore.ttl_records) {
       if (!has_newer_ttl(place))

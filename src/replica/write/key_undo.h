@@ -36,7 +36,7 @@ class KeyUndo {
   const history::KeyPlan& plan_;
   const history::Selection& selection_;
   Transaction& transaction_;
-  types::KeyMetadata& entry_;
+  crdt::KeyMetadata& entry_;
   const core::Bytes& key_;
   const std::uint64_t now_ms_;
 };

@@ -33,10 +33,10 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
   auto left = size() - skip;
   std::size_t visited = 0;
   Collection::ReadAhead ahead;
-  transaction.each(index, direction_from(from), skip, [&](const types::Row& row) {
+  transaction.each(index, direction_from(from), skip, [&](const crdt::Row& row) {
     const auto position = row.key.substr(begin.size());
     if (++visited <= core::limits::run_rows) {
-      const auto item = collection_.find(types::Type::list, position);
+      const auto item = collection_.find(crdt::Type::list, position);
       return collection_.visit_indexed(item, ahead, visit) && --left > 0;
     }
     const auto value = listed_value(position, from);
@@ -52,8 +52,8 @@ std::optional<core::Bytes> List::listed_value(core::BytesView position, End from
   auto rest = core::range_beginning(core::begin_of_elements(base, core::Kind::item));
   from == End::left ? rest.begin = key : rest.end = key + '\0';
   std::optional<core::Bytes> value;
-  collection_.transaction_.each(rest, direction_from(from), 0, [&](const types::Row& row) {
-    if (row.key == key) value = types::split_value(core::split_element(key), row.value).payload;
+  collection_.transaction_.each(rest, direction_from(from), 0, [&](const crdt::Row& row) {
+    if (row.key == key) value = crdt::split_value(core::split_element(key), row.value).payload;
     return false;
   });
   return value;
@@ -74,10 +74,10 @@ core::Bytes List::neighbour(core::BytesView position, End side) {
 
 bool List::put_between(core::BytesView left, core::BytesView right, core::BytesView value,
                        End end) {
-  const auto generation = collection_.generation_to_write(types::Type::list);
+  const auto generation = collection_.generation_to_write(crdt::Type::list);
   const auto now = collection_.new_stamp(generation);
-  const auto position = types::position_between(left, right, now, end);
-  if (position) collection_.put_new(types::Type::list, {*position, value}, generation, now);
+  const auto position = crdt::position_between(left, right, now, end);
+  if (position) collection_.put_new(crdt::Type::list, {*position, value}, generation, now);
   return position.has_value();
 }
 
@@ -96,10 +96,10 @@ bool List::insert(core::BytesView position, End side, core::BytesView value) {
 }
 
 void List::set(core::BytesView position, core::BytesView value) {
-  collection_.put(types::Type::list, {position, value});
+  collection_.put(crdt::Type::list, {position, value});
 }
 
-void List::erase(core::BytesView position) { collection_.erase(types::Type::list, position); }
+void List::erase(core::BytesView position) { collection_.erase(crdt::Type::list, position); }
 
 std::optional<core::Bytes> List::pop(End end) {
   core::Bytes position;

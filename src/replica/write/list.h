@@ -1,23 +1,23 @@
 #pragma once
 // Accesses a key as a list within a transaction. List items are elements named by their positions
-// (types/list_position.h). An index of live positions saves calls from scanning tombstones.
+// (crdt/list_position.h). An index of live positions saves calls from scanning tombstones.
 
 #include <cstdint>
 #include <optional>
 
+#include "crdt/list_position.h"
 #include "replica/write/collection.h"
-#include "types/list_position.h"
 
 namespace starling::replica {
 
 class List {
  public:
-  using End = types::ListEnd;
+  using End = crdt::ListEnd;
 
   // The key is a list or absent. `collection` must outlive this object.
   explicit List(Collection& collection) : collection_{collection} {}
 
-  std::uint64_t size() const { return collection_.entry().of(types::Type::list).count; }
+  std::uint64_t size() const { return collection_.entry().of(crdt::Type::list).count; }
   // Visits the items from this end on, after exactly `skip` of them. Element::name is the position.
   void each(End from, std::uint64_t skip, Collection::Visit visit);
   // The same, from `first` on. Empty: from the end.

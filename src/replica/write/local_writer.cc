@@ -10,13 +10,13 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/siblings.h"
+#include "crdt/decimal.h"
+#include "crdt/element.h"
+#include "crdt/ttl_keys.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/state/disk_admission.h"
 #include "stability/rules.h"
-#include "types/decimal.h"
-#include "types/element.h"
-#include "types/ttl_keys.h"
 
 namespace starling::replica {
 namespace {
@@ -29,18 +29,18 @@ std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
 // Whether the record is a string or a field that INCR or HINCRBY could add to.
 bool holds_number(core::BytesView key, const core::Record& record) {
   if (record.head.tombstone) return false;
-  if (!core::is_element(key)) return types::Decimal::parse(record.value).has_value();
+  if (!core::is_element(key)) return crdt::Decimal::parse(record.value).has_value();
   const auto element = core::split_element(key);
   if (element.kind != core::Kind::field || !element.suffix.empty()) return false;
-  return types::Decimal::parse(types::split_value(element, record.value).payload).has_value();
+  return crdt::Decimal::parse(crdt::split_value(element, record.value).payload).has_value();
 }
 
 // Applying a rescued share skips the increments that it says all members have received.
 void forget_heard(const core::ElementKey& key, core::Record& record) {
-  auto share = types::share_in(key, record);
+  auto share = crdt::share_in(key, record);
   if (!share) return;
   share->heard = share->sent = {};
-  types::set_share(key, record, *share);
+  crdt::set_share(key, record, *share);
 }
 
 }
@@ -128,15 +128,15 @@ bool LocalWriter::can_withhold(const core::RecordHead& value, std::size_t call_b
   return unsent_.can_group(value.stamp.hlc, clock_.hlc(), call_bytes);
 }
 
-core::Bytes LocalWriter::increment(core::BytesView share, core::Kind kind, types::Amount amount,
+core::Bytes LocalWriter::increment(core::BytesView share, core::Kind kind, crdt::Amount amount,
                                    core::Hlc at) {
   has_incremented_ = true;
-  types::Increment increment{kind, amount, at, runs_.current(), types::Tally::runs_kept};
-  if (stability_.member_count() <= 1) return types::incremented(share, increment, std::nullopt);
+  crdt::Increment increment{kind, amount, at, runs_.current(), crdt::Tally::runs_kept};
+  if (stability_.member_count() <= 1) return crdt::incremented(share, increment, std::nullopt);
   if (!stability_.has_covered_one_after(increment.run.began))
-    increment.runs_kept = types::Tally::runs_kept_offline;
+    increment.runs_kept = crdt::Tally::runs_kept_offline;
   const auto is_heard = [this](core::Hlc write) { return is_delivered(write); };
-  return types::incremented(share, increment, is_heard);
+  return crdt::incremented(share, increment, is_heard);
 }
 
 bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) const {
@@ -158,7 +158,7 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
 // is a tombstone, and the TTL of an absent host is merged, so neither reaches the list. The data
 // carries the mark instead. Repair pins the TTL records before it calls set_aside().
 bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& record) const {
-  return std::ranges::any_of(types::ttl_keys_of(key, record), [&](const core::Bytes& ttl_key) {
+  return std::ranges::any_of(crdt::ttl_keys_of(key, record), [&](const core::Bytes& ttl_key) {
     if (!records_.is_pinned(ttl_key)) return false;
     const auto& found = records_.pinned(ttl_key);
     const auto& ttl = found.record.head;

@@ -44,7 +44,7 @@ class LocalWriter {
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
   // Returns this node's encoded share after an increment in the current run, at the reading `at`.
   // An empty `share` begins a new one.
-  core::Bytes increment(core::BytesView share, core::Kind kind, types::Amount amount, core::Hlc at);
+  core::Bytes increment(core::BytesView share, core::Kind kind, crdt::Amount amount, core::Hlc at);
   // Call before each event, so that a node resumed from a snapshot starts a new run first.
   void begin_event() {
     if (!runs_.is_interrupted_at(clock_.present())) return;

@@ -9,9 +9,9 @@ namespace {
 
 // A tombstone has only the first part of a long name. `begin` is that part.
 void erase_by_key(Collection& collection, const core::ElementKey& key, core::Bytes begin) {
-  const auto type = types::type_of(key.kind);
+  const auto type = crdt::type_of(key.kind);
   const auto is_meant = [&](core::BytesView name) {
-    return types::element_key(key.base, key.kind, name) == key.element;
+    return crdt::element_key(key.base, key.kind, name) == key.element;
   };
   auto name = begin;
   if (!is_meant(name)) {
@@ -23,13 +23,13 @@ void erase_by_key(Collection& collection, const core::ElementKey& key, core::Byt
   if (is_meant(name)) collection.erase(type, name);
 }
 
-bool can_add(std::optional<core::BytesView> text, types::Decimal gain) {
-  const auto number = text ? types::Decimal::parse(*text) : types::Decimal{};
+bool can_add(std::optional<core::BytesView> text, crdt::Decimal gain) {
+  const auto number = text ? crdt::Decimal::parse(*text) : crdt::Decimal{};
   return number && number->checked_sum(gain);
 }
 
 Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::BytesView name,
-                   const types::Share& share, const core::Record* string) {
+                   const crdt::Share& share, const core::Record* string) {
   if (!share.has_gain()) return Rewritten::done;
   const auto kind = key.kind;
   if (kind == core::Kind::number) {
@@ -39,7 +39,7 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
     collection.add(share.gain().decimal);
     return Rewritten::done;
   }
-  const auto present = collection.find(types::type_of(kind), name);
+  const auto present = collection.find(crdt::type_of(kind), name);
   if (kind == core::Kind::scored) {
     const auto gain = share.gain().score;
     const auto sum = gain + (present ? present->score : 0);
@@ -53,7 +53,7 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
   }
   const auto expiry_ms = collection.field_expiry_of(key);
   collection.add_to_field(name, share.gain().decimal);
-  if (is_new && expiry_ms != 0 && expiry_ms != types::end_if_withdrawn(key.first_generation()))
+  if (is_new && expiry_ms != 0 && expiry_ms != crdt::end_if_withdrawn(key.first_generation()))
     collection.amend_field(name, expiry_ms);
   return Rewritten::done;
 }
@@ -73,25 +73,25 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
     collection.restore_ttl(encoded, record.head.expiry_ms);
     return Rewritten::done;
   }
-  const auto type = types::type_of(key.kind);
+  const auto type = crdt::type_of(key.kind);
   const auto present = collection.state().type;
-  if (present != type && present != types::Type::none) return Rewritten::other_type;
-  const auto name = types::name_of(key, record.value);
-  const auto [long_name, payload, generation] = types::split_value(key, record.value);
+  if (present != type && present != crdt::Type::none) return Rewritten::other_type;
+  const auto name = crdt::name_of(key, record.value);
+  const auto [long_name, payload, generation] = crdt::split_value(key, record.value);
   if (!record.head.tombstone) collection.resume(generation);
   if (key.is_share) {
-    return add_gain(collection, key, name, *types::Share::decode(payload), string);
+    return add_gain(collection, key, name, *crdt::Share::decode(payload), string);
   }
   if (record.head.tombstone) {
     erase_by_key(collection, key, name);
-  } else if (type == types::Type::stream) {
+  } else if (type == crdt::Type::stream) {
     Stream{collection}.restore(name, payload);
-  } else if (type == types::Type::zset) {
-    collection.put(type, {.name = name, .score = types::decode_score(payload)});
+  } else if (type == crdt::Type::zset) {
+    collection.put(type, {.name = name, .score = crdt::decode_score(payload)});
   } else {
     collection.put(type, {.name = name,
                           .value = payload,
-                          .expiry_ms = types::own_expiry(record.head.expiry_ms, generation)});
+                          .expiry_ms = crdt::own_expiry(record.head.expiry_ms, generation)});
   }
   return Rewritten::done;
 }

@@ -4,7 +4,7 @@
 //
 //   ──[ stamps of run 1 ]── gap ──[ stamps of run 2 ]── gap ──[ stamps of this run ]── unused ──▶
 //
-// Counters track each run separately (types/tally.h). The gaps are used to detect rollbacks: if a
+// Counters track each run separately (crdt/tally.h). The gaps are used to detect rollbacks: if a
 // peer holds one of this node's stamps from within a gap, another copy of the store issued it.
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 #include "core/bytes.h"
 #include "core/stamp.h"
 #include "core/time.h"
-#include "types/tally.h"
+#include "crdt/tally.h"
 
 namespace starling::replica {
 
@@ -29,7 +29,7 @@ class Runs {
   bool is_interrupted_at(core::Now now);
   // Begins a run. Requires that all later stamps lie at or above `reading`.
   void begin(core::Hlc reading);
-  const types::RunId& current() const { return current_; }
+  const crdt::RunId& current() const { return current_; }
   // A random number for this reading. A generator would repeat itself after a memory snapshot.
   std::uint64_t random_at(core::Hlc reading) const;
 
@@ -55,7 +55,7 @@ class Runs {
   core::NodeId id_;
   std::uint64_t seed_;
   std::optional<core::Now> last_event_;
-  types::RunId current_;
+  crdt::RunId current_;
   std::vector<Gap> gaps_;  // Oldest first; at most limits::run_gaps_max.
   core::Hlc unused_from_;
   bool is_saved_ = true;

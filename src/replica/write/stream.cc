@@ -14,10 +14,10 @@
 namespace starling::replica {
 
 using core::Direction;
-using types::Row;
-using types::StreamId;
-using types::StreamIndex;
-using types::Type;
+using crdt::Row;
+using crdt::StreamId;
+using crdt::StreamIndex;
+using crdt::Type;
 
 namespace {
 
@@ -29,7 +29,7 @@ core::Hlc last_deleted(const core::Stamp& floor, core::NodeId writer) {
 
 // A new epoch forgets the dead entries of this writer, which other nodes may not have got yet.
 // Returns an upper bound for their readings.
-core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer) {
+core::Hlc last_forgotten(const crdt::KeyMetadata& metadata, core::NodeId writer) {
   const auto& writers = metadata.writers;
   auto bound = std::ranges::find(writers, writer, &core::Stamp::origin);
   if (bound == writers.end() && writers.size() >= core::limits::context_entries_max) {
@@ -41,9 +41,9 @@ core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer
 }
 
 // The value of an entry in the index of waiting entries.
-core::Bytes wait_of(const core::Stamp& entry, const types::Reading& reading) {
+core::Bytes wait_of(const core::Stamp& entry, const crdt::Reading& reading) {
   if (reading.written != entry || !reading.payload) return {};
-  return core::little_endian(types::predecessor_of(*reading.payload).value);
+  return core::little_endian(crdt::predecessor_of(*reading.payload).value);
 }
 
 }
@@ -54,7 +54,7 @@ Stream::Stream(Collection& collection)
       state_{collection.entry_.stream} {}
 
 core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
-  return types::begin_of_index(collection_.key_, collection_.entry_.indexes.epoch, index)
+  return crdt::begin_of_index(collection_.key_, collection_.entry_.indexes.epoch, index)
       .append(rest);
 }
 
@@ -106,7 +106,7 @@ Stream::Undelivered Stream::undelivered() {
   if (takes_ids()) return {};
   const auto& storage = collection_.storage_;
   const auto own = [&](std::uint64_t reading) {
-    return place(StreamIndex::ids, types::entry_name({{reading}, storage.options.id}));
+    return place(StreamIndex::ids, crdt::entry_name({{reading}, storage.options.id}));
   };
   core::Range range{own(storage.stability.acknowledged().value + 1), own(~std::uint64_t{0})};
   core::Hlc oldest;
@@ -126,8 +126,8 @@ void Stream::create() {
   // The delete of another host may have ended the marker, and left later entries.
   const bool has_marker = collection_.entry_.floor == core::Stamp{}
                               ? exists()
-                              : collection_.find(Type::stream, types::stream_marker).has_value();
-  if (!has_marker) collection_.put(Type::stream, {types::stream_marker});
+                              : collection_.find(Type::stream, crdt::stream_marker).has_value();
+  if (!has_marker) collection_.put(Type::stream, {crdt::stream_marker});
 }
 
 StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId> id) {
@@ -136,18 +136,18 @@ StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId
   create();
   const auto generation = collection_.generation_to_write(Type::stream);
   const auto now = collection_.new_stamp(generation);
-  const auto payload = types::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
+  const auto payload = crdt::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
   collection_.id_to_give_ = id ? *id : new_id();
-  collection_.put_new(Type::stream, {types::entry_name(now), payload}, generation, now);
+  collection_.put_new(Type::stream, {crdt::entry_name(now), payload}, generation, now);
   collection_.id_to_give_.reset();
   return state_.last_id;
 }
 
 void Stream::restore(core::BytesView name, core::BytesView payload) {
   create();
-  const auto entry = types::entry_of_name(name);
+  const auto entry = crdt::entry_of_name(name);
   if (entry && entry->hlc > collection_.clock_.hlc()) {  // Peers would refuse that name.
-    const auto fields = types::fields_of(payload);
+    const auto fields = crdt::fields_of(payload);
     add(std::vector<core::Bytes>(fields.begin(), fields.end()));
   } else {
     collection_.put(Type::stream, {name, payload});
@@ -160,7 +160,7 @@ bool Stream::erase(StreamId id) {
 }
 
 void Stream::trim(core::BytesView name) {
-  const auto entry = types::entry_of_name(name).value_or(core::Stamp{});
+  const auto entry = crdt::entry_of_name(name).value_or(core::Stamp{});
   if (entry.origin == collection_.storage_.options.id && !takes_ids() &&
       !collection_.writer_.is_delivered(entry.hlc)) {
     ++collection_.entries_dropped_;
@@ -170,7 +170,7 @@ void Stream::trim(core::BytesView name) {
   state_.max_deleted_id = max_deleted_id;
 }
 
-void Stream::set_ids(const types::StreamState& ids) {
+void Stream::set_ids(const crdt::StreamState& ids) {
   state_.last_id = ids.last_id;
   state_.max_deleted_id = ids.max_deleted_id;
   state_.added = ids.added;
@@ -187,9 +187,9 @@ std::vector<ConsumerGroup> Stream::groups() {
   // A group with an owner sorts after the free group of that name, and hides it.
   std::map<core::Bytes, ConsumerGroup> by_name;
   collection_.each_reading(
-      {begin + types::free_group_name({}), core::end_of_prefix(begin + types::group_name({}))}, 0,
-      collection_.is_listed(), [&](const core::ElementKey& key, const types::Reading& reading) {
-        const core::Bytes name{*types::group_of_name(core::unescape(key.escaped))};
+      {begin + crdt::free_group_name({}), core::end_of_prefix(begin + crdt::group_name({}))}, 0,
+      collection_.is_listed(), [&](const core::ElementKey& key, const crdt::Reading& reading) {
+        const core::Bytes name{*crdt::group_of_name(core::unescape(key.escaped))};
         if (reading.is_live)
           by_name.insert_or_assign(name, ConsumerGroup{transaction_, base, name, reading});
         return true;
@@ -200,14 +200,14 @@ std::vector<ConsumerGroup> Stream::groups() {
 
 std::optional<ConsumerGroup> Stream::group_at(core::BytesView element) {
   const auto& base = collection_.key_;
-  const auto reading = collection_.read(types::element_key(base, core::Kind::entry, element));
+  const auto reading = collection_.read(crdt::element_key(base, core::Kind::entry, element));
   if (!reading.is_live) return std::nullopt;
-  return ConsumerGroup{transaction_, base, *types::group_of_name(element), reading};
+  return ConsumerGroup{transaction_, base, *crdt::group_of_name(element), reading};
 }
 
 std::optional<ConsumerGroup> Stream::group(core::BytesView name) {
-  if (auto owned = group_at(types::group_name(name))) return owned;
-  return group_at(types::free_group_name(name));
+  if (auto owned = group_at(crdt::group_name(name))) return owned;
+  return group_at(crdt::free_group_name(name));
 }
 
 std::optional<ConsumerGroup> Stream::put_group(core::BytesView element, core::BytesView payload) {
@@ -219,22 +219,22 @@ std::optional<ConsumerGroup> Stream::put_group(core::BytesView element, core::By
 
 std::optional<ConsumerGroup> Stream::create_group(core::BytesView name) {
   create();
-  return put_group(types::free_group_name(name), {});
+  return put_group(crdt::free_group_name(name), {});
 }
 
 std::optional<ConsumerGroup> Stream::claim(ConsumerGroup group, core::BytesView host) {
   STARLING_ASSERT(group.is_free());
   const auto position = group.position();
-  auto owned = put_group(types::group_name(group.name()),
-                         types::group_payload({collection_.storage_.options.id, host}));
+  auto owned = put_group(crdt::group_name(group.name()),
+                         crdt::group_payload({collection_.storage_.options.id, host}));
   if (owned) owned->set_position(position);
-  collection_.erase(Type::stream, types::free_group_name(group.name()));
+  collection_.erase(Type::stream, crdt::free_group_name(group.name()));
   return owned;
 }
 
 bool Stream::destroy_group(core::BytesView name) {
-  const bool was_free = collection_.erase(Type::stream, types::free_group_name(name));
-  return collection_.erase(Type::stream, types::group_name(name)) || was_free;
+  const bool was_free = collection_.erase(Type::stream, crdt::free_group_name(name));
+  return collection_.erase(Type::stream, crdt::group_name(name)) || was_free;
 }
 
 bool Stream::may_use(const ConsumerGroup& group, core::BytesView host) const {
@@ -250,7 +250,7 @@ bool Stream::remove_ended_groups(core::FunctionRef<std::size_t(const core::Range
   std::vector<core::Bytes> live;
   for (auto& one : groups()) live.push_back(std::move(one.begin_));
   std::ranges::sort(live);
-  auto rest = core::range_beginning(types::begin_of_groups(collection_.key_));
+  auto rest = core::range_beginning(crdt::begin_of_groups(collection_.key_));
   for (const auto& begin : live) {
     if (remove_part({rest.begin, begin}) > 0) return true;
     rest.begin = core::end_of_prefix(begin);
@@ -270,9 +270,9 @@ core::Hlc Stream::last_shown(core::NodeId writer) {
 
 std::optional<core::Hlc> Stream::awaited(const core::Stamp& entry, core::BytesView wait) {
   if (wait.empty()) return std::nullopt;
-  const auto predecessor = types::predecessor_of(wait);
+  const auto predecessor = crdt::predecessor_of(wait);
   const bool is_dead = predecessor <= last_deleted(collection_.entry_.floor, entry.origin);
-  return types::awaited_by(
+  return crdt::awaited_by(
       {entry.hlc, is_dead ? core::Hlc{} : predecessor, last_shown(entry.origin)});
 }
 
@@ -298,7 +298,7 @@ void Stream::index(core::BytesView name, StreamId id, bool is_restored) {
   transaction_.set_derived(place(StreamIndex::names, id.encode()), core::Bytes{name}, absent);
   transaction_.set_derived(place(StreamIndex::ids, name), id.encode(), absent);
   ++state_.shown;
-  const auto [reading, writer] = *types::entry_of_name(name);
+  const auto [reading, writer] = *crdt::entry_of_name(name);
   if (is_restored || reading <= last_shown(writer)) return;
   transaction_.set_derived(place(StreamIndex::writers, core::little_endian(writer.value)),
                            core::little_endian(reading.value));
@@ -317,14 +317,14 @@ void Stream::remove_waiting(core::BytesView name) {
   collection_.lower_count(state_.waiting, 1);
 }
 
-void Stream::on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after) {
+void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::Reading& after) {
   auto& metadata = collection_.entry_;
   const auto name = core::unescape(key.escaped);
-  const auto entry = types::entry_of_name(name);
+  const auto entry = crdt::entry_of_name(name);
   metadata.indexes.has_entries = true;
-  if (types::group_of_name(name)) {
+  if (crdt::group_of_name(name)) {
     metadata.has_groups = true;
-    metadata.indexes.has_obsolete |= was_live || !types::is_free_group(name);
+    metadata.indexes.has_obsolete |= was_live || !crdt::is_free_group(name);
   }
   if (!entry) return;
   auto wait = wait_of(*entry, after);
@@ -347,20 +347,20 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
   waits ? add_waiting(name, std::move(wait)) : show(name, wait.empty());
 }
 
-void Stream::on_counted(const core::ElementKey& key, const types::Reading& reading) {
+void Stream::on_counted(const core::ElementKey& key, const crdt::Reading& reading) {
   const auto name = core::unescape(key.escaped);
   collection_.entry_.indexes.has_entries = true;
-  if (const auto of_group = types::group_of_name(name)) {
+  if (const auto of_group = crdt::group_of_name(name)) {
     collection_.entry_.has_groups = true;
     // If the metadata was lost, new ids must still lie beyond the group.
     const auto last = ConsumerGroup{transaction_, key.base, *of_group, reading}.position().last_id;
     if (state_.added == 0 && last.ms <= core::Hlc::ms_max)
       state_.last_id = std::max(state_.last_id, last);
   }
-  const auto entry = types::entry_of_name(name);
+  const auto entry = crdt::entry_of_name(name);
   if (!entry) return;
   auto wait = wait_of(*entry, reading);
-  const auto former = types::begin_of_index(key.base, state_.ids_epoch - 1, StreamIndex::ids);
+  const auto former = crdt::begin_of_index(key.base, state_.ids_epoch - 1, StreamIndex::ids);
   const bool keeps_id = state_.ids_epoch != 0 && core::holds(core::Guard::count_keeps_ids);
   const auto id = keeps_id ? transaction_.derived(former + name) : std::nullopt;
   id ? index(name, StreamId::decode(*id), wait.empty()) : add_waiting(name, std::move(wait));
@@ -384,17 +384,17 @@ void Stream::release_some(SweepProgress& progress) {
       wait = row.value;
       return false;
     });
-    const auto entry = types::entry_of_name(name);
+    const auto entry = crdt::entry_of_name(name);
     progress.has_released = !entry;
     if (!entry || transaction_.lacks_records()) return from.clear();
     const auto reading = awaited(*entry, wait);
     if (reading && !transaction_.sweeper_.writer_waits().is_over({*reading, entry->origin})) {
       if (progress.awaited.size() < core::limits::roster_members_max)
         progress.awaited.push_back({*reading, entry->origin});
-      from = types::entry_name({{~std::uint64_t{0}}, entry->origin}) + '\0';
+      from = crdt::entry_name({{~std::uint64_t{0}}, entry->origin}) + '\0';
       continue;
     }
-    from = types::entry_name({{}, entry->origin});
+    from = crdt::entry_name({{}, entry->origin});
     remove_waiting(name);
     show(name, wait.empty());
   }

@@ -1,6 +1,6 @@
 #pragma once
 // Accesses a key as a stream within a transaction. Entries and groups are elements
-// (types/stream.h). Entry ids are local to this node and are assigned when an entry becomes visible
+// (crdt/stream.h). Entry ids are local to this node and are assigned when an entry becomes visible
 // ("shown"), so a reader with a cursor never skips an entry.
 //
 //   stored ──follows the last one shown of its writer──▶ shown, with a new id
@@ -13,9 +13,9 @@
 
 #include "core/function_ref.h"
 #include "core/range.h"
+#include "crdt/stream.h"
 #include "replica/write/collection.h"
 #include "replica/write/consumer_group.h"
-#include "types/stream.h"
 
 namespace starling::replica {
 
@@ -25,9 +25,9 @@ class Stream {
  public:
   // The views are valid during the visit.
   struct Entry {
-    types::StreamId id;
+    crdt::StreamId id;
     core::BytesView name;
-    core::BytesView payload;  // See types::fields_of.
+    core::BytesView payload;  // See crdt::fields_of.
   };
   // Returns false to end the visit. It must not change any record.
   using Visit = core::FunctionRef<bool(const Entry&)>;
@@ -40,8 +40,8 @@ class Stream {
   // The key is a stream or absent. `collection` must outlive this object.
   explicit Stream(Collection& collection);
 
-  bool exists() const { return collection_.entry().of(types::Type::stream).count > 0; }
-  const types::StreamState& state() const { return state_; }
+  bool exists() const { return collection_.entry().of(crdt::Type::stream).count > 0; }
+  const crdt::StreamState& state() const { return state_; }
   // Whether clients may choose ids, which requires that this node is the only member.
   bool takes_ids() const { return collection_.storage_.stability.member_count() <= 1; }
 
@@ -49,26 +49,26 @@ class Stream {
   void each(const IdRange& range, core::Direction direction, Visit visit);
   // Counts no further than `count_max`.
   std::uint64_t count(const IdRange& range, std::uint64_t count_max);
-  bool has(types::StreamId id) { return count({id, id}, 1) > 0; }
+  bool has(crdt::StreamId id) { return count({id, id}, 1) > 0; }
   // The id of the first entry in this direction; 0-0: there is none.
-  types::StreamId first_id(core::Direction direction = core::Direction::forwards);
+  crdt::StreamId first_id(core::Direction direction = core::Direction::forwards);
   // The id of the entry behind `skip` others; the largest id if there is none.
-  types::StreamId id_at(std::uint64_t skip);
+  crdt::StreamId id_at(std::uint64_t skip);
   // Empty: there is no such entry.
-  core::Bytes payload_of(types::StreamId id);
+  core::Bytes payload_of(crdt::StreamId id);
   Undelivered undelivered();
 
   // Does nothing if the stream exists.
   void create();
   // `id` is above StreamState::last_id; none: from the clock. Returns it.
-  types::StreamId add(std::span<const core::Bytes> fields, std::optional<types::StreamId> id = {});
+  crdt::StreamId add(std::span<const core::Bytes> fields, std::optional<crdt::StreamId> id = {});
   // Writes an element again that was lost or deleted.
   void restore(core::BytesView name, core::BytesView payload);
-  bool erase(types::StreamId id);
+  bool erase(crdt::StreamId id);
   // Erases the entry with this name. Unlike erase(), it leaves `max_deleted_id`, as Redis does.
   void trim(core::BytesView name);
   // Takes `last_id`, `max_deleted_id` and `added`.
-  void set_ids(const types::StreamState& ids);
+  void set_ids(const crdt::StreamState& ids);
 
   // ---- groups, of all nodes ---------------------------------------------------------------------
   std::vector<ConsumerGroup> groups();
@@ -88,26 +88,26 @@ class Stream {
   friend class KeySweep;
 
   // Called when an element changes, and when a recount finds one, respectively.
-  void on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after);
-  void on_counted(const core::ElementKey& key, const types::Reading& reading);
+  void on_changed(const core::ElementKey& key, bool was_live, const crdt::Reading& after);
+  void on_counted(const core::ElementKey& key, const crdt::Reading& reading);
   // Parts of a sweep. The second returns false if it has found nothing.
   void release_some(SweepProgress& progress);
   bool remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part);
 
-  core::Bytes place(types::StreamIndex index, core::BytesView rest = {}) const;
+  core::Bytes place(crdt::StreamIndex index, core::BytesView rest = {}) const;
   std::optional<ConsumerGroup> group_at(core::BytesView element);
   std::optional<ConsumerGroup> put_group(core::BytesView element, core::BytesView payload);
   core::Hlc last_shown(core::NodeId writer);
   std::optional<core::Hlc> awaited(const core::Stamp& entry, core::BytesView wait);
-  types::StreamId new_id();
+  crdt::StreamId new_id();
   void show(core::BytesView name, bool is_restored);
-  void index(core::BytesView name, types::StreamId id, bool is_restored);
+  void index(core::BytesView name, crdt::StreamId id, bool is_restored);
   void add_waiting(core::BytesView name, core::Bytes wait);
   void remove_waiting(core::BytesView name);
 
   Collection& collection_;
   Transaction& transaction_;
-  types::StreamState& state_;
+  crdt::StreamState& state_;
 };
 
 }

@@ -16,7 +16,7 @@ constexpr std::size_t jobs_on_disk_max = 64;
 constexpr std::size_t searched_entries_max = 1024;
 
 // For a key with two types: since when this node knows that, and the last writer of the winner.
-std::optional<core::Stamp> conflict_in(const types::KeyMetadata& entry) {
+std::optional<core::Stamp> conflict_in(const crdt::KeyMetadata& entry) {
   if (!entry.may_hide_writes()) return std::nullopt;
   return core::Stamp{entry.sweep.journaled_at, entry.of(entry.winning_type()).newest.origin};
 }
@@ -267,7 +267,7 @@ void Sweeper::search() {
                     is_listing_ = false;
                     const auto horizon = storage_.stability.horizon();
                     for (const auto& [key, record, bytes] : listing.records) {
-                      const auto entry = types::KeyMetadata::decode(record.value);
+                      const auto entry = crdt::KeyMetadata::decode(record.value);
                       // It counts as overdue until its first step has looked.
                       if (entry.may_need_sweep(horizon)) {
                         visit(core::base_of_derived(key), true);

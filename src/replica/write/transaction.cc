@@ -9,9 +9,9 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
+#include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/sweeper.h"
-#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -34,7 +34,7 @@ bool is_there(const ports::ReadResult& stored) {
 core::Range range_to_list(core::BytesView begin, core::BytesView end, Direction direction) {
   core::Range range{core::Bytes{begin}, core::Bytes{end}};
   if (!begin.starts_with(core::index_prefix)) return range;
-  const auto bytes = types::begin_of_index(core::base_of_derived(begin), 0, core::Kind{}).size();
+  const auto bytes = crdt::begin_of_index(core::base_of_derived(begin), 0, core::Kind{}).size();
   const auto index = begin.substr(0, bytes);
   if (index.size() < bytes || !end.starts_with(index)) return range;
   direction == Direction::forwards ? range.end = core::end_of_prefix(index) : range.begin = index;
@@ -364,7 +364,7 @@ class Transaction::Walk {
         return true;
       }
     }
-    std::vector<types::Row> rows;
+    std::vector<crdt::Row> rows;
     auto next = cached.begin();
     std::uint64_t changes = 0;
     for (const auto& [key, slot] : slots) {
@@ -374,7 +374,7 @@ class Transaction::Walk {
         if (next->key() != key) rows.push_back(next->row());
       }
       const auto& [head, value, is_bare, context] = slot->after.record;
-      if (is_there(slot->after)) rows.push_back(types::Row::of(key, value, head));
+      if (is_there(slot->after)) rows.push_back(crdt::Row::of(key, value, head));
     }
     for (; next != cached.end(); ++next) rows.push_back(next->row());
     return charge(changes / 8) && visit(rows.size(), [&](auto at) { return rows[at]; });
@@ -418,7 +418,7 @@ void Transaction::each_behind_emptied(const core::Range& range, Direction direct
   }
   if (rest.is_empty()) return;
   bool is_first = true;
-  const auto note_first = [&](const types::Row& row) {
+  const auto note_first = [&](const crdt::Row& row) {
     if (std::exchange(is_first, false)) {
       std::erase_if(emptied_, is_at_start);
       if (emptied_.size() == emptied_max) emptied_.erase(emptied_.begin());
@@ -431,13 +431,12 @@ void Transaction::each_behind_emptied(const core::Range& range, Direction direct
 }
 
 std::uint64_t Transaction::count(const core::Range& range) {
-  return each(range, Direction::forwards, ~std::uint64_t{0},
-              [](const types::Row&) { return true; });
+  return each(range, Direction::forwards, ~std::uint64_t{0}, [](const crdt::Row&) { return true; });
 }
 
 core::Bytes Transaction::first_key(const core::Range& range, Direction direction) {
   core::Bytes key;
-  each(range, direction, 0, [&](const types::Row& row) {
+  each(range, direction, 0, [&](const crdt::Row& row) {
     key = row.key;
     return false;
   });
@@ -588,7 +587,7 @@ void Transaction::replace_by_tombstone(core::BytesView key) {
   if (slot == nullptr || !is_there(slot->present())) return;
   const auto& element = slot->present().record;
   change(*slot, How::tombstoned,
-         {.head = types::placeholder_for(element.head), .context = element.context});
+         {.head = crdt::placeholder_for(element.head), .context = element.context});
 }
 
 void Transaction::replace_by_stub(core::BytesView key, core::Bytes stub) {

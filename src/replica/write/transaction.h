@@ -55,7 +55,7 @@ class Transaction {
   };
   // The caller's knowledge of a record that it has not read.
   enum class Known : std::uint8_t { nothing, absent, present };
-  using Visit = core::FunctionRef<bool(const types::Row&)>;
+  using Visit = core::FunctionRef<bool(const crdt::Row&)>;
 
   // The references must outlive this object.
   Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper);
@@ -255,7 +255,7 @@ class Transaction {
   std::vector<ports::Kept> conflicts_;
   std::vector<core::Bytes> unused_;   // See note_unused().
   std::vector<core::Range> emptied_;  // Known to have no rows in this run; the newest last.
-  types::StreamId last_stream_id_;
+  crdt::StreamId last_stream_id_;
   Collections collections_;
   // Most runs use one collection, and need no allocation for it.
   Collections::node_type spare_collection_;

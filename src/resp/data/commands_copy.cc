@@ -49,7 +49,7 @@ std::optional<core::Bytes> gather_part(DataCall& call, node::Collection& collect
   std::optional<core::Bytes> next;
   collection.each(type, from, 0, [&](const Element& element) {
     if (take_room(call, type, element)) return gathered.add(element);
-    next = types::sub_key_of(element.name);
+    next = crdt::sub_key_of(element.name);
     return false;
   });
   return next;

@@ -1,20 +1,20 @@
 // Increments of strings and of fields. Each changes only the share of this node, so those of all
-// nodes add up (types/README.md).
+// nodes add up (crdt/README.md).
 
 #include <cmath>
 #include <cstdint>
 #include <optional>
 
+#include "crdt/decimal.h"
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
 #include "resp/protocol/numbers.h"
-#include "types/decimal.h"
 
 namespace starling::resp::commands {
 namespace {
 
-using types::Decimal;
+using crdt::Decimal;
 
 constexpr std::string_view not_finite_sum = "ERR increment would produce NaN or Infinity";
 constexpr std::string_view decimal_too_large =

@@ -70,7 +70,7 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
     const bool is_enough = looked_at == options.count || bytes > core::limits::scan_bytes_max ||
                            steps > limits::match_steps_max;
     if (is_enough && looked_at > 0) {
-      next = types::sub_key_of(element.name);
+      next = crdt::sub_key_of(element.name);
       return false;
     }
     ++looked_at;

@@ -115,7 +115,7 @@ void exists(DataCall& call) {
   call.reply.integer(found);
 }
 
-void type(DataCall& call) { call.reply.simple(types::name_of(call.describe(1).type)); }
+void type(DataCall& call) { call.reply.simple(crdt::name_of(call.describe(1).type)); }
 
 // Redis' names for values of this size. There is only one encoding here.
 void object_encoding(DataCall& call) {

@@ -216,14 +216,14 @@ struct RestOfRemoval {
 
   ScoreRange range() const { return {{first.score, first.name}, {last.score, last.name, true}}; }
   std::vector<core::Bytes> encode() const {
-    return {core::little_endian(removed), first.name, types::encode_score(first.score), last.name,
-            types::encode_score(last.score)};
+    return {core::little_endian(removed), first.name, crdt::encode_score(first.score), last.name,
+            crdt::encode_score(last.score)};
   }
   static RestOfRemoval decode(std::vector<core::Bytes> items) {
     items.resize(5);
     return {core::from_little_endian(items[0]),
-            {.name = items[1], .score = types::decode_score(items[2])},
-            {.name = items[3], .score = types::decode_score(items[4])}};
+            {.name = items[1], .score = crdt::decode_score(items[2])},
+            {.name = items[3], .score = crdt::decode_score(items[4])}};
   }
 };
 

@@ -21,7 +21,7 @@ struct ScanOptions {
   std::uint64_t cursor = 0;  // Where the range begins, if this node does not remember it.
   core::Bytes pattern = "*";
   std::size_t count = 10;
-  std::optional<types::Type> type;  // None: any.
+  std::optional<crdt::Type> type;  // None: any.
 };
 
 // The scanned keys that match, decoded. If the matches take too long, it stops early: the scan then
@@ -251,10 +251,10 @@ class RandomKeyOperation final : public ListingOperation {
   bool may_wrap_;  // The keys before the first `rest_` are still to be scanned.
 };
 
-types::Type type_named(core::BytesView name) {
-  using enum types::Type;
+crdt::Type type_named(core::BytesView name) {
+  using enum crdt::Type;
   for (const auto each : {string, hash, set, zset, list, stream}) {
-    if (core::equals_ignoring_case(name, types::name_of(each))) return each;
+    if (core::equals_ignoring_case(name, crdt::name_of(each))) return each;
   }
   return none;
 }
@@ -344,7 +344,7 @@ void reply_existing(DataCall& call, const ScanOptions& options,
     if (!call.records.spend(steps / limits::match_steps_per_work)) break;
     if (!matches || (call.request.user && !call.request.user->readable.matches(name))) continue;
     const auto type = call.records.describe(key).type;
-    const bool is_wanted = type != types::Type::none && type == options.type.value_or(type);
+    const bool is_wanted = type != crdt::Type::none && type == options.type.value_or(type);
     if (is_wanted || call.records.lacks_records()) names.push_back(std::move(name));
   }
   call.reply.array(names.size());
@@ -383,7 +383,7 @@ void scan_in_script(DataCall& call) {
 std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
   auto options = parse_scan(request, caller.service.cursors, reply);
   if (!options) return nullptr;
-  if (options->type == types::Type::none) {  // No key has the type that TYPE names.
+  if (options->type == crdt::Type::none) {  // No key has the type that TYPE names.
     reply.array(2);
     reply.bulk("0");
     reply.array(0);

@@ -167,7 +167,7 @@ std::optional<StreamId> chosen_id(DataCall& call, const Stream& stream, core::By
 bool fit_one_entry(DataCall& call, std::span<const core::Bytes> fields) {
   std::size_t bytes = 0;
   for (const auto& field : fields) bytes += field.size();
-  if (fields.size() > 2 * types::entry_fields_max) {
+  if (fields.size() > 2 * crdt::entry_fields_max) {
     stop_call(call, "ERR the entry has too many fields: the limit is 65,536");
   } else if (bytes > call.request.value_bytes_max) {
     stop_call(call, texts::value_too_large(call.request.value_bytes_max));
@@ -332,7 +332,7 @@ void xackdel(DataCall& call) {
 }
 
 // Empty: the ids fit the stream.
-std::string_view objection_to_ids(Stream& stream, const types::StreamState& ids) {
+std::string_view objection_to_ids(Stream& stream, const crdt::StreamState& ids) {
   if (!stream.exists()) return "ERR no such key";
   if (!stream.takes_ids())
     return "ERR each host assigns its own stream IDs, so XSETID works only in a single-node "

@@ -94,7 +94,7 @@ void set(DataCall& call) {
   const bool must_look =
       options->keeps_expiry || options->only_if_absent || options->only_if_present;
   const auto old = must_look ? call.describe(1) : node::KeyState{};
-  if (old.type == types::Type::none ? options->only_if_present : options->only_if_absent) {
+  if (old.type == crdt::Type::none ? options->only_if_present : options->only_if_absent) {
     if (!options->answers_old) call.reply.null();
     return;
   }
@@ -107,7 +107,7 @@ void setex(DataCall& call) { set_with_expiry(call, from_now_in_seconds); }
 void psetex(DataCall& call) { set_with_expiry(call, from_now_in_ms); }
 
 void setnx(DataCall& call) {
-  if (call.describe(1).type != types::Type::none) return call.reply.integer(0);
+  if (call.describe(1).type != crdt::Type::none) return call.reply.integer(0);
   call.put(1, call.take_argument(2), 0);
   call.reply.integer(1);
 }
@@ -155,7 +155,7 @@ void mset(DataCall& call) {
 void msetnx(DataCall& call) {
   if (call.arguments() % 2 == 0) return call.reply.error(texts::wrong_arity("msetnx"));
   for (std::size_t at = 1; at < call.arguments(); at += 2) {
-    if (call.describe(at).type != types::Type::none) return call.reply.integer(0);
+    if (call.describe(at).type != crdt::Type::none) return call.reply.integer(0);
   }
   for (std::size_t at = 1; at < call.arguments(); at += 2)
     call.put(at, call.take_argument(at + 1), 0);

@@ -11,8 +11,8 @@
 
 namespace starling::resp {
 
+using crdt::Type;
 using replica::Element;
-using types::Type;
 
 // Writes a list of elements whose length is not known in advance.
 class ElementWriter {

@@ -31,7 +31,7 @@ std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index);
 // KEY... TIMEOUT
 std::optional<PopOptions> parse_blocking_pop(DataCall& call);
 // [TIMEOUT] NUMKEYS KEY... END [COUNT n]
-std::optional<PopOptions> parse_multiple_pop(DataCall& call, types::Type type);
+std::optional<PopOptions> parse_multiple_pop(DataCall& call, crdt::Type type);
 
 // False: this host may not pop from one of the keys now, and the call is stopped.
 bool may_pop(DataCall& call, const PopOptions& options);
@@ -42,7 +42,7 @@ void note_queue(DataCall& call, std::size_t index);
 
 // Calls `pop` with the first key that has elements, and with its index. If there is none, replies
 // a null array, and blocks if the command has a timeout.
-void pop_from_first(DataCall& call, types::Type type, const PopOptions& options,
+void pop_from_first(DataCall& call, crdt::Type type, const PopOptions& options,
                     core::FunctionRef<void(node::Collection&, std::size_t index)> pop);
 
 }

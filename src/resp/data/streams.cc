@@ -121,7 +121,7 @@ std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGro
 }
 
 void reply_entry(Reply& reply, const Stream::Entry& entry) {
-  const auto fields = types::fields_of(entry.payload);
+  const auto fields = crdt::fields_of(entry.payload);
   reply.array(2);
   reply.bulk(entry.id.text());
   reply.array(fields.size());

@@ -13,10 +13,10 @@
 
 namespace starling::resp {
 
+using crdt::StreamId;
 using replica::ConsumerGroup;
 using replica::IdRange;
 using replica::Stream;
-using types::StreamId;
 
 // "MS-SEQUENCE", or "MS" with this sequence. It writes no error.
 std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequence = 0);
@@ -58,7 +58,7 @@ class ReadCounter {
   bool has_deletes_from(StreamId id) const;
   std::optional<std::uint64_t> added_up_to(StreamId id) const;
 
-  types::StreamState state_;
+  crdt::StreamState state_;
   StreamId first_;
 };
 

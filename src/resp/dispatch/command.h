@@ -59,7 +59,7 @@ struct DataCall {
   const core::Record* find_string(std::size_t index);
   node::KeyState describe(std::size_t index);
   // The key, if it has this type or does not exist. Else null, and `has_wrong_type` is set.
-  node::Collection* open(std::size_t index, types::Type type);
+  node::Collection* open(std::size_t index, crdt::Type type);
   // Moves the argument out of the request if no other run needs it: a value is not copied.
   core::Bytes take_argument(std::size_t index);
   // See node::RecordAccess::take_value.
@@ -189,8 +189,8 @@ struct Command {
   std::string_view since;
   std::string_view summary;
   Handler handler{};
-  std::size_t index = 0;  // Its place in command_table(), which sets it and the rest.
-  types::Type type = types::Type::none;  // With flag_elements: the type that its group works on.
+  std::size_t index = 0;               // Its place in command_table(), which sets it and the rest.
+  crdt::Type type = crdt::Type::none;  // With flag_elements: the type that its group works on.
   bool has_container = false;
 
   bool has(Flag flag) const { return (flags & flag) != 0; }

@@ -12,12 +12,12 @@
 namespace starling::resp {
 namespace {
 
-types::Type type_of_group(std::string_view group) {
-  if (group == "hash") return types::Type::hash;
-  if (group == "set") return types::Type::set;
-  if (group == "sorted-set" || group == "geo") return types::Type::zset;
-  if (group == "list") return types::Type::list;
-  return group == "stream" ? types::Type::stream : types::Type::string;
+crdt::Type type_of_group(std::string_view group) {
+  if (group == "hash") return crdt::Type::hash;
+  if (group == "set") return crdt::Type::set;
+  if (group == "sorted-set" || group == "geo") return crdt::Type::zset;
+  if (group == "list") return crdt::Type::list;
+  return group == "stream" ? crdt::Type::stream : crdt::Type::string;
 }
 
 std::vector<Command> make_table() {

@@ -18,12 +18,12 @@ struct EventsOfType {
   std::string_view incremented;
 };
 
-EventsOfType events_of(types::Type type) {
-  if (type == types::Type::hash) return {'h', "hset", "hdel", "hincrby"};
-  if (type == types::Type::set) return {'s', "sadd", "srem", {}};
-  if (type == types::Type::zset) return {'z', "zadd", "zrem", "zincr"};
-  if (type == types::Type::list) return {'l', "rpush", "lrem", {}};
-  if (type == types::Type::stream) return {'t', "xadd", "xdel", {}};
+EventsOfType events_of(crdt::Type type) {
+  if (type == crdt::Type::hash) return {'h', "hset", "hdel", "hincrby"};
+  if (type == crdt::Type::set) return {'s', "sadd", "srem", {}};
+  if (type == crdt::Type::zset) return {'z', "zadd", "zrem", "zincr"};
+  if (type == crdt::Type::list) return {'l', "rpush", "lrem", {}};
+  if (type == crdt::Type::stream) return {'t', "xadd", "xdel", {}};
   return {'$', {}, {}, "incrby"};
 }
 

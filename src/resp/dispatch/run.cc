@@ -20,9 +20,9 @@ bool is_plain_delete(const Command& command) {
 
 std::string reply_too_large_for(const Command& command) {
   std::string text{texts::reply_too_large};
-  if (command.type == types::Type::hash) return text + ", or use HSCAN";
-  if (command.type == types::Type::set) return text + ", or use SSCAN";
-  return command.type == types::Type::zset ? text + ", or use ZSCAN" : text;
+  if (command.type == crdt::Type::hash) return text + ", or use HSCAN";
+  if (command.type == crdt::Type::set) return text + ", or use SSCAN";
+  return command.type == crdt::Type::zset ? text + ", or use ZSCAN" : text;
 }
 
 // A long name stands in the value of its record, together with what the next argument gives.
@@ -54,23 +54,23 @@ const core::Record* DataCall::find_string(std::size_t index) {
   const auto* record = find_string(index);
   has_wrong_type |=
       record == nullptr && with_key(index, [this](core::BytesView at) {
-        return !records.is_plain(at) && records.describe(at).type > types::Type::string;
+        return !records.is_plain(at) && records.describe(at).type > crdt::Type::string;
       });
   return record;
 }
 
 node::KeyState DataCall::describe(std::size_t index) {
   const auto state = with_key(index, [this](core::BytesView at) { return records.describe(at); });
-  count_lookup(state.type != types::Type::none);
+  count_lookup(state.type != crdt::Type::none);
   return state;
 }
 
-node::Collection* DataCall::open(std::size_t index, types::Type type) {
+node::Collection* DataCall::open(std::size_t index, crdt::Type type) {
   return with_key(index, [&](core::BytesView at) {
     auto& collection = records.collection(at);
     const auto found = records.describe(at).type;
-    count_lookup(found != types::Type::none);
-    has_wrong_type |= found != type && found != types::Type::none;
+    count_lookup(found != crdt::Type::none);
+    has_wrong_type |= found != type && found != crdt::Type::none;
     return has_wrong_type ? nullptr : &collection;
   });
 }

@@ -28,7 +28,7 @@ class World {
   // The node has handled the event when this returns. Replies come later.
   virtual void submit(node::Event event) = 0;
   // These three are those of node::Node.
-  virtual void prefetch(core::BytesView key, types::Type type, core::BytesView name) = 0;
+  virtual void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) = 0;
   virtual std::optional<node::Ran> run(node::LocalCall& call) = 0;
   virtual bool is_loading() const = 0;
   // False: the node is behind or has to join again, so it may hold items that were popped long ago.

@@ -60,13 +60,13 @@ std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesVie
   if (key.kind == core::Kind::scored) {
     const auto score = parse_double(value);
     if (!score) return std::nullopt;
-    payload = types::encode_score(*score);
+    payload = crdt::encode_score(*score);
   }
   const auto& stamp = lost.record.head.stamp;
-  auto generation = types::split_value(key, lost.record.value).generation;
+  auto generation = crdt::split_value(key, lost.record.value).generation;
   if (generation == core::Generation{}) generation.id.hlc = stamp.hlc;  // The loser has no value.
   return core::Record{{.stamp = stamp, .expiry_ms = generation.deadline_ms},
-                      types::element_value(generation, name, payload)};
+                      crdt::element_value(generation, name, payload)};
 }
 
 constexpr std::string_view has_expired_since = "the lost value has expired";
@@ -82,11 +82,11 @@ core::Bytes write_given(node::RecordAccess& records, const ports::Kept& given) {
     return {};
   }
   const auto key = core::split_element(given.key);
-  const auto type = types::type_of(key.kind);
-  if (state.type != type && state.type != types::Type::none) return core::Bytes{has_other_type};
-  const auto name = types::name_of(key, given.record.value);
-  replica::Element element{name, types::split_value(key, given.record.value).payload};
-  if (type == types::Type::zset) element.score = types::decode_score(element.value);
+  const auto type = crdt::type_of(key.kind);
+  if (state.type != type && state.type != crdt::Type::none) return core::Bytes{has_other_type};
+  const auto name = crdt::name_of(key, given.record.value);
+  replica::Element element{name, crdt::split_value(key, given.record.value).payload};
+  if (type == crdt::Type::zset) element.score = crdt::decode_score(element.value);
   auto& collection = records.collection(base);
   if (const auto present = collection.find(type, name)) element.expiry_ms = present->expiry_ms;
   collection.put(type, element);
@@ -216,9 +216,9 @@ class ConflictsOperation final : public AskingOperation {
     if (!options_.element) return true;
     if (found.kind == core::Kind::item || found.kind == core::Kind::entry) {
       return options_.element ==
-             reports::element_label(types::type_of(found.kind), types::name_of(found, {}), names_);
+             reports::element_label(crdt::type_of(found.kind), crdt::name_of(found, {}), names_);
     }
-    return found.element == types::element_key(found.base, found.kind, *options_.element);
+    return found.element == crdt::element_key(found.base, found.kind, *options_.element);
   }
 
   // Whether the key would have read differently under the precedent.
@@ -256,14 +256,14 @@ class ConflictsOperation final : public AskingOperation {
 
   bool is_loser_well_formed() const {
     return !core::is_element(lost_->key) ||
-           types::is_well_formed(core::split_element(lost_->key), lost_->record);
+           crdt::is_well_formed(core::split_element(lost_->key), lost_->record);
   }
 
   bool take_value_of_element() {
     const auto key = core::split_element(lost_->key);
     const auto name = options_.element && key.kind != core::Kind::item
                           ? *options_.element
-                          : types::name_of(key, lost_->record.value);
+                          : crdt::name_of(key, lost_->record.value);
     const auto record = element_with(*lost_, name, *options_.value);
     if (record) lost_->record = *record;
     if (record && is_loser_well_formed()) return true;
@@ -288,7 +288,7 @@ class ConflictsOperation final : public AskingOperation {
     call.want = is_element || rule ? ports::Want::values : ports::Want::heads;
     call.body = [lost = *std::move(lost_), rule = std::move(rule),
                  is_given = options_.value.has_value()](node::RecordAccess& records) {
-      if (!core::is_element(lost.key) && records.describe(lost.key).type > types::Type::string)
+      if (!core::is_element(lost.key) && records.describe(lost.key).type > crdt::Type::string)
         return core::Bytes{has_other_type};
       return is_given ? write_given(records, lost) : restore_lost(records, lost, rule);
     };

@@ -39,13 +39,13 @@ std::unique_ptr<Operation> starling_survey(Caller caller, Request&, Reply&) {
 }
 
 void starling_backlog(DataCall& call) {
-  auto* const collection = call.open(2, types::Type::stream);
+  auto* const collection = call.open(2, crdt::Type::stream);
   if (collection == nullptr) return;
   replica::Stream stream{*collection};
   if (!stream.exists()) return call.reply.map(0);
   core::Stamp first;
   stream.each({}, core::Direction::forwards, [&](const replica::Stream::Entry& entry) {
-    first = types::entry_of_name(entry.name).value_or(core::Stamp{});
+    first = crdt::entry_of_name(entry.name).value_or(core::Stamp{});
     return false;
   });
   const auto undelivered = stream.undelivered();
@@ -72,9 +72,9 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   // The reply would tell whether a deleted member was in the set.
   if (values_for(caller) == reports::Values::hidden)
     return refuse(reply, texts::values_for_operators);
-  for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset, types::Type::list,
-                          types::Type::stream}) {
-    if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;
+  for (const auto type : {crdt::Type::hash, crdt::Type::set, crdt::Type::zset, crdt::Type::list,
+                          crdt::Type::stream}) {
+    if (words.size() != 5 || !core::equals_ignoring_case(words[3], crdt::name_of(type))) continue;
     const auto name =
         reports::element_of_label(type, words[4], reports::names_of(caller.service.world.status()));
     if (!name)
@@ -83,7 +83,7 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
           "ERR identify a pushed item, stream entry or group by the name that starling diff "
           "--values or starling history prints, because ids and indexes differ between hosts");
     return std::make_unique<WhyOperation>(
-        caller, types::element_key(request.key(2), types::kind_of(type), *name));
+        caller, crdt::element_key(request.key(2), crdt::kind_of(type), *name));
   }
   return refuse(reply, texts::syntax);
 }

@@ -4,8 +4,8 @@
 
 #include "core/guards.h"
 #include "core/little_endian.h"
+#include "crdt/stub.h"
 #include "merkle/hash.h"
-#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -72,8 +72,8 @@ ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value)
   const auto& head = stored.header.head;
   // Stubs come last: most text passes for a marked element, and would be hashed twice.
   const bool is_intact = is_sound(stored.header, value) ||
-                         types::is_string_stub(head, stored.value_bytes) ||
-                         types::is_element_stub(head, value);
+                         crdt::is_string_stub(head, stored.value_bytes) ||
+                         crdt::is_element_stub(head, value);
   if (!is_intact) return result;
   result.presence = ports::Presence::found;
   result.record.value = value;

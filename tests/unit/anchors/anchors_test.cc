@@ -138,8 +138,8 @@ TEST_CASE("the leaves of an interrupted pass belong to no hour") {
 TEST_CASE("of a large key with two types, the winning one is anchored") {
   Host host;
   const auto add = [&](core::Kind kind, const core::Bytes& name, const core::Bytes& value) {
-    host.put(types::element_key(core::encode_key("k"), kind, name),
-             types::element_value({{{1}, {}}}, name, value));
+    host.put(crdt::element_key(core::encode_key("k"), kind, name),
+             crdt::element_value({{{1}, {}}}, name, value));
   };
   host.set(0, 3, "after it");
   for (int field = 0; field < 20; ++field)

@@ -4,8 +4,8 @@
 
 #include <doctest/doctest.h>
 
+#include "crdt/element.h"
 #include "support/records.h"
-#include "types/element.h"
 
 namespace starling::diff::key_judge_test {
 namespace {
@@ -13,8 +13,8 @@ namespace {
 const auto key = core::encode_key("set");
 
 Excerpt member(core::BytesView name, std::uint64_t ms) {
-  return {types::element_key(key, types::kind_of(types::Type::set), name),
-          testing::make_value(ms, types::element_value({{core::Hlc::from_ms(1), {}}}, name, {}))};
+  return {crdt::element_key(key, crdt::kind_of(crdt::Type::set), name),
+          testing::make_value(ms, crdt::element_value({{core::Hlc::from_ms(1), {}}}, name, {}))};
 }
 
 // A has replaced the set at 20 ms, and its member is older. `of_b` may be null.

@@ -3,13 +3,13 @@
 
 #include <doctest/doctest.h>
 
+#include "crdt/generations.h"
+#include "crdt/stub.h"
 #include "history/item.h"
 #include "history/query.h"
 #include "history/recorder.h"
 #include "merkle/hash.h"
 #include "support/fake_store.h"
-#include "types/generations.h"
-#include "types/stub.h"
 
 namespace starling::history::history_test {
 namespace {
@@ -52,10 +52,9 @@ struct Strings {
     if (share.value.empty()) share.head.stamp = {now, here};
     share.head.amend(core::ChangeKind::increment,
                      share.value.empty() ? core::Stamp{} : core::Stamp{now, here});
-    share.value = types::incremented(
+    share.value = crdt::incremented(
         share.value,
-        {core::Kind::number, {types::Decimal::from_integer(1)}, now, {share.head.stamp.hlc}, 1},
-        {});
+        {core::Kind::number, {crdt::Decimal::from_integer(1)}, now, {share.head.stamp.hlc}, 1}, {});
     share.head.value_hash = merkle::value_hash(share.value);
     write(key, share);
   }
@@ -63,7 +62,7 @@ struct Strings {
   void set_ttl(const core::Stamp& generation, std::uint64_t end_ms) {
     ++now.value;
     write(core::encode_key_ttl(core::encode_key("k"), generation),
-          {types::ttl_record(end_ms, {now, here})});
+          {crdt::ttl_record(end_ms, {now, here})});
   }
 
   void write(const core::Bytes& key, const core::Record& after) {
@@ -229,7 +228,7 @@ TEST_CASE("undo reports a field that has lost its value to a mistaken TTL") {
   strings.set_ttl(generation, end_ms);
   strings.go_to(4000);
   strings.store.records.at(key).value =
-      types::stub_of_element(key, field.head, field.value, end_ms, strings.now.ms()).value();
+      crdt::stub_of_element(key, field.head, field.value, end_ms, strings.now.ms()).value();
   CHECK(strings.undo_since(1, {here}).plans.at(0).outcome == Outcome::not_kept);
 }
 
@@ -237,7 +236,7 @@ TEST_CASE("a past read reports a field of which only a placeholder is left") {
   Strings strings;
   const auto key = core::encode_element(core::encode_key("k"), core::Kind::field, "f");
   ++strings.now.value;
-  strings.write(key, {types::placeholder_for({.stamp = {strings.now, other}})});
+  strings.write(key, {crdt::placeholder_for({.stamp = {strings.now, other}})});
   strings.go_to(3);
   const auto past = strings.state_at(2);
   REQUIRE(past.keys.size() == 1);

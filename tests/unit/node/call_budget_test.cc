@@ -46,12 +46,12 @@ TEST_CASE("the bytes that a call copies or hashes count as its work") {
   host.start();
   const std::string large(64'000, 'x');
   host.call({k}, true, [&](RecordAccess& records) {
-    records.collection(k).put(types::Type::hash, {"f", large});
+    records.collection(k).put(crdt::Type::hash, {"f", large});
     return core::Bytes{};
   });
   const auto is_refused = [&](const std::string& name, int times) {
     const auto reply = host.call({k}, false, [&](RecordAccess& records) {
-      for (int i = 0; i < times; ++i) records.collection(k).find(types::Type::hash, name);
+      for (int i = 0; i < times; ++i) records.collection(k).find(crdt::Type::hash, name);
       return core::Bytes{};
     });
     return std::holds_alternative<Refused>(reply.value());
@@ -70,11 +70,11 @@ TEST_CASE("a jump over the changes of the same call counts them as work, and is 
   const auto jump_after_changes = [&](int times) {
     host.call({k}, true, [times](RecordAccess& records) {
       auto& set = records.collection(k);
-      for (int i = 1000; i < 2000; ++i) set.put(types::Type::set, {std::to_string(i)});
-      set.erase(types::Type::set, "1000");
+      for (int i = 1000; i < 2000; ++i) set.put(crdt::Type::set, {std::to_string(i)});
+      set.erase(crdt::Type::set, "1000");
       core::Bytes found;
       for (int i = 0; i < times; ++i)
-        set.each(types::Type::set, {}, 990, [&](auto& one) { return (found = one.name).empty(); });
+        set.each(crdt::Type::set, {}, 990, [&](auto& one) { return (found = one.name).empty(); });
       return found;
     });
     host.pass(1s);
@@ -92,9 +92,9 @@ TEST_CASE("the new TTL of a field, which differs in each run, is not looked up o
   CHECK(host.call({k}, true, [&](RecordAccess& records) {
     auto& hash = records.collection(k);
     const auto end_ms = records.now_ms() + 1000;
-    host.store.evicted.insert(types::index_key(
-        types::begin_of_index(k, hash.entry().indexes.epoch, core::Kind::field), end_ms, "f"));
-    hash.put(types::Type::hash, {"f", "v", 0, end_ms});
+    host.store.evicted.insert(crdt::index_key(
+        crdt::begin_of_index(k, hash.entry().indexes.epoch, core::Kind::field), end_ms, "f"));
+    hash.put(crdt::Type::hash, {"f", "v", 0, end_ms});
     return core::Bytes{};
   }));
 }

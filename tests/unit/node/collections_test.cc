@@ -19,11 +19,11 @@ namespace starling::node::collections_test {
 namespace {
 
 using namespace std::chrono_literals;
+using crdt::Decimal;
+using crdt::Type;
 using testing::answer;
 using testing::FakeHost;
 using testing::FakePair;
-using types::Decimal;
-using types::Type;
 
 const auto k = core::encode_key("k");
 constexpr auto until_purged = 150s;
@@ -90,7 +90,7 @@ std::uint64_t rows_for(FakeHost& host, const std::function<void(Collection&, std
 std::string read(FakeHost& host) {
   return run(host, false, [](RecordAccess& records) {
     const auto [type, expiry_ms, size] = records.describe(k);
-    std::string text{types::name_of(type)};
+    std::string text{crdt::name_of(type)};
     if (const auto* string = records.get(k)) text += " " + string->value;
     if (type > Type::string) {
       text += " " + std::to_string(size);
@@ -186,7 +186,7 @@ TEST_CASE("a dead field displaces an older tombstone only until its cut has pass
     if (is_late) hosts.pass(3s);
     hosts.link();
     hosts.pass(100ms, 10ms);
-    CHECK(hosts.b.store.records.contains(types::element_key(k, core::Kind::field, "f")) == is_late);
+    CHECK(hosts.b.store.records.contains(crdt::element_key(k, core::Kind::field, "f")) == is_late);
     hosts.pass(20s);
     CHECK(hosts.read_both() == "none");
     hosts.expect_empty_stores();
@@ -379,7 +379,7 @@ TEST_CASE("a hash with many dead fields and shares reads like a map") {
         if (dice >= 97 && !found.empty()) key.amend(now + 30);
       });
       std::erase_if(fields, [&](const auto& one) {
-        return types::is_over(types::earlier_end(expiry_ms, one.second.expiry_ms), now_ms);
+        return crdt::is_over(crdt::earlier_end(expiry_ms, one.second.expiry_ms), now_ms);
       });
       std::string expected;
       for (const auto& [one, field] : fields) expected += one + "=" + std::to_string(field.value);
@@ -414,7 +414,7 @@ TEST_CASE("SCAN lists no hash whose last field has expired") {
   rows_for(hosts.a, [](auto& key, auto now_ms) { key.amend_field("f", now_ms + 50); });
   hosts.pass(1s);
   const auto& entry = hosts.a.store.records.at(core::metadata_key(k)).value;
-  CHECK(types::KeyMetadata::decode(entry).type_at(core::hlc_of(hosts.a.now.wall).ms()) ==
+  CHECK(crdt::KeyMetadata::decode(entry).type_at(core::hlc_of(hosts.a.now.wall).ms()) ==
         Type::none);
 }
 
@@ -532,8 +532,8 @@ TEST_CASE("a value that has lost to another type does not return when the winner
       CHECK(!hosts.b.store.conflicts.empty());
       hosts.partition();
       if (!expires) {
-        rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop(types::ListEnd::left); });
-        rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop(types::ListEnd::right); });
+        rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop(crdt::ListEnd::left); });
+        rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop(crdt::ListEnd::right); });
       }
       hosts.rejoin();
       CHECK(hosts.read_both() == "none");
@@ -545,7 +545,7 @@ TEST_CASE("a value that has lost to another type does not return when the winner
 TEST_CASE("a withdrawn element keeps its stamp, so it loses to every later write") {
   Hosts hosts;
   fill(hosts.a, Type::set, 1);
-  const auto place = types::element_key(k, core::Kind::member, "0");
+  const auto place = crdt::element_key(k, core::Kind::member, "0");
   const auto written = hosts.a.store.records.at(place).head.stamp;
   fill(hosts.b, Type::zset, 1);
   hosts.pass(20s);
@@ -602,8 +602,8 @@ TEST_CASE("a late withdrawal journals the increments that it takes, and leaves l
   CHECK(hosts.read_both() == "string 100");
   REQUIRE(hosts.b.store.conflicts.size() == 1);
   const auto& lost = hosts.b.store.conflicts.front();
-  CHECK(types::share_in(core::split_element(lost.key), lost.record)->gain() ==
-        types::Amount{Decimal::from_integer(5)});
+  CHECK(crdt::share_in(core::split_element(lost.key), lost.record)->gain() ==
+        crdt::Amount{Decimal::from_integer(5)});
 }
 
 TEST_CASE("each type conflict of a counter leaves its own journal entry, which can be restored") {
@@ -620,8 +620,8 @@ TEST_CASE("each type conflict of a counter leaves its own journal entry, which c
     REQUIRE_FALSE(hosts.b.store.conflicts.empty());
     const auto lost = hosts.b.store.conflicts.back();
     const auto place = core::split_element(lost.key);
-    REQUIRE(types::is_well_formed(place, lost.record));
-    CHECK(types::share_in(place, lost.record)->gain().decimal == Decimal::from_integer(2 * amount));
+    REQUIRE(crdt::is_well_formed(place, lost.record));
+    CHECK(crdt::share_in(place, lost.record)->gain().decimal == Decimal::from_integer(2 * amount));
     CHECK(stamps.insert(lost.record.head.stamp).second);
     rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop({}); });
     hosts.pass(100ms, 10ms);
@@ -647,8 +647,8 @@ TEST_CASE("a DEL of only some hidden increments leaves one journal entry, for th
   for (const auto& lost : hosts.b.store.conflicts) {
     if (!core::is_share(lost.key)) continue;
     const auto place = core::split_element(lost.key);
-    REQUIRE(types::is_well_formed(place, lost.record));
-    amounts[lost.record.head.stamp] = types::share_in(place, lost.record)->gain().decimal;
+    REQUIRE(crdt::is_well_formed(place, lost.record));
+    amounts[lost.record.head.stamp] = crdt::share_in(place, lost.record)->gain().decimal;
   }
   REQUIRE(amounts.size() == 1);
   CHECK(amounts.begin()->second == Decimal::from_integer(30));
@@ -698,7 +698,7 @@ TEST_CASE("a value that a list hides is journaled, and ends with it, unlike item
   for (const bool expires : {false, true}) {
     Hosts hosts;
     const auto push = [](FakeHost& host) {
-      rows_for(host, [](auto& key, auto) { replica::List{key}.push(types::ListEnd{}, "job"); });
+      rows_for(host, [](auto& key, auto) { replica::List{key}.push(crdt::ListEnd{}, "job"); });
     };
     hosts.partition();
     if (expires) {
@@ -938,7 +938,7 @@ TEST_CASE("a stored count that is too low raises an alarm, and the key is counte
   hset(host, "f", "1");
   hset(host, "g", "1");
   auto& stored = host.store.records.at(core::metadata_key(k)).value;
-  auto metadata = types::KeyMetadata::decode(stored);
+  auto metadata = crdt::KeyMetadata::decode(stored);
   metadata.of(Type::hash).count = 0;
   stored = metadata.encode();
 

@@ -13,10 +13,10 @@ namespace starling::node::counters_test {
 namespace {
 
 using namespace std::chrono_literals;
+using crdt::Tally;
+using crdt::Type;
 using testing::answer;
 using testing::FakeHost;
-using types::Tally;
-using types::Type;
 
 const auto key = core::encode_key("sales");
 
@@ -38,7 +38,7 @@ struct Shops : testing::FakePair {
   }
 
   void increment() {
-    const auto one = types::Decimal::from_integer(1);
+    const auto one = crdt::Decimal::from_integer(1);
     change(a, [&](Collection& number) {
       if (type == Type::string) number.add(one);
       if (type == Type::hash) number.add_to_field("n", one);
@@ -49,9 +49,9 @@ struct Shops : testing::FakePair {
   core::Bytes value_on(FakeHost& host) const {
     return answer(host.call({key}, false, [this](RecordAccess& records) {
       auto& number = records.collection(key);
-      if (type == Type::string) return number.gain().value_or(types::Decimal{}).text();
+      if (type == Type::string) return number.gain().value_or(crdt::Decimal{}).text();
       const auto element = number.find(type, "n").value_or(replica::Element{});
-      return type == Type::hash ? core::Bytes{element.value} : types::score_text(element.score);
+      return type == Type::hash ? core::Bytes{element.value} : crdt::score_text(element.score);
     }));
   }
 
@@ -60,7 +60,7 @@ struct Shops : testing::FakePair {
     std::vector<std::size_t> counts;
     for (const auto& [place, record] : a.store.records) {
       if (core::is_share(place))
-        counts.push_back(types::Share::decode(record.value).value().added.runs.size());
+        counts.push_back(crdt::Share::decode(record.value).value().added.runs.size());
     }
     return counts;
   }

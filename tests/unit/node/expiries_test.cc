@@ -175,7 +175,7 @@ TEST_CASE("a hash that expires while a peer's field is being stored is not repor
   const auto write_field = [&](const std::string& name) {
     const auto key = core::encode_key("key");
     pair.a.call({key}, true, [&](RecordAccess& records) {
-      records.collection(key).put(types::Type::hash, {name, "value"});
+      records.collection(key).put(crdt::Type::hash, {name, "value"});
       return core::Bytes{};
     });
     pair.pass(100ms, 10ms);

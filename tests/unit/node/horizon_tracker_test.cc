@@ -108,7 +108,7 @@ struct PassedJoiner : testing::FakeTrio {
   void write_hash() {
     for (auto* host : {&a, &joiner})
       change(*host,
-             [&](auto& records) { records.collection(key).put(types::Type::hash, {"f", "v"}); });
+             [&](auto& records) { records.collection(key).put(crdt::Type::hash, {"f", "v"}); });
   }
   static core::Hlc acknowledged(FakeHost& host) {
     const auto found = host.store.meta.find(ports::Meta::completeness);

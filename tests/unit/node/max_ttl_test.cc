@@ -43,12 +43,12 @@ void expire(FakeHost& host, const core::Bytes& key, std::uint64_t in_ms) {
 }
 std::optional<LocalReply> put_field(FakeHost& host, const core::Bytes& key) {
   return change(host, key, [](auto& records, auto& one) {
-    records.collection(one).put(types::Type::hash, {"f", "v"});
+    records.collection(one).put(crdt::Type::hash, {"f", "v"});
   });
 }
 void increment(FakeHost& host, const core::Bytes& key) {
   change(host, key, [](auto& records, auto& one) {
-    records.collection(one).add(types::Decimal::from_integer(1));
+    records.collection(one).add(crdt::Decimal::from_integer(1));
   });
 }
 void declare(FakeHost& host, std::chrono::seconds ttl) {
@@ -66,7 +66,7 @@ void change_limit(FakeHost& host, std::uint64_t seconds) {
 core::Bytes ttl_of(FakeHost& host, const core::Bytes& key) {
   return answer(host.call({key}, false, [&](RecordAccess& records) -> core::Bytes {
     const auto state = records.describe(key);
-    if (state.type == types::Type::none) return "absent";
+    if (state.type == crdt::Type::none) return "absent";
     if (state.expiry_ms == 0) return "for ever";
     return std::to_string((state.expiry_ms - records.now_ms() + 500) / 1000);
   }));
@@ -152,7 +152,7 @@ TEST_CASE_FIXTURE(Fleet, "collections and counters end max_ttl after their creat
   const auto write_both = [](FakeHost& host) {
     put_field(host, key_of("h"));
     change(host, key_of("n"), [](auto& records, auto& one) {
-      records.collection(one).add(types::Decimal::from_integer(1));
+      records.collection(one).add(crdt::Decimal::from_integer(1));
     });
   };
   write_both(a);

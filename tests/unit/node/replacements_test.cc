@@ -16,8 +16,8 @@ namespace {
 
 using namespace std::chrono_literals;
 using core::Guard;
+using crdt::Type;
 using testing::FakeHost;
-using types::Type;
 
 const auto list = core::encode_key("list");
 constexpr int many = 100;  // They take several messages.

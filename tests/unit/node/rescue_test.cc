@@ -110,7 +110,7 @@ TEST_CASE("applying writes the record or tombstone again, unless the present one
 
 TEST_CASE("a rescued share adds only what the present version of it lacks, and only once") {
   const auto base = core::encode_key("hits");
-  const auto number = [](std::int64_t one) { return types::Decimal::from_integer(one); };
+  const auto number = [](std::int64_t one) { return crdt::Decimal::from_integer(one); };
   Place place{{}};
   auto& host = place.host;
   const auto add = [&](std::int64_t amount) {
@@ -121,7 +121,7 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
   };
   add(100);
   auto [key, rescued] = *host.store.records.lower_bound(core::begin_of_elements(base));
-  auto share = types::Share::decode(rescued.value).value();
+  auto share = crdt::Share::decode(rescued.value).value();
   rescued.head.amended = {{share.added.last().value + 1}, rescued.head.stamp.origin};
   share.added.runs.back().total += {1, rescued.head.amended.hlc, {number(5)}};
   rescued.value = share.encode();
@@ -143,7 +143,7 @@ TEST_CASE("a rescued string does not replace newer elements, nor an element a ne
   place.host.store.rescue(core::encode_element(core::encode_key("b"), core::Kind::field, "f"),
                           record(early, "old"));
   place.host.call({base}, true, [&](RecordAccess& records) {
-    records.collection(base).put(types::Type::set, {.name = "m"});
+    records.collection(base).put(crdt::Type::set, {.name = "m"});
     return core::Bytes{};
   });
   place.host.set("b", "v");
@@ -155,7 +155,7 @@ TEST_CASE("a rescued string does not replace newer elements, nor an element a ne
 TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
   const auto base = core::encode_key("a");
   auto member = record(early + 1, "");
-  member.value = types::element_value({{{1}, {}}}, "m", "");
+  member.value = crdt::element_value({{{1}, {}}}, "m", "");
   const core::Record replacement{{.stamp = record(early, "").head.stamp,
                                   .tombstone = true,
                                   .kind = core::ChangeKind::replacement,
@@ -344,7 +344,7 @@ TEST_CASE("the elements of a replaced collection follow its delete after a resta
   SUBCASE("the delete is unmarked") { mark = ports::Mark::none; }
   const auto base = core::encode_key("a");
   auto member = record(early + 1, "");
-  member.value = types::element_value({{{1}, {}}}, "m", "");
+  member.value = crdt::element_value({{{1}, {}}}, "m", "");
   const auto element = core::encode_element(base, core::Kind::member, "m");
   Place before{{}};
   before.host.store.rescue(base, grave(early), mark);
@@ -374,7 +374,7 @@ TEST_CASE("the delete of a collection with newer elements removes the older ones
   const auto add = [&](int first, int end) {
     host.call({base}, true, [=](RecordAccess& records) {
       for (int i = first; i < end; ++i)
-        records.collection(base).put(types::Type::set, {std::to_string(i)});
+        records.collection(base).put(crdt::Type::set, {std::to_string(i)});
       return core::Bytes{};
     });
     host.pass(1s);
@@ -384,7 +384,7 @@ TEST_CASE("the delete of a collection with newer elements removes the older ones
   add(600, 601);
   host.store.rescue(base, grave(deleted_ms));
   host.store.rescue(core::encode_element(base, core::Kind::member, "7"),
-                    record(deleted_ms + 1, types::element_value({{{1}, {}}}, "7", "")));
+                    record(deleted_ms + 1, crdt::element_value({{{1}, {}}}, "7", "")));
   place.ask(Act::apply);
   host.pass(1s);
   CHECK(place.waiting() == 0);
@@ -409,7 +409,7 @@ TEST_CASE("increments that are in two listed versions of a share count once") {
   writer.start();
   for (const auto mark : {older_mark, ports::Mark::unsent}) {
     writer.call({base}, true, [&](RecordAccess& records) {
-      records.collection(base).add(types::Decimal::from_integer(5));
+      records.collection(base).add(crdt::Decimal::from_integer(5));
       return core::Bytes{};
     });
     const auto& [key, share] = *writer.store.records.lower_bound(core::begin_of_elements(base));

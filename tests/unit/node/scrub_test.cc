@@ -59,7 +59,7 @@ TEST_CASE_FIXTURE(Fixture, "verify finds a wrong count and missing key metadata,
     const auto base = core::encode_key(name);
     host.call({base}, true, [&](RecordAccess& records) {
       for (const auto* member : {"a", "b"}) {
-        records.collection(base).put(types::Type::set, {.name = member});
+        records.collection(base).put(crdt::Type::set, {.name = member});
       }
       return core::Bytes{};
     });

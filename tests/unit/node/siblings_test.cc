@@ -124,7 +124,7 @@ struct Mirror {
   }
   bool is_right_about(const core::Bytes& key) {
     const auto exists = host.call({key}, false, [key](RecordAccess& records) {
-      return core::Bytes{records.describe(key).type == types::Type::none ? "no" : "yes"};
+      return core::Bytes{records.describe(key).type == crdt::Type::none ? "no" : "yes"};
     });
     return answer(exists) == (has[key] ? "yes" : "no");
   }
@@ -132,7 +132,7 @@ struct Mirror {
 
 // Runs a command, unless the key has the wrong type for it. Returns the command as text.
 std::string run_random_command(RecordAccess& records, const core::Bytes& key, core::Prng& dice) {
-  using types::Type;
+  using crdt::Type;
   const auto type = records.describe(key).type;
   const auto ttl_ms = std::array{-500, 0, 0, 400, 1'400, 4'400}[dice.below(6)];
   const auto expiry_ms = ttl_ms == 0 ? 0 : records.now_ms() + static_cast<std::uint64_t>(ttl_ms);
@@ -152,7 +152,7 @@ std::string run_random_command(RecordAccess& records, const core::Bytes& key, co
       return "PEXPIRE " + std::to_string(ttl_ms);
     case 5:
       if (const auto* string = records.get(key); string ? string->value != "x" : type == Type::none)
-        records.collection(key).add(*types::Decimal::parse("1"));
+        records.collection(key).add(*crdt::Decimal::parse("1"));
       return "INCR";
     case 6:
       if (type == Type::none || type == Type::set) records.collection(key).put(Type::set, {"m"});
@@ -402,7 +402,7 @@ TEST_CASE("a key whose only value is a sibling is not reported as gone") {
   pair.pass(1s);
   write(pair.b, key, [&](RecordAccess& records) {
     records.erase(key);
-    records.collection(key).add(*types::Decimal::parse("1"));
+    records.collection(key).add(*crdt::Decimal::parse("1"));
     records.amend(key, records.now_ms() + 500);
   });
   pair.pass(1s);
@@ -417,7 +417,7 @@ TEST_CASE("a set that one transaction creates and deletes is reported as deleted
   const auto key = core::encode_key("plain");
   pair.a.deliver(Listen{.to_changes = true});
   write(pair.a, key, [&](RecordAccess& records) {
-    records.collection(key).put(types::Type::set, {"member"});
+    records.collection(key).put(crdt::Type::set, {"member"});
     records.erase(key);
   });
   CHECK(last_event(pair.a, "plain") == KeysChanged::How::deleted);

@@ -16,9 +16,9 @@ namespace starling::node::unsent_values_test {
 namespace {
 
 using namespace std::chrono_literals;
+using crdt::Type;
 using testing::answer;
 using testing::FakeHost;
-using types::Type;
 
 const auto key = core::encode_key("seen");
 constexpr std::uint64_t month_ms = 30ULL * 24 * 3600 * 1000;
@@ -78,7 +78,7 @@ struct Hosts : testing::FakePair {
   }
 
   core::Record record_on(const FakeHost& host) const {
-    const auto place = type == Type::string ? key : types::element_key(key, core::Kind::field, "f");
+    const auto place = type == Type::string ? key : crdt::element_key(key, core::Kind::field, "f");
     const auto found = host.store.records.find(place);
     return found == host.store.records.end() ? core::Record{} : found->second;
   }
@@ -182,7 +182,7 @@ TEST_CASE("a number gets a TTL record if an increment could miss its TTL") {
   SUBCASE("it has been sent") { hosts.pass(20ms, 10ms); }
   SUBCASE("it has an increment") {
     change(hosts.a, [](RecordAccess& records) {
-      records.collection(key).add(types::Decimal::from_integer(1));
+      records.collection(key).add(crdt::Decimal::from_integer(1));
     });
   }
   SUBCASE("too much was written since") { hosts.write_others(500); }
@@ -236,7 +236,7 @@ TEST_CASE("an increment that a replacement has not seen keeps the old TTL record
     hosts.set_and_expire_late(1);
     hosts.partition();
     change(hosts.b, [&](RecordAccess& records) {
-      const auto one = types::Decimal::from_integer(1);
+      const auto one = crdt::Decimal::from_integer(1);
       auto& number = records.collection(key);
       type == Type::string ? number.add(one) : number.add_to_field("f", one);
     });

@@ -97,7 +97,7 @@ TEST_CASE_FIXTURE(Churn, "a listing that has missed too many changes is repeated
 
 TEST_CASE("the elements of expired keys count from the middle of their ends") {
   const auto key = core::encode_key("k");
-  types::KeyMetadata entry;
+  crdt::KeyMetadata entry;
   entry.changes = 7;
   entry.dead_weight = 900;
   DeadRecords dead{Persisted{}};

@@ -422,12 +422,12 @@ TEST_CASE("a TTL is refused for increments whose value may still arrive") {
   const auto refusal = [](core::Hlc complete, core::Hlc value, core::Kind kind) {
     Bare host{complete};
     const core::Stamp written{value, {2}};
-    const auto element = types::element_key(the_key, kind, {});
+    const auto element = crdt::element_key(the_key, kind, {});
     const bool is_field = kind == core::Kind::field;
     host.merge_element(
         is_field ? core::encode_share(core::encode_field_ttl(element, written), {{{1}, {}}}, {2}, 0)
                  : core::encode_share(element, {written}, {2}, 0),
-        types::Share::of({types::Decimal::from_integer(5)}, {1004}).encode(), {1004},
+        crdt::Share::of({crdt::Decimal::from_integer(5)}, {1004}).encode(), {1004},
         session_terms(horizon, true, true));
     auto& transaction = host.replica.transaction;
     transaction.begin(Transaction::Role::admitted);
@@ -456,22 +456,22 @@ TEST_CASE("a field's TTL that arrives below the horizon starts the sweep of its 
   host.replica.storage.index.finish_loading();
   host.replica.set_horizon(passed, {});
   const core::Stamp written{core::Hlc::from_ms(1'000), {2}};
-  const auto field = types::element_key(the_key, core::Kind::field, "f");
+  const auto field = crdt::element_key(the_key, core::Kind::field, "f");
   const auto ttl = core::encode_field_ttl(field, written);
   const core::Generation of_key{{core::Hlc::from_ms(900), {}}};
   const auto added = core::Hlc::from_ms(1'500);
   host.merge_element(core::encode_share(ttl, of_key, {2}, 0),
-                     types::Share::of({types::Decimal::from_integer(5)}, added).encode(), added,
+                     crdt::Share::of({crdt::Decimal::from_integer(5)}, added).encode(), added,
                      terms);
   REQUIRE(host.replica.sweeper.pending() == 0);
 
   ports::KeyedRecord ender;
   SUBCASE("in its TTL record") {
-    ender = {ttl, {types::ttl_record(2'000, {added, {2}})}};
+    ender = {ttl, {crdt::ttl_record(2'000, {added, {2}})}};
     ender.record.head.value_hash = merkle::value_hash("");
   }
   SUBCASE("in the field itself") {
-    const auto value = types::element_value(of_key, "f", "1");
+    const auto value = crdt::element_value(of_key, "f", "1");
     ender = {
         field,
         {{.stamp = written, .value_hash = merkle::value_hash(value), .expiry_ms = 2'000}, value}};
@@ -486,8 +486,8 @@ TEST_CASE("a dropped element invalidates its key metadata before any waiting ope
   Bare behind{{0}};
   auto& storage = behind.replica.storage;
   storage.index.finish_loading();
-  const auto field = types::element_key(the_key, core::Kind::field, "f");
-  const auto value = types::element_value({.id = {{800}, {}}}, "f", "v");
+  const auto field = crdt::element_key(the_key, core::Kind::field, "f");
+  const auto value = crdt::element_value({.id = {{800}, {}}}, "f", "v");
   const auto head = behind.merge_element(field, value, {900}, session_terms(horizon, true, false));
 
   // The repair that drops the field waits for the disk, and a read queues behind it.
@@ -512,12 +512,12 @@ TEST_CASE("a dropped element invalidates its key metadata before any waiting ope
 TEST_CASE("a walk sees a corrupt element for as long as reads see its good copy") {
   Bare host{horizon};
   auto& records = host.replica.storage.records;
-  const auto field = types::element_key(the_key, core::Kind::field, "f");
-  host.merge_element(field, types::element_value({.id = {{1001}, {}}}, "f", "v"), {1002},
+  const auto field = crdt::element_key(the_key, core::Kind::field, "f");
+  host.merge_element(field, crdt::element_value({.id = {{1001}, {}}}, "f", "v"), {1002},
                      session_terms(horizon, true, true));
   const auto in_use = records.pin(field, ports::Want::values);
   host.store.corrupt.insert(field);
-  const auto range = types::range_of_element(field);
+  const auto range = crdt::range_of_element(field);
   const auto listing = host.store.list(host.store.records, range, {ports::Want::values, 10, 1000});
   REQUIRE(listing.corrupt.size() == 1);
   CHECK(records.fill_range(records.watch_range(range), listing).at(0)->count == 1);

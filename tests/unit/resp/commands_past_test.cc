@@ -34,7 +34,7 @@ TEST_CASE("PAST asks for a whole second of the selected database, and its cursor
 
 TEST_CASE("a past value takes at most the size of its base64") {
   FakeServer server{{}, Via::unix_socket};
-  history::PastKey key{core::encode_key("\xff"), types::Type::string};
+  history::PastKey key{core::encode_key("\xff"), crdt::Type::string};
   key.values.emplace_back("", history::Value{core::Bytes(30'000, '\0')});
   server.node.past = answer_with({.keys = {key}});
   const auto reply = server.ask("STARLING PAST 0 AT 1000");

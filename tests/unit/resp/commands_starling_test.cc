@@ -35,7 +35,7 @@ void give_a_difference(FakeServer& server) {
                           .kind = diff::Kind::deleted,
                           .winner = diff::Winner::b,
                           .changed = changed.hlc,
-                          .a = {.type = types::Type::hash, .elements = 2},
+                          .a = {.type = crdt::Type::hash, .elements = 2},
                           .b = {.changed = changed}};
   const diff::Summary summary{
       .a_name = "edge-a", .b_name = "edge-b", .groups = {{.kinds = {0, 0, 1}}}};

@@ -72,7 +72,7 @@ std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_c
 node::KeyState FakeNode::describe(core::BytesView key) {
   const auto* record = get(key);
   if (record == nullptr) return {};
-  return {types::Type::string, record->head.expiry_ms};
+  return {crdt::Type::string, record->head.expiry_ms};
 }
 
 node::Collection& FakeNode::collection(core::BytesView) {

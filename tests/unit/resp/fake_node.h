@@ -146,7 +146,7 @@ class FakeWorld : public World, public Administration {
   explicit FakeWorld(FakeNode& node) : node_{node} {}
 
   void submit(node::Event event) override { node_.on_event(std::move(event)); }
-  void prefetch(core::BytesView key, types::Type, core::BytesView) override {
+  void prefetch(core::BytesView key, crdt::Type, core::BytesView) override {
     node_.expected.emplace_back(key);
   }
   std::optional<node::Ran> run(node::LocalCall& call) override;

@@ -7,10 +7,10 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "crdt/element.h"
+#include "crdt/stream.h"
 #include "golden/messages.h"
 #include "merkle/hash.h"
-#include "types/element.h"
-#include "types/stream.h"
 #include "wire/codec.h"
 
 namespace starling::wire::record_list_test {
@@ -68,13 +68,13 @@ TEST_CASE("a further write takes five bytes beside its key and value") {
 TEST_CASE("a single write of 100 bytes and its acknowledgement keep their budgets") {
   const std::vector<core::Bytes> fields{"json", core::Bytes(100, 'v')};
   const auto element = [](const char* key, core::Kind kind, auto name, auto payload) {
-    return written(types::element_key(core::encode_key(key), kind, name),
-                   types::element_value({{at(0), {}}}, name, payload), 1000);
+    return written(crdt::element_key(core::encode_key(key), kind, name),
+                   crdt::element_value({{at(0), {}}}, name, payload), 1000);
   };
   const auto string = written(core::encode_key("item:000123"), fields[1], 1000);
   const auto field = element("shelf:1", core::Kind::field, "000123", fields[1]);
-  const auto entry = element("events", core::Kind::entry, types::entry_name({at(1000), writer}),
-                             types::entry_payload(at(0), fields));
+  const auto entry = element("events", core::Kind::entry, crdt::entry_name({at(1000), writer}),
+                             crdt::entry_payload(at(0), fields));
   for (const auto route : {gossip::Route::own, gossip::Route::tree}) {
     const auto bytes_of = [&](const ports::KeyedRecord& record) {
       return bytes_on_link(
@@ -104,8 +104,8 @@ TEST_CASE("a value that is damaged before it is encoded keeps its hash, and harm
 }
 
 TEST_CASE("the key of a stream entry arrives unchanged, whether or not it repeats the stamp") {
-  const auto key = types::element_key(core::encode_key(""), core::Kind::entry,
-                                      types::entry_name({at(1), writer}));
+  const auto key =
+      crdt::element_key(core::encode_key(""), core::Kind::entry, crdt::entry_name({at(1), writer}));
   for (const std::uint64_t ms : {1U, 2U}) {
     for (std::size_t value_bytes = 0; value_bytes < 20; ++value_bytes) {
       const Records records(1000, written(key, core::Bytes(value_bytes, 'v'), ms));

@@ -14,9 +14,9 @@
 #include "core/function_ref.h"
 #include "core/key.h"
 #include "core/record.h"
-#include "types/tally.h"
+#include "crdt/tally.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 struct Share {
   Tally added{};  // All increments so far. Only the node that owns the share adds to it.

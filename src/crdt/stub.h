@@ -27,9 +27,9 @@
 
 #include "core/key.h"
 #include "core/record.h"
-#include "types/element.h"
+#include "crdt/element.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 inline constexpr std::uint64_t hash_of_empty_value = 0x2D06'8005'38D3'94C2;
 // A stub must carry its value hash, so it would save little on shorter values.

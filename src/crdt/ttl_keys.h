@@ -5,10 +5,10 @@
 
 #include "core/key.h"
 #include "core/record.h"
-#include "types/element.h"
-#include "types/stub.h"
+#include "crdt/element.h"
+#include "crdt/stub.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // The TTL records need not exist. The result is empty unless `record` is an element, its stub, or a
 // share that holds data.

@@ -19,10 +19,10 @@
 #include "core/key.h"
 #include "core/range.h"
 #include "core/record.h"
-#include "types/generations.h"
-#include "types/share.h"
+#include "crdt/generations.h"
+#include "crdt/share.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // If a key has live data of several types, clients see the last in this order: README.md, "Two
 // types".

@@ -14,7 +14,7 @@
 #include "core/generation.h"
 #include "core/record.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // These compare two expiry times, where 0 means never.
 constexpr bool ends_later(std::uint64_t a_ms, std::uint64_t b_ms) { return a_ms - 1 > b_ms - 1; }

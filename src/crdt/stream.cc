@@ -1,4 +1,4 @@
-#include "types/stream.h"
+#include "crdt/stream.h"
 
 #include <algorithm>
 #include <array>
@@ -6,9 +6,9 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
-#include "types/element.h"
+#include "crdt/element.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 constexpr char entry_tag = 'e';

@@ -1,10 +1,10 @@
-#include "types/decimal.h"
+#include "crdt/decimal.h"
 
 #include <algorithm>
 #include <charconv>
 #include <string>
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 using Bits = Decimal::Bits;

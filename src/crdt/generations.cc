@@ -1,11 +1,11 @@
-#include "types/generations.h"
+#include "crdt/generations.h"
 
 #include <algorithm>
 #include <tuple>
 
 #include "core/guards.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 End End::of(const core::RecordHead& head) {
   if (head.expiry_ms == 0) return {};

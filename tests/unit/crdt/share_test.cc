@@ -1,10 +1,10 @@
 // Single shares. The laws of their join are in tests/property, and their histories in tests/model.
 
-#include "types/share.h"
+#include "crdt/share.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::types::share_test {
+namespace starling::crdt::share_test {
 namespace {
 
 constexpr std::uint64_t hour_ms = 3'600'000;

@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "core/stamp.h"
-#include "types/decimal.h"
+#include "crdt/decimal.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // A sum of increments. Strings and fields use `decimal`, scores use `score`; the other stays zero.
 struct Amount {

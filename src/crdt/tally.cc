@@ -1,10 +1,10 @@
-#include "types/tally.h"
+#include "crdt/tally.h"
 
 #include <algorithm>
 #include <iterator>
 #include <span>
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 std::span<const Run> runs_above(const Tally& tally, const RunId& id) {

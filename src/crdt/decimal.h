@@ -7,7 +7,7 @@
 
 #include "core/bytes.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 class Decimal {
  public:

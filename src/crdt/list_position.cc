@@ -1,11 +1,11 @@
-#include "types/list_position.h"
+#include "crdt/list_position.h"
 
 #include <array>
 
 #include "core/limits.h"
 #include "core/little_endian.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 constexpr std::size_t step_bytes = 17;

@@ -17,7 +17,7 @@
 #include "core/bytes.h"
 #include "core/stamp.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // The entry id that clients see. It is local to one node.
 struct StreamId {

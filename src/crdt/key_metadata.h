@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "core/context.h"
-#include "types/element.h"
-#include "types/generations.h"
-#include "types/stream.h"
+#include "crdt/element.h"
+#include "crdt/generations.h"
+#include "crdt/stream.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 // A generation that has not ended, with its totals.
 struct LiveGeneration {

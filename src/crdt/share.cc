@@ -10,7 +10,7 @@
 // Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
 // that equals one in the tail of `added` is only an index. A run typically takes 12 bytes.
 
-#include "types/share.h"
+#include "crdt/share.h"
 
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@
 
 #include "core/assert.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 using Wide = Decimal::Bits;

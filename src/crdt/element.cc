@@ -1,4 +1,4 @@
-#include "types/element.h"
+#include "crdt/element.h"
 
 #include <algorithm>
 #include <array>
@@ -10,11 +10,11 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "crdt/list_position.h"
+#include "crdt/stream.h"
 #include "merkle/hash.h"
-#include "types/list_position.h"
-#include "types/stream.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 using core::Kind;

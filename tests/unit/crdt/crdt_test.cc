@@ -9,10 +9,10 @@
 
 #include "core/limits.h"
 #include "core/prng.h"
-#include "types/element.h"
-#include "types/key_metadata.h"
+#include "crdt/element.h"
+#include "crdt/key_metadata.h"
 
-namespace starling::types::types_test {
+namespace starling::crdt::crdt_test {
 namespace {
 
 using namespace std::string_view_literals;

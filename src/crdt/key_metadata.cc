@@ -1,4 +1,4 @@
-#include "types/key_metadata.h"
+#include "crdt/key_metadata.h"
 
 #include <algorithm>
 #include <bit>
@@ -9,7 +9,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 constexpr std::array all_types{Type::string, Type::hash, Type::set,

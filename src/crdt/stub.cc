@@ -1,14 +1,14 @@
-#include "types/stub.h"
+#include "crdt/stub.h"
 
 #include <algorithm>
 
 #include "core/guards.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
+#include "crdt/generations.h"
 #include "merkle/hash.h"
-#include "types/generations.h"
 
-namespace starling::types {
+namespace starling::crdt {
 namespace {
 
 // The head's hash is of the missing value, so a stub needs a checksum of its own.

@@ -15,7 +15,7 @@
 #include "core/bytes.h"
 #include "core/stamp.h"
 
-namespace starling::types {
+namespace starling::crdt {
 
 enum class ListEnd : std::uint8_t { left, right };
 
