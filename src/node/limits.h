@@ -203,7 +203,7 @@ inline constexpr std::uint64_t outage_cuts_min = 30;
 // One for each night that the history can reach. Beyond that, the closest two are merged.
 inline constexpr std::size_t outages_max = 32;
 
-// ---- second holders ----------------------------------------------------------------------------
+// ---- synchronous replication -------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.
 inline constexpr auto partner_late_after = 50ms;
 // An equally suitable member replaces the partner only if its round-trip time is this far below

@@ -48,9 +48,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       router_{shared_, members_, paths_},
       dial_tests_{shared_, members_, neighbours_, router_},
       tracker_{shared_},
-      second_holders_{shared_, members_, heartbeats_, persisted,
-                      std::bind_front(&Node::hindrance_of, this)},
-      rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
+      sync_replication_{shared_, members_, heartbeats_, persisted,
+                        std::bind_front(&Node::hindrance_of, this)},
+      rumours_{shared_, neighbours_, forwarding_, heartbeats_, sync_replication_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       readiness_{shared_, members_, persisted},
       joining_{
@@ -66,7 +66,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rescue_{shared_, persisted.applied_deletes},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
-      local_calls_{shared_, second_holders_, persisted},
+      local_calls_{shared_, sync_replication_, persisted},
       handover_{shared_,
                 {members_, neighbours_, joining_, readiness_, rumours_, exchange_, local_calls_},
                 persisted},
@@ -175,7 +175,7 @@ void Node::watch() {
   watched_at_ = clock_.instant();
   clock_guard_.poll();
   membership::Effects effects;
-  if (second_holders_.is_other_site_overdue()) neighbours_.on_other_site_overdue();
+  if (sync_replication_.is_other_site_overdue()) neighbours_.on_other_site_overdue();
   neighbours_.poll(effects);
   dial_tests_.poll(effects);
   roll_calls_.poll(readiness_.readiness(), effects);
@@ -187,14 +187,14 @@ void Node::watch() {
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();
-  second_holders_.on_members_changed();
+  sync_replication_.on_members_changed();
   log_missing_links();
 }
 
 // The partner is probed as on a LAN while a client waits for it, or if all writes do by default.
 void Node::mark_quiet_members() {
-  const bool is_awaited = needs_second_host(options_.pairs.ack) || second_holders_.is_waiting();
-  const auto partner = is_awaited ? second_holders_.partner() : core::NodeId{};
+  const bool is_awaited = needs_second_host(options_.pairs.ack) || sync_replication_.is_waiting();
+  const auto partner = is_awaited ? sync_replication_.partner() : core::NodeId{};
   for (const auto peer : shared_.links.up()) {
     const bool is_metered = shared_.links.is_metered(peer);
     if (is_metered) paths_.stop_testing(peer);
@@ -294,7 +294,7 @@ void Node::on(LinkDown&& event) {
   }
   shared_.links.on_down(event.peer);
   members_.set_quiet(event.peer, false);
-  second_holders_.on_members_changed();
+  sync_replication_.on_members_changed();
   paths_.on_link_down(event.peer);
   dial_tests_.on_link_down(event.peer);
   joining_.on_link_down(event.peer);
@@ -484,7 +484,7 @@ void Node::perform(membership::Effects effects) {
       joining_.on_changed(*changed);
       neighbours_.on_changed(*changed);
       roll_calls_.on_changed(*changed);
-      second_holders_.on_members_changed();
+      sync_replication_.on_members_changed();
       if (changed->after != membership::MemberState::alive) {
         forwarding_.trees().on_peer_silent(changed->id);
       }

@@ -78,7 +78,7 @@ class Node {
   // Node time, which stamps and TTLs use: see core/hybrid_clock.h.
   core::WallTime time(core::Now now);
   bool is_clock_trusted() const { return clock_.is_trusted(); }
-  const CoherenceHours& coherence() const { return second_holders_.hours(); }
+  const CoherenceHours& coherence() const { return sync_replication_.hours(); }
   bool is_undoing() const { return past_.is_undoing(); }
   // While this is true, the driver refuses its clients' data commands with Refusal::first_sync.
   // It never turns true within a process, so commands that were admitted need no second check.
@@ -314,7 +314,7 @@ class Node {
   DialTests dial_tests_;
   LinkNews link_news_;
   HorizonTracker tracker_;
-  SecondHolders second_holders_;
+  SyncReplication sync_replication_;
   RumourTraffic rumours_;
   FrontierGossip frontier_gossip_;
   CoverageProofs proofs_;

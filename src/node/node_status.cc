@@ -150,7 +150,7 @@ Status Node::status(core::Now now, Members members) {
   static_cast<replica::Counters&>(status.counters) = storage_.counters;
   rumours_.fill_status(status);
   status.history = past_.status();
-  status.pairs = second_holders_.status();
+  status.pairs = sync_replication_.status();
   add_stability(status);
   status.is_large = neighbours_.is_large();
   if (members == Members::all) add_members(status);

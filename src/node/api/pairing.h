@@ -1,6 +1,6 @@
 #pragma once
 // Acknowledgement levels, and the settings and metrics for two-host writes
-// (node/context/second_holders.h).
+// (node/sync_replication/sync_replication.h).
 
 #include <chrono>
 #include <cstdint>

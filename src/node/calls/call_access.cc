@@ -250,8 +250,8 @@ std::optional<Refused> CallAccess::refusal(bool needs_room) const {
   if (terms_.timed_out != nullptr) return *terms_.timed_out;
   const auto why =
       replica_.writer.refusal({.needs_room = needs_room && !pop_grace_.covers(*call_)});
-  if (!why && needs_second_host(call_->ack) && second_holders_.turns_away(*call_))
-    return second_holders_.refusal(call_->ack);
+  if (!why && needs_second_host(call_->ack) && sync_replication_.turns_away(*call_))
+    return sync_replication_.refusal(call_->ack);
   if (!why) return std::nullopt;
   return Refused{*why, replica_.writer.amount_of(*why)};
 }

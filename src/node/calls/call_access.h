@@ -12,7 +12,7 @@
 #include "node/calls/pop_grace.h"
 #include "node/calls/split_call.h"
 #include "node/calls/waiting_calls.h"
-#include "node/context/second_holders.h"
+#include "node/sync_replication/sync_replication.h"
 #include "replica/replica.h"
 
 namespace starling::node {
@@ -30,13 +30,13 @@ struct RunTerms {
 
 class CallAccess final : public RecordAccess {
  public:
-  CallAccess(replica::Replica& replica, const SplitCall& split_call, SecondHolders& second_holders,
-             PopGrace& pop_grace)
+  CallAccess(replica::Replica& replica, const SplitCall& split_call,
+             SyncReplication& sync_replication, PopGrace& pop_grace)
       : replica_{replica},
         storage_{replica.storage},
         transaction_{replica.transaction},
         split_call_{split_call},
-        second_holders_{second_holders},
+        sync_replication_{sync_replication},
         pop_grace_{pop_grace} {}
 
   // Prepares the next run of `call`. Its transaction must have begun.
@@ -116,7 +116,7 @@ class CallAccess final : public RecordAccess {
   replica::Storage& storage_;
   replica::Transaction& transaction_;
   const SplitCall& split_call_;
-  SecondHolders& second_holders_;
+  SyncReplication& sync_replication_;
   PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
   RunTerms terms_;

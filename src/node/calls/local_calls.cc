@@ -99,7 +99,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
 }
 
 std::uint64_t LocalCalls::notify_when_due(const LocalCall& call, const Answer& answer) {
-  if (awaits_second_host(call.ack, answer)) second_holders_.hold_turn(call.ack);
+  if (awaits_second_host(call.ack, answer)) sync_replication_.hold_turn(call.ack);
   has_run_ = true;
   has_run_durable_ |=
       call.is_write && call.ack != Ack::fast && !awaits_second_host(call.ack, answer);
@@ -166,14 +166,14 @@ core::Hlc LocalCalls::commit(const LocalCall& call, const RunTerms& terms) {
   if (written != core::Hlc{}) {
     const auto bytes = std::max(storage_.records.batch_bytes(), bytes_before) - bytes_before;
     pop_grace_.on_written(call, bytes);
-    if (!writes_rules(call)) second_holders_.count_write(call.ack, bytes);
+    if (!writes_rules(call)) sync_replication_.count_write(call.ack, bytes);
     return written;
   }
   // A repeated SADD changes nothing, but its answer confirms the first one. While writes are
   // refused, a script comes here only if it reads or has failed.
   const bool confirms = call.is_write && needs_second_host(call.ack) &&
                         terms.timed_out == nullptr &&
-                        !(call.asks_first && second_holders_.is_refusing(call.ack));
+                        !(call.asks_first && sync_replication_.is_refusing(call.ack));
   return confirms ? replica_.writer.last_stamp() : written;
 }
 
@@ -189,7 +189,7 @@ void LocalCalls::admit(WaitingCall& call) {
 
 void LocalCalls::refuse(WaitingCall& call, Refusal why) {
   if (why == Refusal::alone) {
-    shared_.refuse(call.reply_to, second_holders_.refusal(call.ack));
+    shared_.refuse(call.reply_to, sync_replication_.refusal(call.ack));
   } else if (!call.is_part) {
     shared_.refuse(call.reply_to, why);
   } else {
@@ -353,7 +353,7 @@ void LocalCalls::execute(WaitingCall& call, const std::vector<core::Bytes>& sibl
     const auto now = clock_.instant();
     if (!call.throttled_until) call.throttled_until = now + shared_.options.pairs.timeout;
     if (now < *call.throttled_until) return park_or_refuse(call, WaitReason::second_host);
-    timed_out = second_holders_.on_pause_timed_out(call.ack);
+    timed_out = sync_replication_.on_pause_timed_out(call.ack);
   }
   if (timed_out && !call.asks_first) {
     shared_.refuse(call.reply_to, *timed_out);
@@ -463,7 +463,7 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                               std::vector<core::Bytes> being_cleared) {
   if (being_cleared.empty()) {
     if (awaits_second_host(ack, answer)) {
-      return second_holders_.hold_reply(ack, {reply_to.answer, std::move(answer)});
+      return sync_replication_.hold_reply(ack, {reply_to.answer, std::move(answer)});
     }
     Effect reply = Reply{reply_to.answer, std::move(answer)};
     return ack != Ack::fast ? out_.after_synced(std::move(reply))
@@ -488,7 +488,7 @@ void LocalCalls::end_turn() {
   resume_throttled();
   if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
   if (std::exchange(has_run_durable_, false)) out_.after_synced(AnswersDue{Ack::durable, turn_});
-  second_holders_.end_calls(turn_);
+  sync_replication_.end_calls(turn_);
   ++turn_;
 }
 
@@ -577,7 +577,7 @@ void LocalCalls::on_cancel(ClientId client) {
 }
 
 bool LocalCalls::must_be_throttled(const LocalCall& call) const {
-  return needs_second_host(call.ack) && call.is_write && second_holders_.is_congested(call.ack);
+  return needs_second_host(call.ack) && call.is_write && sync_replication_.is_congested(call.ack);
 }
 
 // Confirmations were counted earlier in this turn, so no new call can get ahead of the first one.
@@ -619,7 +619,7 @@ std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
                                .is_of_rules = writes_rules(call)});
   // A body that asks first may only read.
   if (why || !needs_second_host(call.ack) || call.asks_first) return why;
-  return second_holders_.turns_away(call) ? std::optional{Refusal::alone} : std::nullopt;
+  return sync_replication_.turns_away(call) ? std::optional{Refusal::alone} : std::nullopt;
 }
 
 void LocalCalls::check_invariants() const {

@@ -26,15 +26,15 @@ namespace starling::node {
 
 class LocalCalls {
  public:
-  LocalCalls(Shared& shared, SecondHolders& second_holders, const Persisted& persisted)
+  LocalCalls(Shared& shared, SyncReplication& sync_replication, const Persisted& persisted)
       : shared_{shared},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
         out_{shared.out},
-        second_holders_{second_holders},
+        sync_replication_{sync_replication},
         split_call_{storage_, clock_, persisted},
-        access_{replica_, split_call_, second_holders, pop_grace_} {}
+        access_{replica_, split_call_, sync_replication, pop_grace_} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);
@@ -147,7 +147,7 @@ class LocalCalls {
   replica::Storage& storage_;
   replica::Clock& clock_;
   Outgoing& out_;
-  SecondHolders& second_holders_;
+  SyncReplication& sync_replication_;
   SplitCall split_call_;
   PopGrace pop_grace_{storage_.disk, clock_};
   CallAccess access_;

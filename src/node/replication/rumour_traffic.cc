@@ -441,7 +441,7 @@ void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
 std::optional<core::Instant> RumourTraffic::next_deadline() const {
   auto earliest = waits_.next_deadline();
   core::take_earlier(earliest, next_push_at_);
-  core::take_earlier(earliest, second_holders_.next_deadline());
+  core::take_earlier(earliest, sync_replication_.next_deadline());
   return earliest;
 }
 
@@ -496,9 +496,10 @@ void RumourTraffic::end_turn() {
     next_push_at_.reset();
     may_push_ = true;
   }
-  second_holders_.review(has_news_);
+  sync_replication_.review(has_news_);
   // Rumours that have not been sent yet carry the request themselves.
-  if (const auto urgent = second_holders_.take_urgent(); urgent && *urgent < pushed_below_) hurry();
+  if (const auto urgent = sync_replication_.take_urgent(); urgent && *urgent < pushed_below_)
+    hurry();
   if (!shared_.is_frozen()) push();
   collect_acks();
   if (!std::exchange(has_news_, false)) return;
@@ -531,7 +532,7 @@ void RumourTraffic::update_peers() {
   if (peers_version_ == neighbours_.version()) return;
   peers_version_ = neighbours_.version();
   log_.set_peers(neighbours_.receivers());
-  second_holders_.on_members_changed();
+  sync_replication_.on_members_changed();
   const auto& members = storage_.stability.membership_history();
   std::erase_if(chains_, [&](const auto& one) { return !members.contains(one.first); });
   has_news_ = may_push_ = true;
@@ -541,7 +542,7 @@ void RumourTraffic::update_peers() {
 core::Hlc RumourTraffic::update_send_bound() {
   auto& unsent = replica_.writer.unsent();
   // A client that waits for a peer sends no TTL meanwhile.
-  if (waits_.size() > 0 || second_holders_.is_waiting()) unsent.stop_waiting();
+  if (waits_.size() > 0 || sync_replication_.is_waiting()) unsent.stop_waiting();
   if (storage_.lifecycle() != replica::Lifecycle::serving) unsent.stop_waiting();
   unsent.on_time(clock_.instant());
   core::take_earlier(next_push_at_, unsent.next_deadline());
@@ -625,8 +626,8 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   if (link.window.is_coalescing(now) || is_left_to_repair(peer))
     run_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
   // A client that waits should not wait for the next cut, too.
-  const bool is_urgent =
-      run_end && (second_holders_.is_waiting() || waits_.awaits(peer, core::cut_of(clock_.hlc())));
+  const bool is_urgent = run_end && (sync_replication_.is_waiting() ||
+                                     waits_.awaits(peer, core::cut_of(clock_.hlc())));
   if (is_left_to_repair(peer) && !is_urgent) {
     // One message moves the link past the writes that repairs have brought.
     const auto held = log_.held_by_one([peer](core::NodeId id) { return id == peer; });

@@ -21,11 +21,11 @@
 #include "gossip/rumour_chain.h"
 #include "gossip/rumour_intake.h"
 #include "gossip/send_window.h"
-#include "node/context/second_holders.h"
 #include "node/context/shared.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/lag_meter.h"
 #include "node/replication/waits.h"
+#include "node/sync_replication/sync_replication.h"
 
 namespace starling::node {
 
@@ -33,12 +33,12 @@ class RumourTraffic {
  public:
   // All outlive this.
   RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding,
-                const gossip::Heartbeats& heartbeats, SecondHolders& second_holders)
+                const gossip::Heartbeats& heartbeats, SyncReplication& sync_replication)
       : shared_{shared},
         neighbours_{neighbours},
         forwarding_{forwarding},
         heartbeats_{heartbeats},
-        second_holders_{second_holders},
+        sync_replication_{sync_replication},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
@@ -104,9 +104,9 @@ class RumourTraffic {
 
   void on_wait(const LocalWait& wait);
   const Waits& waits() const { return waits_; }
-  bool has_waits() const { return waits_.size() > 0 || second_holders_.is_waiting(); }
+  bool has_waits() const { return waits_.size() > 0 || sync_replication_.is_waiting(); }
   // A client waits for other hosts, or may do so at any moment.
-  bool needs_holders() const { return has_waits() || second_holders_.is_in_use(); }
+  bool needs_holders() const { return has_waits() || sync_replication_.is_in_use(); }
   void on_cancel(ClientId client) { waits_.on_cancel(client); }
   // Drops a link whose peer has stopped acknowledging. Call it at least once a second.
   void poll();
@@ -168,7 +168,7 @@ class RumourTraffic {
   void on_merged(std::uint64_t arrival);
   void update_peers();
   bool is_awaited(core::NodeId peer) const {
-    return waits_.size() > 0 || second_holders_.awaits(peer);
+    return waits_.size() > 0 || sync_replication_.awaits(peer);
   }
   // Asks the peers for which a client waits to sync the rumours in flight.
   void hurry();
@@ -196,7 +196,7 @@ class RumourTraffic {
   const Neighbours& neighbours_;
   Forwarding& forwarding_;
   const gossip::Heartbeats& heartbeats_;
-  SecondHolders& second_holders_;
+  SyncReplication& sync_replication_;
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Clock& clock_;

@@ -16,19 +16,19 @@
 
 #include "gossip/heartbeats.h"
 #include "membership/membership.h"
-#include "node/context/coherence.h"
 #include "node/context/shared.h"
+#include "node/sync_replication/coherence.h"
 
 namespace starling::node {
 
-class SecondHolders {
+class SyncReplication {
  public:
   using HindranceOf = std::function<PairHindrance(const membership::Member&)>;
 
   // The references outlive this.
-  SecondHolders(Shared& shared, const membership::Membership& members,
-                const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                HindranceOf hindrance_of);
+  SyncReplication(Shared& shared, const membership::Membership& members,
+                  const gossip::Heartbeats& heartbeats, const Persisted& persisted,
+                  HindranceOf hindrance_of);
 
   // ---- calls. Each `ack` but that of count_write() must need a second host.
   // Whether such a write must be refused now. The node remembers that a client has asked.

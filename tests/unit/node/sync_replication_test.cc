@@ -2,9 +2,9 @@
 
 #include "fake_pair.h"
 #include "fake_trio.h"
-#include "node/context/coherence.h"
+#include "node/sync_replication/coherence.h"
 
-namespace starling::node::second_holders_test {
+namespace starling::node::sync_replication_test {
 namespace {
 
 using namespace std::chrono_literals;

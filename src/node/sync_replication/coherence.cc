@@ -1,4 +1,4 @@
-#include "node/context/coherence.h"
+#include "node/sync_replication/coherence.h"
 
 #include "node/limits.h"
 

@@ -1,4 +1,4 @@
-#include "node/context/second_holders.h"
+#include "node/sync_replication/sync_replication.h"
 
 #include <algorithm>
 #include <tuple>
@@ -15,31 +15,31 @@ constexpr std::size_t unconfirmed_bytes_max = gossip::limits::rumour_log_bytes_m
 
 }
 
-SecondHolders::SecondHolders(Shared& shared, const membership::Membership& members,
-                             const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                             HindranceOf hindrance_of)
+SyncReplication::SyncReplication(Shared& shared, const membership::Membership& members,
+                                 const gossip::Heartbeats& heartbeats, const Persisted& persisted,
+                                 HindranceOf hindrance_of)
     : shared_{shared},
       members_{members},
       heartbeats_{heartbeats},
       hindrance_of_{std::move(hindrance_of)},
       meter_{persisted.coherence} {
   if (needs_second_host(options_.ack)) lane_of(options_.ack).was_asked = true;
-  shared_.rumours.resend_values_if(std::bind_front(&SecondHolders::needs_value, this));
+  shared_.rumours.resend_values_if(std::bind_front(&SyncReplication::needs_value, this));
 }
 
 // ---- calls --------------------------------------------------------------------------------------
 
-PairStatus::State SecondHolders::state_of(const Lane& lane) const {
+PairStatus::State SyncReplication::state_of(const Lane& lane) const {
   if (shared_.is_frozen()) return State::frozen;
   if (!lane.has_link) return State::no_link;
   return lane.held < lane.overdue ? State::overdue : State::ready;
 }
 
-bool SecondHolders::is_refusing(Ack ack) const {
+bool SyncReplication::is_refusing(Ack ack) const {
   return !options_.answers_alone && state_of(lane_of(ack)) != State::ready;
 }
 
-bool SecondHolders::turns_away(const CallTerms& call) {
+bool SyncReplication::turns_away(const CallTerms& call) {
   auto& lane = lane_of(call.ack);
   lane.was_asked = true;
   if (!is_refusing(call.ack)) return false;
@@ -50,29 +50,29 @@ bool SecondHolders::turns_away(const CallTerms& call) {
   return !(lacks_room && call.is_plain_delete);
 }
 
-bool SecondHolders::is_congested(Ack ack) const {
+bool SyncReplication::is_congested(Ack ack) const {
   return lane_of(ack).bytes > unconfirmed_bytes_max;
 }
 
-std::optional<Refused> SecondHolders::on_pause_timed_out(Ack ack) {
+std::optional<Refused> SyncReplication::on_pause_timed_out(Ack ack) {
   auto& lane = lane_of(ack);
   lane.timed_out_at = shared_.clock.instant();
   if (options_.answers_alone) return std::nullopt;
   return Refused{.why = Refusal::alone, .amount = lane.bytes};
 }
 
-void SecondHolders::count_write(Ack ack, std::size_t bytes) {
+void SyncReplication::count_write(Ack ack, std::size_t bytes) {
   if (!needs_second_host(ack)) return void(++other_writes_);
   ++awaited_writes_;
   lane_of(ack).bytes += bytes;
   lane_of(ack).new_bytes += bytes;
 }
 
-bool SecondHolders::is_in_use() const { return std::ranges::any_of(lanes_, &Lane::was_asked); }
+bool SyncReplication::is_in_use() const { return std::ranges::any_of(lanes_, &Lane::was_asked); }
 
 // A member refuses a bare amendment unless it has the value in that place, and then confirms
 // nothing until the next comparison.
-bool SecondHolders::needs_value(const ports::KeyedRecord& amendment) const {
+bool SyncReplication::needs_value(const ports::KeyedRecord& amendment) const {
   const auto& [key, record] = amendment;
   const auto& written = record.head.stamp;
   const auto is_recent_of_other = [&](std::uint64_t age_ms) {
@@ -93,9 +93,9 @@ bool SecondHolders::needs_value(const ports::KeyedRecord& amendment) const {
   return is_recent_of_other(limits::value_spreads_within_ms);
 }
 
-void SecondHolders::hold_reply(Ack ack, Reply reply) { hold(lane_of(ack), {std::move(reply)}); }
+void SyncReplication::hold_reply(Ack ack, Reply reply) { hold(lane_of(ack), {std::move(reply)}); }
 
-void SecondHolders::end_calls(std::uint64_t turn) {
+void SyncReplication::end_calls(std::uint64_t turn) {
   for (auto& lane : lanes_) {
     if (lane.calls_of_turn == 0) continue;
     hold(lane, {AnswersDue{lane.ack, turn}, std::exchange(lane.calls_of_turn, 0)});
@@ -103,7 +103,7 @@ void SecondHolders::end_calls(std::uint64_t turn) {
   if (awaited_writes_ + other_writes_ > 0) measure_writes();
 }
 
-void SecondHolders::hold(Lane& lane, Pending pending) {
+void SyncReplication::hold(Lane& lane, Pending pending) {
   lane.was_asked = true;
   pending.bytes = std::exchange(lane.new_bytes, 0);
   pending.stamp = shared_.replica.writer.last_stamp();
@@ -114,7 +114,7 @@ void SecondHolders::hold(Lane& lane, Pending pending) {
   });
 }
 
-void SecondHolders::measure_writes() {
+void SyncReplication::measure_writes() {
   const auto awaited = std::exchange(awaited_writes_, 0);
   const auto others = std::exchange(other_writes_, 0);
   const auto newest = shared_.replica.writer.last_stamp();
@@ -132,24 +132,24 @@ void SecondHolders::measure_writes() {
 
 // ---- the partner --------------------------------------------------------------------------------
 
-bool SecondHolders::is_at_other_site(core::NodeId peer) const {
+bool SyncReplication::is_at_other_site(core::NodeId peer) const {
   const auto& site = shared_.options.site;
   const auto* const member = site.empty() ? nullptr : members_.members().find(peer);
   return member != nullptr && !member->site.empty() && member->site != site;
 }
 
-bool SecondHolders::counts_in(const Lane& lane, core::NodeId peer) const {
+bool SyncReplication::counts_in(const Lane& lane, core::NodeId peer) const {
   return lane.ack == Ack::two_hosts || is_at_other_site(peer);
 }
 
-bool SecondHolders::can_be_partner(const membership::Member& member) const {
+bool SyncReplication::can_be_partner(const membership::Member& member) const {
   const auto* const heard = heartbeats_.peer(member.id);
   return member.state == membership::MemberState::alive && !shared_.is_frozen() &&
          (member.condition & membership::condition::frozen) == 0 &&
          (heard == nullptr || !heard->is_frozen);
 }
 
-void SecondHolders::choose_partner() {
+void SyncReplication::choose_partner() {
   // The least is the best. A gap shows that the member has refused or missed rumours.
   const auto rank_of = [this](const membership::Member& member) {
     auto distance = member.rtt.value_or(std::chrono::hours{1});
@@ -176,12 +176,12 @@ void SecondHolders::choose_partner() {
   partner_ = best != nullptr ? best->id : core::NodeId{};
 }
 
-bool SecondHolders::is_waiting() const {
+bool SyncReplication::is_waiting() const {
   return std::ranges::any_of(
       lanes_, [](const Lane& lane) { return !lane.pending.empty() || lane.held < lane.overdue; });
 }
 
-bool SecondHolders::awaits(core::NodeId peer) const {
+bool SyncReplication::awaits(core::NodeId peer) const {
   return std::ranges::any_of(lanes_, [&](const Lane& lane) {
     return !lane.pending.empty() && (peer == partner_ || lane.asks_all) && counts_in(lane, peer);
   });
@@ -189,7 +189,7 @@ bool SecondHolders::awaits(core::NodeId peer) const {
 
 // ---- answers ------------------------------------------------------------------------------------
 
-void SecondHolders::review(bool has_news) {
+void SyncReplication::review(bool has_news) {
   const bool has_changed = std::exchange(must_choose_, false);
   if (has_changed) choose_partner();
   bool fails_clients = false;
@@ -203,12 +203,12 @@ void SecondHolders::review(bool has_news) {
   meter_.review(lane_of(Ack::two_hosts).held, fails_clients, shared_.clock.present());
 }
 
-void SecondHolders::find_holders(Lane& lane) {
+void SyncReplication::find_holders(Lane& lane) {
   lane.held = shared_.rumours.held_by_one([&](core::NodeId peer) { return counts_in(lane, peer); });
   if (lane.held >= lane.overdue) lane.overdue = {};
 }
 
-void SecondHolders::release(Lane& lane) {
+void SyncReplication::release(Lane& lane) {
   const auto now = shared_.clock.present();
   for (; !lane.pending.empty(); lane.pending.pop_front()) {
     auto& oldest = lane.pending.front();
@@ -232,7 +232,7 @@ void SecondHolders::release(Lane& lane) {
   lane.asks_all = is_late;
 }
 
-void SecondHolders::answer(const Lane& lane, Pending pending, bool is_unconfirmed) {
+void SyncReplication::answer(const Lane& lane, Pending pending, bool is_unconfirmed) {
   if (auto* const due = std::get_if<AnswersDue>(&pending.answer)) {
     due->is_unconfirmed = is_unconfirmed;
     due->hindrance = lane.hindrance;
@@ -246,7 +246,7 @@ void SecondHolders::answer(const Lane& lane, Pending pending, bool is_unconfirme
   shared_.out.at_once(std::move(reply));
 }
 
-void SecondHolders::set_fails_clients(Lane& lane, bool fails) {
+void SyncReplication::set_fails_clients(Lane& lane, bool fails) {
   if (std::exchange(lane.fails_clients, fails) == fails) return;
   const std::string second = lane.ack == Ack::two_sites ? "second site" : "second host";
   if (!fails) {
@@ -260,7 +260,7 @@ void SecondHolders::set_fails_clients(Lane& lane, bool fails) {
                          "; run starling doctor");
 }
 
-std::optional<core::Instant> SecondHolders::next_deadline() const {
+std::optional<core::Instant> SyncReplication::next_deadline() const {
   std::optional<core::Instant> earliest;
   for (const auto& lane : lanes_) {
     if (lane.pending.empty()) continue;
@@ -275,7 +275,7 @@ std::optional<core::Instant> SecondHolders::next_deadline() const {
   return earliest;
 }
 
-PairStatus SecondHolders::status() const {
+PairStatus SyncReplication::status() const {
   const auto level_of = [this](Ack ack) {
     const auto& lane = lane_of(ack);
     const bool was_late =
