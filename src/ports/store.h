@@ -141,7 +141,7 @@ struct Kept {
 
 // Local tables of bytes. They are not replicated, and their users bound their sizes.
 enum class Table : std::uint8_t {
-  audit,     // policy/audit.h; under r, node/inspect/rescue.h; under w, StoredWrites.
+  audit,     // policy/audit.h; under r, node/recovery/rescue.h; under w, StoredWrites.
   anchored,  // The anchors that this node has signed, and their leaves.
 };
 

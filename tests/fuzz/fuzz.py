@@ -23,7 +23,8 @@ TARGETS = {
     "lua": "resp/lua/",
     "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ crdt/",
     "parts": "node/calls/ resp/dispatch/parts. resp/data/commands_copy.",
-    "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
+    "frames": "node/replication/ node/roster/ node/overlay/ node/recovery/ node/inspect/ node/removal/ node/horizon/ "
+              "node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/bundle. transport/compression.",
     "records": "wire/record_list. transport/compression.",
     "archive": "app/data_dir/tar_reader.",

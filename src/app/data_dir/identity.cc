@@ -12,7 +12,7 @@
 #include "core/prng.h"
 #include "core/range.h"
 #include "membership/roster.h"
-#include "node/inspect/rescue.h"
+#include "node/recovery/rescue.h"
 #include "store/discard.h"
 #include "store/set_aside.h"
 

@@ -43,7 +43,7 @@ struct NodeOptions : replica::Options {
   std::string release;                                // Likewise.
   membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
   std::optional<Metering> metering{};                 // None: each link is measured.
-  // See node/inspect/roll_calls.h. The setting "off" is zero and false.
+  // See node/removal/roll_calls.h. The setting "off" is zero and false.
   core::Duration forget_after{};
   bool removes_automatically = true;
   PairOptions pairs{};

@@ -13,9 +13,9 @@
 #include "node/api/event.h"
 #include "node/api/key_report.h"
 #include "node/context/shared.h"
-#include "node/inspect/rescue.h"
 #include "node/inspect/surveys.h"
 #include "node/limits.h"
+#include "node/recovery/rescue.h"
 #include "node/roster/joining.h"
 
 namespace starling::node {

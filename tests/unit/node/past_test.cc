@@ -1,4 +1,4 @@
-#include "node/inspect/past.h"
+#include "node/recovery/past.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "node/inspect/rescue.h"
+#include "node/recovery/rescue.h"
 
 #include <doctest/doctest.h>
 

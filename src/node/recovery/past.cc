@@ -1,4 +1,4 @@
-#include "node/inspect/past.h"
+#include "node/recovery/past.h"
 
 #include <algorithm>
 #include <utility>

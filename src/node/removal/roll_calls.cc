@@ -1,4 +1,4 @@
-#include "node/inspect/roll_calls.h"
+#include "node/removal/roll_calls.h"
 
 #include <algorithm>
 #include <bit>
