@@ -18,44 +18,11 @@
 namespace starling::store {
 namespace {
 
-constexpr auto end_property = "starling.end";
 constexpr auto dropped_key = "history_dropped";
 constexpr core::Hlc any_end{~std::uint64_t{0}};
 constexpr auto row_families = std::views::iota(std::size_t{0}, ports::families);
 // A listing tries a family again after it has looked for damaged files.
 constexpr int listing_attempts = 2;
-
-class EndCollector final : public rocksdb::TablePropertiesCollector {
- public:
-  const char* Name() const override { return end_property; }
-  rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice&, rocksdb::EntryType,
-                             rocksdb::SequenceNumber, std::uint64_t) override {
-    end_ = std::max(end_, end_at(view(key)));
-    return rocksdb::Status::OK();
-  }
-  rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
-    properties->emplace(end_property, core::little_endian(end_.value));
-    return rocksdb::Status::OK();
-  }
-  rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
-
- private:
-  core::Hlc end_;
-};
-
-class EndCollectors final : public rocksdb::TablePropertiesCollectorFactory {
- public:
-  const char* Name() const override { return end_property; }
-  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
-    return std::make_unique<EndCollector>().release();
-  }
-};
-
-std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table) {
-  const auto found = table.user_collected_properties.find(end_property);
-  if (found == table.user_collected_properties.end()) return std::nullopt;
-  return core::Hlc{core::from_little_endian(found->second)};
-}
 
 // To read a file beside the database, for which an error would be final.
 rocksdb::Options options_beside(const rocksdb::DB& db) {
@@ -129,10 +96,6 @@ core::Result<void> erase_journal(const Database& database, core::Hlc up_to) {
   return core::fail(core::Errc::unavailable, "the conflict journal is being compacted");
 }
 
-}
-
-void note_ends(rocksdb::ColumnFamilyOptions& options) {
-  options.table_properties_collector_factories.push_back(std::make_shared<EndCollectors>());
 }
 
 rocksdb::ColumnFamilyHandle* RocksHistory::handle(std::size_t family) const {

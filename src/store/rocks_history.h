@@ -90,9 +90,6 @@ class KeptValues {
   std::atomic<bool> has_unmeasured_ = true;
 };
 
-// Makes each table file of a family note the largest end of its rows.
-void note_ends(rocksdb::ColumnFamilyOptions& options);
-
 class RocksHistory {
  public:
   struct Bounds {

@@ -6,6 +6,7 @@
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
+#include <rocksdb/table_properties.h>
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
@@ -15,9 +16,9 @@
 #include <memory>
 
 #include "core/little_endian.h"
+#include "store/encoding/history_row.h"
 #include "store/encoding/stored_record.h"
 #include "store/limits.h"
-#include "store/rocks_history.h"
 #include "store/rocks_store.h"
 
 namespace starling::store {
@@ -165,6 +166,35 @@ class BlockSizes final : public rocksdb::FlushBlockBySizePolicyFactory {
   };
 };
 
+constexpr auto end_property = "starling.end";
+
+// Records in each table file of the history the latest end of its rows.
+class EndCollector final : public rocksdb::TablePropertiesCollector {
+ public:
+  const char* Name() const override { return end_property; }
+  rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice&, rocksdb::EntryType,
+                             rocksdb::SequenceNumber, std::uint64_t) override {
+    end_ = std::max(end_, end_at(view(key)));
+    return rocksdb::Status::OK();
+  }
+  rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
+    properties->emplace(end_property, core::little_endian(end_.value));
+    return rocksdb::Status::OK();
+  }
+  rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
+
+ private:
+  core::Hlc end_;
+};
+
+class EndCollectors final : public rocksdb::TablePropertiesCollectorFactory {
+ public:
+  const char* Name() const override { return end_property; }
+  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
+    return std::make_unique<EndCollector>().release();
+  }
+};
+
 rocksdb::CacheEntryRoleOptions charged() {
   return {.charged = rocksdb::CacheEntryRoleOptions::Decision::kEnabled};
 }
@@ -263,9 +293,15 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
         std::numeric_limits<std::uint64_t>::max();
     options.disable_auto_compactions = true;
     options.compression_per_level.clear();
-    note_ends(options);
+    options.table_properties_collector_factories.push_back(std::make_shared<EndCollectors>());
   }
   return options;
+}
+
+std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table) {
+  const auto found = table.user_collected_properties.find(end_property);
+  if (found == table.user_collected_properties.end()) return std::nullopt;
+  return core::Hlc{core::from_little_endian(found->second)};
 }
 
 rocksdb::Slice slice(core::BytesView bytes) { return {bytes.data(), bytes.size()}; }

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "core/bytes.h"
 #include "core/result.h"
+#include "core/stamp.h"
 #include "ports/store.h"
 
 namespace rocksdb {
@@ -19,6 +21,7 @@ struct DBOptions;
 class Env;
 class Slice;
 class Status;
+struct TableProperties;
 class WriteBufferManager;
 }
 
@@ -69,6 +72,8 @@ std::uint64_t file_bytes_on(std::uint64_t disk_bytes);
 void limit_own_files(rocksdb::DBOptions& options, std::uint64_t disk_bytes);
 rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
                                             std::uint64_t file_bytes);
+// The latest end of the rows in a table file of the history, if the file records it.
+std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table);
 
 rocksdb::Slice slice(core::BytesView bytes);
 core::BytesView view(const rocksdb::Slice& bytes);
