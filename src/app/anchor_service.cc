@@ -310,7 +310,7 @@ void AnchorService::publish(core::Cut hour, core::Bytes document) {
       1000 * (hour.second + policy::anchored_hours_max * parts_.settings.anchor_seconds);
   node::LocalCall call;
   call.keys = {key};
-  call.is_write = call.needs_room = true;
+  call.is_write = call.needs_space = true;
   call.body = [=, value = std::move(document)](node::RecordAccess& records) {
     records.put(key, value, expiry_ms);
     return core::Bytes{};

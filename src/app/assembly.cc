@@ -285,10 +285,10 @@ core::Result<void> Assembly::Impl::begin_rules() {
 
 void Assembly::Impl::submit(node::Event event) {
   if (operators->intercept(event)) return;
-  const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
+  const bool frees_memory = std::holds_alternative<node::ClientsHold>(event);
   driver->deliver(std::move(event));
   // Large buffers do not fit into the gaps that small records leave.
-  if (makes_room) return_memory_now();
+  if (frees_memory) return_memory_now();
 }
 
 core::Result<void> Assembly::Impl::open_clients() {
@@ -532,7 +532,7 @@ void Assembly::Impl::write_audit() {
   coherence_log.save(node->coherence(), loop.now().instant, is_stopping, *audit);
   // The reserve of a full disk is for deletes. The log takes from it only before a stop.
   const bool has_space =
-      !node->disk().is_full() || (is_stopping && !disk->is_out_of_room() &&
+      !node->disk().is_full() || (is_stopping && !disk->is_out_of_space() &&
                                   node->status(loop.now()).disk_free_bytes >= last_audit_bytes_max);
   // No row ages by a clock that may be wrong.
   const auto trusted_now = node->is_clock_trusted()

@@ -142,7 +142,7 @@ void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
       ++number;
       continue;
     }
-    // Records that a repair has brought are forwarded just in case. A full link has no room for
+    // Records that a repair has brought are forwarded just in case. A full link has no capacity for
     // that.
     if (waiting.route == Route::repair) {
       release(*number++, peer);

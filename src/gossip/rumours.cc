@@ -320,7 +320,7 @@ void RumourLog::rewind(Peer& peer, std::uint64_t begin, core::Hlc gone) {
 }
 
 // A message larger than the window is sent alone.
-bool RumourLog::has_room_for(const Peer& peer, const Chunk& chunk) {
+bool RumourLog::has_capacity_for(const Peer& peer, const Chunk& chunk) {
   return peer.on_its_way.empty() ||
          peer.bytes_on_its_way + chunk.bytes <= core::limits::rumour_window_bytes;
 }
@@ -328,7 +328,7 @@ bool RumourLog::has_room_for(const Peer& peer, const Chunk& chunk) {
 bool RumourLog::is_window_full(core::NodeId id) const {
   const auto peer = peers_.find(id);
   return peer != peers_.end() && peer->second.next < end_ &&
-         !has_room_for(peer->second, *chunk_at(peer->second.next));
+         !has_capacity_for(peer->second, *chunk_at(peer->second.next));
 }
 
 std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::Instant now,
@@ -338,7 +338,7 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   auto& peer = found->second;
   auto chunk = chunk_at(peer.next);
   const auto is_ready = [&](auto one) { return one != chunks_.end() && one->newest < bound; };
-  if (!is_ready(chunk) || !has_room_for(peer, *chunk)) return std::nullopt;
+  if (!is_ready(chunk) || !has_capacity_for(peer, *chunk)) return std::nullopt;
   // A repair has overtaken the rumours, or another member has forwarded them.
   while (run_end && chunk->newest <= peer.held && is_ready(std::next(chunk))) ++chunk;
   if (run_end && chunk->oldest > peer.run_end) {

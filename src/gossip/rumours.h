@@ -193,7 +193,7 @@ class RumourLog {
   bool is_too_large() const;
   void find_successors(std::uint64_t from, core::Hlc up_to);
   void compact();
-  static bool has_room_for(const Peer& peer, const Chunk& chunk);
+  static bool has_capacity_for(const Peer& peer, const Chunk& chunk);
   void note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::uint64_t end,
                  core::Instant now);
   void skip_small_remainder(core::NodeId peer);

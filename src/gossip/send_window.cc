@@ -28,7 +28,7 @@ bool SendWindow::must_measure(core::Instant now) const {
   return full_since_ && now >= measured_at_ + limits::round_trip_measured_every;
 }
 
-bool SendWindow::has_room(core::Instant now) const {
+bool SendWindow::has_capacity(core::Instant now) const {
   if (asked_.empty()) return true;
   if (must_measure(now)) return false;
   // The link may just have become much slower.
@@ -55,7 +55,7 @@ std::optional<RumourEcho> SendWindow::on_sent(std::size_t bytes, core::Instant n
 }
 
 std::optional<RumourEcho> SendWindow::on_burst_ended(bool is_blocked, core::Instant now) {
-  if (!is_blocked && has_room(now)) {
+  if (!is_blocked && has_capacity(now)) {
     full_since_.reset();
   } else if (!full_since_) {
     full_since_ = now;

@@ -23,7 +23,7 @@ namespace starling::gossip {
 class SendWindow {
  public:
   // Whether another message may be sent, of any size.
-  bool has_room(core::Instant now) const;
+  bool has_capacity(core::Instant now) const;
   // Each of the next three returns an echo if one must be sent now.
   std::optional<RumourEcho> on_sent(std::size_t bytes, core::Instant now);
   // Call when there is nothing left to send or the window is full. `is_blocked` means that the

@@ -62,11 +62,11 @@ bool shares_value(const Recorder::Leaving& one) {
 
 }
 
-void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_room) {
+void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_free_space) {
   now_ = std::max({now_, now, horizon});
   horizon_ = horizon;
-  has_room_ = has_room;
-  if (has_room && ledger_.begun == Ledger::never) {
+  has_free_space_ = has_free_space;
+  if (has_free_space && ledger_.begun == Ledger::never) {
     ledger_.begun = core::cut_of(now_);
     is_changed_ = true;
   }
@@ -262,7 +262,7 @@ void Recorder::on_stubbed(core::BytesView key, const core::RecordHead& head) {
 
 // The rows from before an amendment refer to the stored value if that is large.
 void Recorder::keep_shared_value(core::BytesView key, const core::RecordHead& head) {
-  if (!head.is_amended() || !has_room_) return;
+  if (!head.is_amended() || !has_free_space_) return;
   const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
   if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;
   values_.push_back({core::Bytes{key}, head.stamp, ledger_.family_of(cuts), head.amended.hlc});
@@ -279,7 +279,7 @@ void Recorder::keep_until_now(const Leaving& leaving, Ending ending) {
 void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead successor,
                     core::Hlc from, core::Hlc end) {
   STARLING_ASSERT(has_history(leaving.key));  // A row would keep a value beyond its max_ttl.
-  if (!has_room_) {
+  if (!has_free_space_) {
     is_changed_ |= std::exchange(ledger_.begun, Ledger::never) != Ledger::never;
     return;
   }

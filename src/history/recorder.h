@@ -39,7 +39,7 @@ class Recorder {
   // ---- circumstances ----------------------------------------------------------------------------
 
   // Call before each event. No rows are written while the node is low on disk space.
-  void set_now(core::Hlc now, core::Hlc horizon, bool has_room);
+  void set_now(core::Hlc now, core::Hlc horizon, bool has_free_space);
   // `databases` has a bit for each one that must leave no rows.
   void exclude(std::uint64_t databases);
   // All restore points. A new one whose second has passed is ignored: its rows may be missing.
@@ -91,7 +91,7 @@ class Recorder {
   std::uint64_t heard_due_ms_ = 0;
   core::Hlc now_;
   core::Hlc horizon_;
-  bool has_room_ = true;
+  bool has_free_space_ = true;
   std::vector<ports::Row> rows_;
   std::size_t open_bytes_ = 0;
   std::vector<ports::KeptValue> values_;

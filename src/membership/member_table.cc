@@ -79,7 +79,7 @@ void MemberTable::discount(const Member& member) {
 bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   auto* row = row_of(update.id);
   if (row == nullptr) {
-    if (!make_room()) return false;
+    if (!ensure_capacity()) return false;
     row = (rows_[update.id] = std::make_unique<Member>()).get();
     row->id = update.id;
     row->since = row->heard_at = row->present_since = now;
@@ -109,7 +109,7 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
 
 // The row of a dead member is kept as long as there is room: without it an older claim that the
 // member is alive would bring it back. The row that has been dead or left longest is dropped first.
-bool MemberTable::make_room() {
+bool MemberTable::ensure_capacity() {
   if (rows_.size() < core::limits::roster_members_max) return true;
   const auto& gone_longest = *std::ranges::min_element(rows_, {}, [](const auto& row) {
                                 return std::pair{!row.second->is_gone(), row.second->since};

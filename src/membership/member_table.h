@@ -106,7 +106,7 @@ class MemberTable {
 
  private:
   Member* row_of(core::NodeId id);
-  bool make_room();
+  bool ensure_capacity();
   // Add a row to the sums below, and take it out again.
   void count(const Member& member);
   void discount(const Member& member);

@@ -47,7 +47,7 @@ bool has_quorum(Roll roll) {
   return count.established > count.missing;
 }
 
-RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
+RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t capacity) {
   RosterChanges changes;
   const auto own = standing_in(roll, caller);
   if (own.is_expired() || own.is_handed_over() || !has_quorum(roll)) return changes;
@@ -55,8 +55,8 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
     // Even if it is back: an earlier quorum may have removed it.
     if (standing.is_expired()) changes.removals.push_back(id);
   }
-  if (changes.removals.size() > room) return {};
-  room -= changes.removals.size();
+  if (changes.removals.size() > capacity) return {};
+  capacity -= changes.removals.size();
   // A marked member loses its vote. So present members go one at a time, and a quorum remains.
   const auto blocker = std::ranges::find_if(roll, [&](const RollEntry& entry) {
     if (entry.id == caller || entry.standing.is_expired()) return false;
@@ -65,8 +65,8 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
   for (const auto& [id, standing, presence, blocks_purge] : roll) {
     const bool must_go =
         presence == Presence::overdue || (blocker != roll.end() && blocker->id == id);
-    if (must_go && !standing.is_expired() && room > 0) {
-      --room;
+    if (must_go && !standing.is_expired() && capacity > 0) {
+      --capacity;
       changes.standings[id] = {standing.steps, VoterStanding::Tenure::expired};
     } else if (presence == Presence::present && standing.is_candidate()) {
       changes.standings[id] = {standing.in(VoterStanding::Phase::voter).steps,

@@ -45,8 +45,8 @@ struct RosterChanges {
   bool is_empty() const { return standings.empty() && removals.empty(); }
 };
 // What `caller` changes in its roster after this roll call. Empty without a quorum. The list of
-// forgotten ids has `room` for this many more.
-RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room);
+// forgotten ids has the `capacity` for this many more.
+RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t capacity);
 
 // Whether `self` should give up its vote after handing over at shutdown. That is always safe, but
 // regaining the vote takes a quorum, so it keeps a vote that is needed to outnumber missing

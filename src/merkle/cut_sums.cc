@@ -73,7 +73,7 @@ void CutSums::on_change(core::BytesView key, const std::optional<RecordHead>& be
   }
   if (changes.size() > added_at_.size()) added_at_.assign(2 * added_at_.size(), {});
   added_at_[slot_of(after, added_at_.size())] = place;
-  make_room(dropped_per_change);
+  evict_to_limit(dropped_per_change);
 }
 
 void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut cut,
@@ -82,7 +82,7 @@ void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut 
   window.sum += delta;
   ++window.changes;
   tree_.add(delta, {key, before, std::nullopt, cut});
-  make_room(dropped_per_change);
+  evict_to_limit(dropped_per_change);
 }
 
 ChangeLog::Place CutSums::place_of(core::BytesView key, const RecordHead& added) {
@@ -135,7 +135,7 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
     remember({key, shown, head, cut_of(head)});
     shown = head;
   }
-  make_room(dropped_per_change);
+  evict_to_limit(dropped_per_change);
 }
 
 void CutSums::remember(const Change& change) {
@@ -202,10 +202,10 @@ void CutSums::keep_from(core::Cut cut) {
 
 void CutSums::lend(std::size_t bytes) {
   const auto before = std::exchange(lent_, std::min(bytes, bytes_max_));
-  if (lent_ > before) make_room(dropped_when_lending);
+  if (lent_ > before) evict_to_limit(dropped_when_lending);
 }
 
-void CutSums::make_room(std::size_t steps) {
+void CutSums::evict_to_limit(std::size_t steps) {
   for (; steps > 0; --steps) {
     if (can_drop()) {
       tree_.changes().drop_oldest();

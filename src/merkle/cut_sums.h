@@ -92,7 +92,7 @@ class CutSums {
   void remember(const Change& change);
   void forget(const Change& change, ChangeLog::Place place);
   bool exceeds(std::size_t limit) const;
-  void make_room(std::size_t steps);
+  void evict_to_limit(std::size_t steps);
   bool can_drop() const;
 
   LeafIndex& tree_;

@@ -427,8 +427,8 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
   // Repairs may show a tight disk before the member announces it.
   if ((member.condition & (membership::condition::disk_tight | membership::condition::disk_full)) !=
           0 ||
-      sessions_.obstacle_of(member.id) == Obstacle::no_room_there) {
-    return PairHindrance::no_room;
+      sessions_.obstacle_of(member.id) == Obstacle::no_space_there) {
+    return PairHindrance::no_space;
   }
   const auto gap = clock_guard_.gap_to(member.id);
   const bool is_ahead = gap && gap->ms < 0;

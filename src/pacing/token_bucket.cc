@@ -24,8 +24,9 @@ void TokenBucket::fill(core::Instant now) {
   filled_at_ = now;
   const auto dripped = static_cast<unsigned __int128>(elapsed) * options_.per_second + billionths_;
   const auto whole = dripped / nanoseconds_per_second;
-  const auto room = static_cast<unsigned __int128>(static_cast<__int128>(options_.burst) - level_);
-  if (whole >= room) {  // What exceeds a full bucket is lost, fractions too.
+  const auto headroom =
+      static_cast<unsigned __int128>(static_cast<__int128>(options_.burst) - level_);
+  if (whole >= headroom) {  // What exceeds a full bucket is lost, fractions too.
     level_ = static_cast<std::int64_t>(options_.burst);
     billionths_ = 0;
     return;

@@ -63,8 +63,9 @@ std::optional<HoursLeft> hours_until(const HourlySeries& series, std::int64_t pr
   const auto [slow, fast] = std::minmax({daily_change(series, present, now, 3).value_or(0),
                                          daily_change(series, present, now, 7).value_or(0)});
   if (fast <= 0) return std::nullopt;
-  const auto room = std::max<std::int64_t>(limit - present, 0);
-  return HoursLeft{room * 24 / fast, slow > 0 ? std::optional{room * 24 / slow} : std::nullopt};
+  const auto headroom = std::max<std::int64_t>(limit - present, 0);
+  return HoursLeft{headroom * 24 / fast,
+                   slow > 0 ? std::optional{headroom * 24 / slow} : std::nullopt};
 }
 
 }

@@ -62,7 +62,7 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
 void Reconcile::set_local_state(const LocalState& local_state, core::Instant now,
                                 Effects& effects) {
   const bool ends = ends_repairs(local_state_, local_state);
-  const bool has_room_again = local_state.has_room && !local_state_.has_room;
+  const bool has_space_again = local_state.has_free_space && !local_state_.has_free_space;
   local_state_ = local_state;
   if (ends) {
     for (auto& [id, session] : sessions_) {
@@ -74,7 +74,7 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
     responder_.close_repairs(effects);
     reap(now);
   }
-  if (has_room_again) scheduler_.forget_failures();
+  if (has_space_again) scheduler_.forget_failures();
 }
 
 // ---- opening ----------------------------------------------------------------------------------
@@ -201,16 +201,16 @@ Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Inst
   auto bulks = bulks_beside(peer);
   if (!options_.is_costly(peer))
     std::erase_if(bulks, [this](const Bulk& one) { return options_.is_costly(one.peer); });
-  bool has_room = bulks.size() < limits::bulks_max;
+  bool has_capacity = bulks.size() < limits::bulks_max;
   for (const auto& bulk : bulks) {
     const auto are_alike = options_.are_alike(peer, bulk.peer);
     const bool is_slow = now >= bulk.since + limits::session_slow_after;
     if (are_alike.value_or(!is_slow)) return Responder::Objection::busy;
-    has_room &= are_alike.has_value() && is_slow;
+    has_capacity &= are_alike.has_value() && is_slow;
     // After a partition, the roots of peers differ merely because their own repairs are under way.
-    has_room &= options_.is_costly(peer) || !is_fast(bulk, now);
+    has_capacity &= options_.is_costly(peer) || !is_fast(bulk, now);
   }
-  return has_room ? Responder::Objection::none : Responder::Objection::if_bulk;
+  return has_capacity ? Responder::Objection::none : Responder::Objection::if_bulk;
 }
 
 void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& effects) {
@@ -231,7 +231,7 @@ Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& pro
   const auto objection = objection_of_bulks(from, now);
   const auto many = limits::outlines_to_take_over * options_.outline_records;
   const bool would_stream = many > 0 && probe.root.count > index_.newest().count + many &&
-                            probe.is_current && local_state_.has_room;
+                            probe.is_current && local_state_.has_free_space;
   // Broken streams leave scattered records, whose ranges must be listed. In a very short contact
   // the lists may take all the time, but pushes get through. So every other session of the peer
   // stays.

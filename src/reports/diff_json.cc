@@ -20,14 +20,14 @@ std::uint64_t ms_since(core::Hlc then, core::Hlc now) {
 }
 
 // An object that grows copies all its members.
-Json roomy_object() {
+Json preallocated_object() {
   auto json = Json::object();
   json.get_ref<Json::object_t&>().reserve(10);
   return json;
 }
 
 Json state_object(const diff::State& state, const MemberNames& names, Values values) {
-  auto json = roomy_object();
+  auto json = preallocated_object();
   json["type"] = crdt::name_of(state.type);
   if (state.elements > 0) json["elements"] = state.elements;
   if (state.bytes > 0) json["bytes"] = state.bytes;
@@ -44,7 +44,7 @@ Json state_object(const diff::State& state, const MemberNames& names, Values val
 
 std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now,
                             Values values) {
-  auto json = roomy_object();
+  auto json = preallocated_object();
   json["type"] = "key";
   json["db"] = core::space_of(entry.key);
   put_bytes(json, "key", core::decode_key(entry.key).value_or(entry.key));
@@ -58,7 +58,7 @@ std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, 
   for (auto [name, a, b] : entry.elements) {
     const auto type = std::max(a.type, b.type);
     for (auto* side : {&a, &b}) side->value = payload_text(type, name, side->value);
-    auto element = roomy_object();
+    auto element = preallocated_object();
     put_bytes(element, "element", element_label(type, name, names));
     element["a"] = state_object(a, names, values);
     element["b"] = state_object(b, names, values);

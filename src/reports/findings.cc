@@ -403,9 +403,9 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   if (status.is_frozen) return "starling node thaw; to list the keys: " + diff;
   if (member.is_frozen)
     return there + "starling node thaw; on " + status.name + ", to list the keys: " + diff;
-  if (member.obstacle == node::Obstacle::no_room)
+  if (member.obstacle == node::Obstacle::no_space)
     return "free up space on the disk that holds data_dir";
-  if (member.obstacle == node::Obstacle::no_room_there)
+  if (member.obstacle == node::Obstacle::no_space_there)
     return there + "free up space on the disk that holds data_dir (starling doctor shows the path)";
   if (member.obstacle == node::Obstacle::other_clock) return "see the clock check";
   return member.differs ? diff : there + "starling doctor";
@@ -712,7 +712,7 @@ HealthFinding horizon(const Measurements& from) {
 }
 
 HealthFinding sync_state(const Status& status) {
-  if (status.stall && status.stall->reason == node::Obstacle::no_room) {
+  if (status.stall && status.stall->reason == node::Obstacle::no_space) {
     return {"sync", Level::failure, "this node " + status.stall_text(),
             "delete other files from the disk that holds data_dir, or enlarge it"};
   }
@@ -917,7 +917,7 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_tight || (status.stall && status.stall->reason == node::Obstacle::no_room))
+    if (status.is_disk_tight || (status.stall && status.stall->reason == node::Obstacle::no_space))
       return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";
@@ -927,8 +927,8 @@ std::string advice_about_holder(const Status& status) {
     return advice_about_absent(member, status) + outlook_for_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling node thaw";
   if (member.is_tcp_blocked) return "allow TCP traffic between the two hosts";
-  if (member.obstacle == node::Obstacle::no_room ||
-      member.obstacle == node::Obstacle::no_room_there)
+  if (member.obstacle == node::Obstacle::no_space ||
+      member.obstacle == node::Obstacle::no_space_there)
     return advice_about_unequal(member, status) + outlook_for_stuck(status);
   if (member.differs)
     return "on " + status.name + ": starling diff " + name + "; on " + name + ": starling doctor";

@@ -104,8 +104,8 @@ core::Bytes encoded_error(core::BytesView text) {
 
 // A large reply keeps its buffer if the earlier output fits in, so that it is not in memory twice.
 void append_reply(core::Bytes& output, core::Bytes&& reply) {
-  const bool has_room = output.size() <= reply.capacity() - reply.size();
-  if (reply.size() > limits::output_soft_bytes && has_room) {
+  const bool has_capacity = output.size() <= reply.capacity() - reply.size();
+  if (reply.size() > limits::output_soft_bytes && has_capacity) {
     output = std::move(reply.insert(0, output));
   } else {
     output += reply;
@@ -271,17 +271,17 @@ const Command* Connection::command_called(core::BytesView name) const {
   if (waiter_ || awaits_subscribers()) return false;
   const auto waiting = output_bytes();
   return waiting < limits::output_soft_bytes &&
-         (waiting <= limits::client_free_bytes || has_room_for_output());
+         (waiting <= limits::client_free_bytes || has_memory_for_output());
 }
 
 bool Connection::is_held_up() const {
-  return lacks_room() || lacks_room_to_ask() ||
-         (output_bytes() > limits::client_free_bytes && !has_room_for_output());
+  return is_short_of_memory() || needs_memory_to_ask() ||
+         (output_bytes() > limits::client_free_bytes && !has_memory_for_output());
 }
 
-bool Connection::has_room_for_output() const {
+bool Connection::has_memory_for_output() const {
   const auto claimed = service_.bytes_claimed(session_.id);
-  return claimed == 0 ? service_.has_room() : service_.has_room_for_answer(session_.id, 0);
+  return claimed == 0 ? service_.has_memory() : service_.has_memory_for_answer(session_.id, 0);
 }
 
 // Behind a write that waits for a second host, each short or muted reply takes a whole slot.
@@ -380,7 +380,7 @@ void Connection::execute(Arguments arguments) {
       bytes_max -= settings.sliced_reply_bytes_max() + settings.budget().small_commands();
     }
     if (bytes > bytes_max) return reject(command, texts::too_many_keys(keys * bytes_max / bytes));
-    if (!service_.has_room(bytes - counted)) return reject(command, texts::out_of_memory);
+    if (!service_.has_memory(bytes - counted)) return reject(command, texts::out_of_memory);
   }
   if (service_.subscriptions.has_monitors())
     show_to_monitors(service_, request, session_.peer_address);
@@ -551,12 +551,12 @@ std::size_t Connection::take_work_cost() {
 std::size_t Connection::reply_bytes_now() const {
   const auto bytes_max = service_.settings.buffer_bytes_max;
   if (service_.bytes_claimed(session_.id) > 0) return limits::client_free_bytes;
-  const auto room = bytes_max - std::min(service_.buffered_bytes, bytes_max);
-  return std::clamp(room / 2, limits::client_free_bytes, service_.settings.reply_bytes_max());
+  const auto bytes_left = bytes_max - std::min(service_.buffered_bytes, bytes_max);
+  return std::clamp(bytes_left / 2, limits::client_free_bytes, service_.settings.reply_bytes_max());
 }
 
 bool Connection::must_wait_for_memory(ports::Want want) const {
-  return want == ports::Want::values && !service_.has_room(service_.settings.budget().headroom());
+  return want == ports::Want::values && !service_.has_memory(service_.settings.budget().headroom());
 }
 
 // Most commands find their records in memory. So the call refers to the request and writes into the
@@ -580,10 +580,10 @@ bool Connection::must_wait_for_memory(ports::Want want) const {
   Reply reply{session_.protocol, is_write ? service_.settings.reply_bytes_max() : reply_bytes_now(),
               is_next ? std::move(output_) : core::Bytes{}};
   const auto body = [&](node::RecordAccess& records) {
-    PartRoom room{.bytes_max = service_.settings.unsplit_bytes_max(), .is_alone = true};
-    const bool fits = run(request, records, service_, reply, key, &room);
+    PartBudget budget{.bytes_max = service_.settings.unsplit_bytes_max(), .is_alone = true};
+    const bool fits = run(request, records, service_, reply, key, &budget);
     // A larger answer waits until there is memory for it.
-    if (is_write ? needs_split(room, records) : !fits) records.postpone();
+    if (is_write ? needs_split(budget, records) : !fits) records.postpone();
     return core::Bytes{};
   };
   const auto before_waiting = [&, hits = service_.clients.keyspace_hits,
@@ -726,14 +726,14 @@ void Connection::begin(std::unique_ptr<Operation> operation, std::uint64_t ticke
   blocked_by_ = ticket;
   operation_ = std::move(operation);
   has_asked_ = false;
-  must_ask_ = operation_->waits_for_peers() || lacks_room_to_ask();
+  must_ask_ = operation_->waits_for_peers() || needs_memory_to_ask();
   if (!must_ask_) ask();
 }
 
-bool Connection::lacks_room_to_ask() const {
+bool Connection::needs_memory_to_ask() const {
   if (!operation_ || has_asked_) return false;
   const auto bytes = operation_->held_bytes();
-  return bytes > limits::client_free_bytes && !service_.has_room_for_answer(session_.id, bytes);
+  return bytes > limits::client_free_bytes && !service_.has_memory_for_answer(session_.id, bytes);
 }
 
 void Connection::ask() {
@@ -903,7 +903,7 @@ void Connection::update_account(bool is_last_resort) {
   if (reservation_.may_read()) release_if_done();
   if (lacks_reservation()) reserve(held);
   held = std::max(held, reservation_.bytes());
-  if (lacks_room_for_argument() && !lacks_reservation()) {
+  if (needs_memory_for_argument() && !lacks_reservation()) {
     const auto to_come = parser_.bytes_to_come();
     const auto of_others = service_.buffered_bytes - session_.held_bytes;
     const auto budget = service_.settings.budget();
@@ -920,7 +920,7 @@ void Connection::update_account(bool is_last_resort) {
   const auto answers = answer_bytes();
   service_.answer_bytes += answers;
   service_.answer_bytes -= std::exchange(session_.answer_bytes, answers);
-  if (lacks_room_to_ask()) service_.claim(session_.id, operation_->held_bytes());
+  if (needs_memory_to_ask()) service_.claim(session_.id, operation_->held_bytes());
 }
 
 std::size_t Connection::answer_bytes() const {

@@ -45,7 +45,7 @@ class Connection {
   // While this is false, do not read from the socket, because the input would only be buffered. A
   // client that is waiting for a key is still read, so that a disconnect is noticed immediately.
   bool wants_input() const {
-    return backlog_.empty() && (can_execute() || waits_for_key()) && !lacks_room();
+    return backlog_.empty() && (can_execute() || waits_for_key()) && !is_short_of_memory();
   }
   bool waits_for_key() const { return waiter_ != nullptr; }
   // Retries or finishes the blocked command. Call when Waiters::take_due() returns this client.
@@ -54,8 +54,8 @@ class Connection {
   bool is_held_up() const;
   // This client will free memory without needing more first.
   bool will_free_memory() const {
-    return ((awaits_argument() || reservation_.may_read()) && !lacks_room()) ||
-           output_bytes() > 0 || (has_calls_out() && !lacks_room_to_ask());
+    return ((awaits_argument() || reservation_.may_read()) && !is_short_of_memory()) ||
+           output_bytes() > 0 || (has_calls_out() && !needs_memory_to_ask());
   }
   // True while a large argument is being received or is waiting for memory.
   bool awaits_argument() const { return parser_.bytes_to_come() > limits::client_free_bytes; }
@@ -124,16 +124,16 @@ class Connection {
   bool can_execute() const;
   // Whether the operation's next call can be submitted now (see waits_for_peers).
   bool may_ask() const {
-    return must_ask_ && !lacks_room_to_ask() &&
+    return must_ask_ && !needs_memory_to_ask() &&
            (slots_.front().ticket == blocked_by_ || !operation_->waits_for_peers());
   }
   // True if the operation cannot start because there is no memory for its results. A running
   // operation is never paused, because it frees memory only when it finishes.
-  bool lacks_room_to_ask() const;
+  bool needs_memory_to_ask() const;
   void ask();
   // There was no memory to reserve for a large argument or a long command, so nothing more is read.
-  bool lacks_room() const { return lacks_room_for_argument() || lacks_reservation(); }
-  bool lacks_room_for_argument() const {
+  bool is_short_of_memory() const { return needs_memory_for_argument() || lacks_reservation(); }
+  bool needs_memory_for_argument() const {
     return awaits_argument() && !parser_.has_reserved_argument();
   }
   bool lacks_reservation() const { return !reservation_.may_read() && parser_.is_long(); }
@@ -141,7 +141,7 @@ class Connection {
   void reserve(std::size_t held);
   void release_if_done();
   std::size_t output_bytes() const;
-  bool has_room_for_output() const;
+  bool has_memory_for_output() const;
   // See Session::answer_bytes.
   std::size_t answer_bytes() const;
   ParserLimits parser_limits() const;

@@ -86,7 +86,7 @@ struct RespServer::Impl {
   std::deque<std::uint64_t> held_up;      // Clients that wait for memory, in order.
   std::vector<std::uint64_t> awaiting;    // Clients with answers that wait for their writes.
   std::vector<node::ClientId> gone;       // Clients whose calls to cancel in the next turn.
-  std::vector<std::uint64_t> publishers;  // Clients that wait until there is room for messages.
+  std::vector<std::uint64_t> publishers;  // Clients that wait until there is memory for messages.
   std::map<std::uint64_t, core::Instant> readers;  // For whom messages wait, since then.
   std::size_t peak_bytes = 0;                      // Of bytes_held(), since the last tick.
   std::size_t told_bytes = 0;                      // To the node.
@@ -188,7 +188,7 @@ struct RespServer::Impl {
     return (service.buffered_bytes + service.tracking.bytes() + tls_gate.bytes()) / step * step;
   }
 
-  // The node makes room before the next command runs. It takes the room back a second later.
+  // The node frees memory before the next command runs. It takes the memory back a second later.
   void report_memory() {
     peak_bytes = std::max(peak_bytes, bytes_held());
     if (peak_bytes > told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak_bytes});
@@ -323,7 +323,7 @@ struct RespServer::Impl {
 
   // When the buffers of all clients exceed their common budget, closes those that hold the most.
   void evict_the_largest() {
-    while (!service.has_room() && !clients.empty()) close_the_largest();
+    while (!service.has_memory() && !clients.empty()) close_the_largest();
   }
 
   // Clients that each hold a part of a large transaction could wait for each other for ever.
@@ -349,7 +349,7 @@ struct RespServer::Impl {
   }
 
   bool can_read_values() const {
-    return service.awaited_bytes > 0 && service.has_room(service.awaited_bytes);
+    return service.awaited_bytes > 0 && service.has_memory(service.awaited_bytes);
   }
 
   // Closes a client that does not read its replies, if a command waits for memory.
@@ -377,7 +377,7 @@ struct RespServer::Impl {
     if (loop.now().instant - progress_at < standstill_timeout) return;
     std::ranges::sort(waiting);
     const auto needed = service.awaited_bytes;  // Closing a client resets it.
-    for (; !waiting.empty() && !service.has_room(needed); waiting.pop_back())
+    for (; !waiting.empty() && !service.has_memory(needed); waiting.pop_back())
       close(*find(waiting.back().second), "memory");
   }
 
@@ -482,7 +482,7 @@ struct RespServer::Impl {
   void push(node::ClientId id, core::BytesView message) {
     auto& client = *find(id.value);
     // A message is copied for each pattern that it matches, so one turn could fill all memory.
-    client.has_lost_message |= client.connection.holds_up_messages() && !service.has_room();
+    client.has_lost_message |= client.connection.holds_up_messages() && !service.has_memory();
     if (!client.has_lost_message) client.connection.push(message);
     if (client.connection.holds_up_messages()) readers.try_emplace(id.value, loop.now().instant);
     touch(client);

@@ -15,8 +15,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::uint64_t ballast_bytes_max = std::uint64_t{16} * 1024 * 1024;
-constexpr std::uint64_t share_of_disk = 16;  // At most this part of a small disk.
-constexpr std::uint64_t room_to_take = 4;    // Multiple of its size that must be free.
+constexpr std::uint64_t share_of_disk = 16;     // At most this part of a small disk.
+constexpr std::uint64_t free_space_factor = 4;  // Multiple of its size that must be free.
 
 fs::path file_in(const std::string& directory) { return fs::path{directory} / "ballast"; }
 
@@ -131,7 +131,7 @@ bool Ballast::grow_to(std::uint64_t size) const {
 void Ballast::take() const {
   const std::scoped_lock lock{resizing_};
   const auto full = full_bytes();
-  if (bytes() < full && measure().free_bytes >= room_to_take * full && !grow_to(full)) drop();
+  if (bytes() < full && measure().free_bytes >= free_space_factor * full && !grow_to(full)) drop();
 }
 
 bool Ballast::lend(std::uint64_t wanted) const {

@@ -19,7 +19,7 @@ namespace starling::store {
 struct DiskUse {
   std::uint64_t free_bytes = 0;   // For us, without the superuser's reserve.
   std::uint64_t total_bytes = 0;  // 0: unknown.
-  bool is_out_of_room = false;    // The disk has refused a write, a flush or a compaction.
+  bool is_out_of_space = false;   // The disk has refused a write, a flush or a compaction.
   // Space is available again, but RocksDB has not resumed. The process must be restarted.
   bool is_stuck = false;
   // The free space that the store needs to flush, compact and delete.
@@ -36,7 +36,7 @@ class Ballast {
   // On the disk that holds `directory`. Creates no file yet.
   explicit Ballast(const std::string& directory);
 
-  // Leaves `is_out_of_room` unset, which only the store knows.
+  // Leaves `is_out_of_space` unset, which only the store knows.
   DiskUse measure() const;
   // Blocks. Gives the file its full size, if the disk has several times as much free.
   void take() const;

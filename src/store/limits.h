@@ -14,7 +14,7 @@ inline constexpr std::uint64_t conflicts_bytes_max = 64 * 1024 * 1024;
 // filters, indexes, large values.
 inline constexpr std::size_t cached_read_bytes_max = 16 * 1024;
 
-// The least free space that any store needs: room for tombstones, until the records that they
+// The least free space that any store needs: enough for tombstones, until the records that they
 // replace have left the disk.
 inline constexpr std::uint64_t disk_to_delete_bytes = 16 * 1024 * 1024;
 

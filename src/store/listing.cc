@@ -18,7 +18,7 @@ ListingBuilder::ListingBuilder(const core::Range& range, ports::ListOptions opti
                std::min(range.end, core::Bytes{core::keys_end})};
 }
 
-bool ListingBuilder::has_room(core::BytesView key, std::size_t value_bytes) const {
+bool ListingBuilder::has_capacity(core::BytesView key, std::size_t value_bytes) const {
   if (seen_ == 0) return true;
   return seen_ < options_.records_max && bytes_ + cost(key, value_bytes) <= options_.bytes_max;
 }
@@ -68,7 +68,7 @@ PurgeListingBuilder::PurgeListingBuilder(const core::PurgePoint& after, core::Hl
   listing_.covered = after;
 }
 
-bool PurgeListingBuilder::has_room(const core::PurgePoint& entry) {
+bool PurgeListingBuilder::has_capacity(const core::PurgePoint& entry) {
   if (entry.hlc > up_to_) {
     listing_.is_complete = true;
     listing_.next = entry.hlc;

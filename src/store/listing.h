@@ -27,7 +27,7 @@ class ListingBuilder {
 
   // False if a limit is reached: the listing ends before this key. Corrupt records count too;
   // otherwise a damaged range would have no limit.
-  bool has_room(core::BytesView key, std::size_t value_bytes) const;
+  bool has_capacity(core::BytesView key, std::size_t value_bytes) const;
   void add_head(core::BytesView key, const StoredRecord& stored);
   // Adds the record with its value, or as corrupt, according to `read`.
   void add(core::BytesView key, const StoredRecord& stored, ports::ReadResult read);
@@ -56,7 +56,7 @@ class PurgeListingBuilder {
   const core::PurgePoint& covered() const { return listing_.covered; }
 
   // False if the listing ends before this entry of the purge index.
-  bool has_room(const core::PurgePoint& entry);
+  bool has_capacity(const core::PurgePoint& entry);
   // `value`: none if it cannot be read.
   void add(core::PurgePoint entry, const std::optional<PurgeValue>& value);
 

@@ -30,7 +30,7 @@ rocksdb::ColumnFamilyMetaData describe(rocksdb::DB& db, rocksdb::ColumnFamilyHan
 }
 
 // Merges may use this part of what is free, so that deletes can go on meanwhile.
-constexpr std::uint64_t room_share = 2;
+constexpr std::uint64_t free_space_share = 2;
 constexpr std::uint64_t split_file_bytes_min = 16 * 1024;
 
 const Files& files_at(const rocksdb::ColumnFamilyMetaData& found, int level) {
@@ -80,14 +80,14 @@ std::optional<Overlap> overlap_below(const rocksdb::ColumnFamilyMetaData& found,
 }
 
 // How many of the oldest blob files to rewrite, up to the last one with garbage among those whose
-// values fit into `room`. RocksDB can only rewrite the oldest files.
-std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t room,
+// values fit into `space`. RocksDB can only rewrite the oldest files.
+std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
                               std::uint64_t newest) {
   std::size_t count = 0;
   std::uint64_t values = 0;
   for (std::size_t i = 0; i < files.size() && files[i].blob_file_number <= newest; ++i) {
     values += files[i].total_blob_bytes - files[i].garbage_blob_bytes;
-    if (values > room) break;
+    if (values > space) break;
     if (files[i].garbage_blob_bytes > 0) count = i + 1;
   }
   return count;
@@ -128,23 +128,23 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
 struct Reclaimer::Compaction {
   std::vector<std::string> files;
   int to_level;
-  std::uint64_t room;        // What the new files may take before the old ones are removed.
+  std::uint64_t space;       // What the new files may take before the old ones are removed.
   std::uint64_t file_bytes;  // Of each new file.
 };
 
 Reclaimer::Reclaimer(rocksdb::DB& db, Options options) : db_{db}, options_{std::move(options)} {}
 
-// Small steps, even if there is room for large ones: others write meanwhile.
-std::uint64_t Reclaimer::room_for_step() const {
-  return std::min(options_.free_bytes() / room_share, compaction_bytes(options_.file_bytes));
+// Small steps, even if there is space for large ones: others write meanwhile.
+std::uint64_t Reclaimer::space_for_step() const {
+  return std::min(options_.free_bytes() / free_space_share, compaction_bytes(options_.file_bytes));
 }
 
-bool Reclaimer::has_room_for(std::uint64_t bytes) const {
+bool Reclaimer::has_space_for(std::uint64_t bytes) const {
   return bytes <= options_.free_bytes() / 4 * 3;
 }
 
 rocksdb::Status Reclaimer::take(rocksdb::ColumnFamilyHandle* family, const Compaction& step) {
-  if (options_.is_cancelled || !has_room_for(step.room)) {
+  if (options_.is_cancelled || !has_space_for(step.space)) {
     has_left_some_ = true;
     return rocksdb::Status::OK();
   }
@@ -168,7 +168,7 @@ rocksdb::Status Reclaimer::merge(rocksdb::ColumnFamilyHandle* family) {
   return rocksdb::Status::OK();
 }
 
-// Level 0, whose files overlap: the oldest first, as many at a time as there is room for. Newer
+// Level 0, whose files overlap: the oldest first, as many at a time as there is space for. Newer
 // ones must stay above them, so each part goes to a higher level than the one before.
 rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
   for (std::size_t left = std::numeric_limits<std::size_t>::max();;) {
@@ -177,35 +177,35 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
     if (files.empty() || files.size() >= left) return rocksdb::Status::OK();
     left = files.size();
     Compaction step{{}, *level_below(found, 0), 0, options_.file_bytes};
-    const auto room = room_for_step();
+    const auto space = space_for_step();
     for (const auto& file : std::views::reverse(files)) {
-      if (!step.files.empty() && step.room + file.size > room) break;
+      if (!step.files.empty() && step.space + file.size > space) break;
       step.files.push_back(file.relative_filename);
-      step.room += file.size;
+      step.space += file.size;
     }
-    // There may be no room to rewrite a large level at once. Above it, files can be merged one by
+    // There may be no space to rewrite a large level at once. Above it, files can be merged one by
     // one.
     const auto below = bytes_of(files_at(found, step.to_level));
-    if (step.to_level > 1 && (below > step.room || !has_room_for(step.room + below))) {
+    if (step.to_level > 1 && (below > step.space || !has_space_for(step.space + below))) {
       --step.to_level;
     } else {
-      step.room += below;
+      step.space += below;
     }
     if (auto status = take(family, step); !status.ok()) return status;
   }
 }
 
-// Divides files that overlap so much of a lower level that there is no room to merge them.
+// Divides files that overlap so much of a lower level that there is no space to merge them.
 rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level) {
   const auto found = describe(db_, family);
-  const auto room = room_for_step();
+  const auto space = space_for_step();
   for (const auto& file : files_at(found, level)) {
     const auto overlap = overlap_below(found, level, file);
     if (!overlap) continue;
     const auto needed = file.size + overlap->bytes;
-    if (needed <= room || file.size <= split_file_bytes_min) continue;
-    const auto part =
-        std::max(file.size / (needed / std::max(room, std::uint64_t{1}) + 1), split_file_bytes_min);
+    if (needed <= space || file.size <= split_file_bytes_min) continue;
+    const auto part = std::max(file.size / (needed / std::max(space, std::uint64_t{1}) + 1),
+                               split_file_bytes_min);
     const Compaction step{{file.relative_filename}, level, file.size, part};
     if (auto status = take(family, step); !status.ok()) return status;
   }
@@ -232,7 +232,7 @@ rocksdb::Status Reclaimer::rewrite(rocksdb::ColumnFamilyHandle* family) {
   auto files = describe(db_, family).blob_files;
   const auto newest = files.empty() ? 0 : files.back().blob_file_number;
   while (!options_.is_cancelled) {
-    const auto count = oldest_to_rewrite(files, options_.free_bytes() / room_share, newest);
+    const auto count = oldest_to_rewrite(files, options_.free_bytes() / free_space_share, newest);
     if (count == 0) break;
     const auto oldest = files.front().blob_file_number;
     // RocksDB multiplies this with the number of files and rounds down.

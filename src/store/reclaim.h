@@ -36,11 +36,11 @@ class Reclaimer {
   // All arguments outlive this.
   Reclaimer(rocksdb::DB& db, Options options);
 
-  // Both functions block, and skip steps for which the disk has no room.
+  // Both functions block, and skip steps for which the disk has no space.
   rocksdb::Status merge(rocksdb::ColumnFamilyHandle* family);
   // `family` has blob files.
   rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family);
-  // True if a step was skipped for lack of room, or because another compaction was running.
+  // True if a step was skipped for lack of space, or because another compaction was running.
   bool has_left_some() const { return has_left_some_; }
 
  private:
@@ -49,8 +49,8 @@ class Reclaimer {
   rocksdb::Status merge_newest(rocksdb::ColumnFamilyHandle* family);
   rocksdb::Status split(rocksdb::ColumnFamilyHandle* family, int level);
   rocksdb::Status merge_down(rocksdb::ColumnFamilyHandle* family, int level);
-  std::uint64_t room_for_step() const;
-  bool has_room_for(std::uint64_t bytes) const;
+  std::uint64_t space_for_step() const;
+  bool has_space_for(std::uint64_t bytes) const;
   rocksdb::Status take(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
 

@@ -203,7 +203,7 @@ rocksdb::CacheEntryRoleOptions charged() {
 
 std::uint64_t file_bytes_on(std::uint64_t disk_bytes) {
   constexpr std::uint64_t mebibyte = 1024 * 1024;
-  // The ballast, a sixteenth of a very small disk, must have room for a merge of several files.
+  // The ballast, a sixteenth of a very small disk, must have space for a merge of several files.
   if (disk_bytes > 0 && disk_bytes < 128 * mebibyte) return mebibyte;
   return std::clamp(disk_bytes / 1024, 2 * mebibyte, 16 * mebibyte);
 }

@@ -59,13 +59,13 @@ struct Memory {
   std::size_t memtable_bytes_max;
 };
 
-// On a small disk memtables are smaller, because even a full disk must have room to flush them.
+// On a small disk memtables are smaller, because even a full disk must have space to flush them.
 // `disk_bytes` is 0 if the size is unknown.
 Memory divide(std::size_t bytes, std::uint64_t disk_bytes);
 
 rocksdb::DBOptions database_options(const Memory& memory, rocksdb::Env* env);
 // The size of table files on a disk of this size. The space for one compaction and for one
-// rewritten blob file follows from it, so that a small disk needs little room for them.
+// rewritten blob file follows from it, so that a small disk needs little space for them.
 std::uint64_t file_bytes_on(std::uint64_t disk_bytes);
 // Keeps RocksDB's manifest and text logs from using up the reserve of a small disk. 0: the size of
 // the disk is unknown.

@@ -143,7 +143,7 @@ core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator&
   for (; cursor.Valid(); listing.is_backwards() ? cursor.Prev() : cursor.Next()) {
     const auto key = view(cursor.key());
     const auto stored = decode_stored(view(cursor.value()));
-    if (!listing.has_room(key, stored ? stored->value_bytes : 0)) return {};
+    if (!listing.has_capacity(key, stored ? stored->value_bytes : 0)) return {};
     if (!stored) {
       listing.add_corrupt(key);
     } else if (!listing.wants_values()) {
@@ -173,7 +173,7 @@ core::Result<ports::PurgeListing> RocksReader::list_purgeable(
   for (cursor->Seek(slice(purge_keys_after(listing.covered()))); cursor->Valid(); cursor->Next()) {
     auto entry = decode_purge_key(view(cursor->key()));
     if (!entry) continue;
-    if (!listing.has_room(*entry)) return listing.take(false);
+    if (!listing.has_capacity(*entry)) return listing.take(false);
     listing.add(*std::move(entry), decode_purge_value(view(cursor->value())));
   }
   if (!cursor->status().ok()) return failure(cursor->status(), path_);

@@ -44,8 +44,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr auto room_interval = 200ms;  // Between two checks for free space.
-constexpr std::uint64_t room_to_resume = 1024 * 1024;
+constexpr auto space_check_interval = 200ms;  // Between two checks for free space.
+constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
 constexpr std::uint64_t stale_share = 64;
 constexpr std::uint64_t unmerged_files_max = 4;
@@ -60,7 +60,7 @@ bool replaces_unreadable(const ports::Batch& batch) {
 }
 
 // Records whether a write failed because the disk is full. Turns off RocksDB's own recovery, which
-// would interfere with await_room.
+// would interfere with await_space.
 class NoSpaceListener final : public rocksdb::EventListener {
  public:
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* status) override {
@@ -100,8 +100,8 @@ struct RocksStore::Impl {
   Memory memory;
   // Shared with RocksDB, which keeps its listeners.
   std::shared_ptr<NoSpaceListener> want = std::make_shared<NoSpaceListener>();
-  std::mutex room_mutex;  // For threads that wait for space; one of them checks for it.
-  std::condition_variable room_changed;
+  std::mutex space_mutex;  // For threads that wait for space; one of them checks for it.
+  std::condition_variable space_changed;
   std::atomic<bool> is_ending = false;
   // Held by whichever thread writes. The loop does not wait for it.
   std::mutex writing;
@@ -162,7 +162,7 @@ struct RocksStore::Impl {
   bool is_much_stale() const;
   void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
-  core::Result<void> await_room();
+  core::Result<void> await_space();
   core::Result<void> end_log();
   // True if the next write would begin a new log. The old log must be durable before the new one
   // can reach the disk. Otherwise power loss could leave a hole: RocksDB takes a log that was cut
@@ -457,14 +457,14 @@ void Impl::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const cor
 
 // RocksDB 9.10 may forget a flush that it has scheduled when a write, a flush or a compaction
 // fails. Then Resume() waits for it for ever. That is rarer if no job is running, and if there is
-// some room.
+// some space.
 bool Impl::may_resume() const {
   using Properties = rocksdb::DB::Properties;
   for (const auto& running : {Properties::kNumRunningFlushes, Properties::kNumRunningCompactions}) {
     std::uint64_t jobs = 0;
     if (db->GetIntProperty(running, &jobs) && jobs > 0) return false;
   }
-  return free_bytes() >= room_to_resume;
+  return free_bytes() >= free_bytes_to_resume;
 }
 
 // With the ballast. More than enough if the file system does not tell.
@@ -486,12 +486,12 @@ rocksdb::Status Impl::resume() {
   return status;
 }
 
-// A start replays the log into memtables and writes these to the disk, so it needs room for them.
+// A start replays the log into memtables and writes these to the disk, so it needs space for them.
 bool Impl::is_stuck(const DiskUse& use) const {
-  const auto needed = memory.memtables->memory_usage() + room_to_resume;
-  const bool has_room = use.total_bytes == 0 || use.free_bytes >= needed;
+  const auto needed = memory.memtables->memory_usage() + free_bytes_to_resume;
+  const bool has_free_space = use.total_bytes == 0 || use.free_bytes >= needed;
   const auto since = resumes_since.load();
-  return has_room && since != std::chrono::steady_clock::time_point{} &&
+  return has_free_space && since != std::chrono::steady_clock::time_point{} &&
          std::chrono::steady_clock::now() - since > resume_timeout;
 }
 
@@ -513,8 +513,8 @@ std::uint64_t Impl::needed_bytes() const {
 
 // Blocks while the disk is full. After a failed append the log is unusable, so all memtables are
 // flushed before the next write; that also makes them durable.
-core::Result<void> Impl::await_room() {
-  std::unique_lock lock{room_mutex};
+core::Result<void> Impl::await_space() {
+  std::unique_lock lock{space_mutex};
   while (want->is_there) {
     if (is_ending) return core::fail(core::Errc::unavailable, "the disk is full: " + path);
     ballast.drop();
@@ -524,7 +524,7 @@ core::Result<void> Impl::await_room() {
     } else if (!status.IsNoSpace()) {
       return failure(status, path);
     } else {
-      room_changed.wait_for(lock, room_interval);
+      space_changed.wait_for(lock, space_check_interval);
     }
   }
   return {};
@@ -552,9 +552,9 @@ bool Impl::is_much_stale() const {
   return stale_records > entries / stale_share;
 }
 
-// A compaction of RocksDB may need more room than there is. It would use up the disk, fail, and
+// A compaction of RocksDB may need more space than there is. It would use up the disk, fail, and
 // begin again. So free_space() does all of them while space is short, and then first ends its work:
-// RocksDB would begin with the same files, and take much room for them.
+// RocksDB would begin with the same files, and take much space for them.
 void Impl::update_compaction_mode(const DiskUse& use) {
   if (use.total_bytes == 0) return;
   const auto bound = short_below(use.needed_bytes, use.total_bytes);
@@ -584,8 +584,8 @@ core::Result<void> Impl::flush_all() {
 
 core::Result<void> RocksStore::free_space(bool is_urgent) {
   // If a flush or a compaction has found the disk full, no writer may be waiting.
-  if (auto room = impl_->await_room(); !room) {
-    return impl_->is_ending ? core::Result<void>{} : room;
+  if (auto awaited = impl_->await_space(); !awaited) {
+    return impl_->is_ending ? core::Result<void>{} : awaited;
   }
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0;
@@ -596,7 +596,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   const bool has_records = (is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale()) ||
                            unmerged >= unmerged_files_max;
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
-  const bool has_long_log = impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= room_to_resume;
+  const bool has_long_log =
+      impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= free_bytes_to_resume;
   const auto stale_rescued = impl_->stale_rescued.exchange(0);
   if (!has_values && !has_records && !has_long_log && stale_rescued == 0) return {};
   const auto stale_values = impl_->stale_values.exchange(0);
@@ -639,7 +640,7 @@ core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
   const auto outdated = impl_->find_outdated(batch);
   if (!outdated) return std::unexpected(outdated.error());
   for (;;) {
-    if (auto room = impl_->await_room(); !room) return room;
+    if (auto awaited = impl_->await_space(); !awaited) return awaited;
     const std::scoped_lock lock{impl_->writing};
     if (auto ended = impl_->end_log(); !ended) return ended;
     if (impl_->want->is_there) continue;
@@ -654,7 +655,7 @@ core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
 }
 
 core::Result<void> RocksStore::sync() {
-  if (auto room = impl_->await_room(); !room) return room;
+  if (auto awaited = impl_->await_space(); !awaited) return awaited;
   // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
   // and a second call would falsely succeed.
   const auto status = impl_->db->SyncWAL();
@@ -675,7 +676,7 @@ core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
 
 DiskUse RocksStore::measure_disk() {
   auto use = impl_->ballast.measure();
-  use.is_out_of_room = impl_->want->is_there;
+  use.is_out_of_space = impl_->want->is_there;
   use.is_stuck = impl_->is_stuck(use);
   use.needed_bytes = impl_->needed_bytes();
   impl_->update_compaction_mode(use);
@@ -687,7 +688,7 @@ DiskUse RocksStore::measure_disk() {
   }
   use.history = impl_->history->usage();
   use.stale = impl_->stale_values + impl_->stale_records;
-  if (!use.is_out_of_room) impl_->ballast.take();
+  if (!use.is_out_of_space) impl_->ballast.take();
   return use;
 }
 
@@ -701,10 +702,10 @@ MemoryUse RocksStore::memory_use() const {
 
 void RocksStore::stop_waiting() {
   {
-    const std::scoped_lock lock{impl_->room_mutex};
+    const std::scoped_lock lock{impl_->space_mutex};
     impl_->is_ending = true;
   }
-  impl_->room_changed.notify_all();
+  impl_->space_changed.notify_all();
 }
 
 // ---- the history --------------------------------------------------------------------------------
@@ -712,11 +713,13 @@ void RocksStore::stop_waiting() {
 // See Database::write. Unlike a batch of the node, this write does not wait for space.
 core::Result<void> Impl::write_for_history(const Database::Compose& fill, bool is_synced) {
   const std::scoped_lock lock{writing};
-  const auto has_room = [this] { return !want->is_there && free_bytes() >= room_to_resume; };
-  if (has_room()) {
+  const auto has_free_space = [this] {
+    return !want->is_there && free_bytes() >= free_bytes_to_resume;
+  };
+  if (has_free_space()) {
     if (auto ended = end_log(); !ended) return ended;
   }
-  if (!has_room() || is_ending) return failure(rocksdb::Status::NoSpace(), path);
+  if (!has_free_space() || is_ending) return failure(rocksdb::Status::NoSpace(), path);
   rocksdb::WriteBatch out;
   fill(out);
   auto status = db->Write({}, &out);
@@ -765,11 +768,11 @@ core::Result<void> Impl::flush_logs() {
 
 core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
   for (;;) {
-    if (auto room = impl_->await_room(); !room) return room;
+    if (auto awaited = impl_->await_space(); !awaited) return awaited;
     auto done = impl_->flush_logs();
     if (done) done = impl_->history->erase(up_to);
     if (done || done.error().code != core::Errc::unavailable || impl_->is_ending) return done;
-    std::this_thread::sleep_for(room_interval);
+    std::this_thread::sleep_for(space_check_interval);
   }
 }
 

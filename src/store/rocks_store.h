@@ -95,7 +95,7 @@ class RocksStore final : public ports::Store {
   // May block for a long time. Reclaims the space of deleted and replaced records. Call it
   // repeatedly while DiskUse::is_short is set, because automatic compaction is off then. Unless
   // `is_urgent`, small records are only reclaimed once enough have accumulated. Also call it when
-  // DiskUse::is_out_of_room is set, to wait for space and resume writing. Errors are fatal.
+  // DiskUse::is_out_of_space is set, to wait for space and resume writing. Errors are fatal.
   core::Result<void> free_space(bool is_urgent);
   // Blocks. Enforces the history's size and age limits, and shrinks it if the disk is nearly full.
   // Call it regularly; it only writes if there is something to drop or merge. Errors are fatal.

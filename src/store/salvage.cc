@@ -37,7 +37,7 @@ constexpr std::size_t batch_bytes = 1024 * 1024;
 
 core::BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
-std::unexpected<core::Error> no_room(const std::string& path) {
+std::unexpected<core::Error> no_space(const std::string& path) {
   return core::fail(core::Errc::unavailable,
                     "the store at " + path +
                         " is damaged, and there is no space to repair it. A repair needs as much "
@@ -46,7 +46,7 @@ std::unexpected<core::Error> no_room(const std::string& path) {
 }
 
 std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Status& status) {
-  if (status.IsNoSpace()) return no_room(path);
+  if (status.IsNoSpace()) return no_space(path);
   // Missing files are damage. Other errors of the disk may pass, and nothing must be thrown away.
   if (status.IsIOError() && !status.IsPathNotFound()) {
     return core::fail(core::Errc::io, "the store at " + path +
@@ -441,7 +441,7 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
     return Copy{**damaged_store, **fresh, progress}.run();
   };
   auto copied = copy();
-  if (!copied && copied.error().code == core::Errc::unavailable) return no_room(options.path);
+  if (!copied && copied.error().code == core::Errc::unavailable) return no_space(options.path);
   return copied;
 }
 

@@ -511,9 +511,9 @@ struct LinkPool::Impl final : LinkOwner {
     for (const auto& [since, peer] : newest_first) {
       const auto* const buffer = asleep.at(peer).link->buffer();
       const auto more = buffer == nullptr ? 0 : buffer->memory(counted);
-      const bool has_room = bytes + more <= asleep_bytes_max && kept < core::limits::links_max;
+      const bool has_capacity = bytes + more <= asleep_bytes_max && kept < core::limits::links_max;
       const auto at = since + terms.times.resume_timeout;
-      if (now >= at || (kept > 0 && !has_room)) {
+      if (now >= at || (kept > 0 && !has_capacity)) {
         late.push_back(peer);
       } else {
         ++kept;

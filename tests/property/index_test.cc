@@ -27,7 +27,7 @@ using testing::digests;
 using Set = std::map<core::Bytes, RecordHead, std::less<>>;
 
 constexpr std::uint64_t start_ms = 1'000'000;
-constexpr std::size_t roomy = 1 << 20;
+constexpr std::size_t ample_bytes = 1 << 20;
 constexpr std::size_t unbounded = 1 << 20;
 constexpr std::size_t sketch_cells = 80;
 
@@ -210,7 +210,7 @@ class Replica {
 };
 
 std::unique_ptr<Index> index_from_scratch(const Set& set, Cut cut) {
-  auto index = std::make_unique<Index>(digests, roomy);
+  auto index = std::make_unique<Index>(digests, ample_bytes);
   for (const auto& [key, head] : set) index->load({key, head});
   index->finish_loading();
   index->advance(core::Hlc::from_ms(core::end_of(cut).ms() + core::limits::cut_settle_ms));
@@ -375,7 +375,7 @@ void check_history(std::uint64_t seed, std::size_t steps, std::size_t cut_sums_b
 
 TEST_CASE("after any history every kept cut equals that of an index built from scratch") {
   const auto law = [](std::uint64_t seed) {
-    check_history(seed, *rc::gen::inRange<std::size_t>(0, 1'500), roomy);
+    check_history(seed, *rc::gen::inRange<std::size_t>(0, 1'500), ample_bytes);
   };
   CHECK(rc::check("every cut is exact", law));
 
@@ -394,10 +394,10 @@ TEST_CASE("equal sets give equal trees, whatever the order") {
         records.push_back({key, testing::head_at(start_ms - prng.below(5'000), 1 + versions)});
       }
     }
-    Replica a{roomy};
+    Replica a{ample_bytes};
     for (const auto& [key, head] : records) a.hear(key, head);
     for (auto i = records.size(); i > 1; --i) std::swap(records[i - 1], records[prng.below(i)]);
-    Replica b{roomy};
+    Replica b{ample_bytes};
     for (const auto& [key, head] : records) {
       b.hear(key, head);
       if (prng.chance(1, 4)) b.take_splits();

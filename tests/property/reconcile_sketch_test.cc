@@ -252,7 +252,7 @@ TEST_CASE("a repair walks at once if one side may not use its sketch") {
     side.index.on_counted(range.end, side.heads_of(range));
   };
   const LocalState tight{
-      .is_ready = true, .has_room = false, .is_current = true, .space_for_backlog = 1 << 20};
+      .is_ready = true, .has_free_space = false, .is_current = true, .space_for_backlog = 1 << 20};
   SUBCASE("the initiator's sketch is being filled") { fill_again(pair.a); }
   SUBCASE("the responder's sketch is being filled") { fill_again(pair.b); }
   SUBCASE("the initiator's disk is full") { pair.set_local_state(pair.a, tight); }

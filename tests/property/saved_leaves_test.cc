@@ -22,7 +22,7 @@ namespace {
 using core::RecordHead;
 using testing::digests;
 
-constexpr std::size_t roomy = 64 * 1024 * 1024;
+constexpr std::size_t ample_bytes = 64 * 1024 * 1024;
 
 // Every third key is a boundary, so that few keys make many leaves.
 const std::vector<core::Bytes>& all_keys() {
@@ -85,7 +85,7 @@ class Process {
       answer_listing();
     }
     while (index_->has_splits_pending()) answer_splits();
-    Index scratch{digests, roomy};
+    Index scratch{digests, ample_bytes};
     for (const auto& [key, head] : disks_.back().records) scratch.load({key, head});
     scratch.finish_loading();
     RC_ASSERT(index_->newest() == scratch.newest());
@@ -176,7 +176,7 @@ class Process {
 
   core::Prng& prng_;
   std::vector<Disk> disks_;  // After each batch.
-  std::unique_ptr<Index> index_ = std::make_unique<Index>(digests, roomy);
+  std::unique_ptr<Index> index_ = std::make_unique<Index>(digests, ample_bytes);
   std::optional<std::pair<std::vector<KeyHead>, core::Bytes>> listed_;
 };
 

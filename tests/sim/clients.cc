@@ -154,7 +154,7 @@ void Clients::change(std::size_t client, Intent intent, Change body) {
   node::LocalCall call;
   call.is_write = true;
   call.ack = some_level();
-  call.needs_room = !intent.is_erase;
+  call.needs_space = !intent.is_erase;
   auto key = some_key(client);
   // With siblings it is a write of the value, which the history would not recognise.
   while (intent.is_amendment && is_ruled(key)) key = some_key(client);
@@ -203,7 +203,7 @@ void Clients::erase(std::size_t host, const core::Bytes& key) {
   if (!up_[host]) return;
   node::LocalCall call;
   call.is_write = true;
-  call.needs_room = false;
+  call.needs_space = false;
   call.keys = {key};
   const auto write = history_.begin({.host = host, .key = key, .is_erase = true});
   call.reply_to = remember({clients_.size() + 1}, {clients_.size(), host, {write}, {}});

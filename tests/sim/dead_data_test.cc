@@ -257,7 +257,7 @@ TEST_CASE_FIXTURE(OfficeAndShop, "a returning host downloads a large hash whose 
 }
 
 TEST_CASE_FIXTURE(OfficeAndShop, "a shop catches up on expired sessions that exceed its disk") {
-  fleet.host(shop).set_room(500'000);
+  fleet.host(shop).set_disk_size(500'000);
   fleet.kill(shop);
   for (std::size_t number = 0; number < 1'000; ++number) {
     put_string(number);

@@ -71,12 +71,12 @@ TEST_CASE("a first sync that lacks disk space says so, and ends when there is ro
   fleet.run_for(5s);
   fill_office(fleet);
   auto& shop = fleet.host(1);
-  shop.set_room(Host::room_for(0));
+  shop.set_disk_size(Host::disk_size_for(0));
   fleet.network().narrow(1);
   fleet.invite(1);
   fleet.run_for(2min);
   CHECK(shop.status()->why_not_ready().contains("disk"));
-  shop.set_room({});
+  shop.set_disk_size({});
   CHECK(fleet.run_until([&] { return shop.status()->is_ready(); }, 3min));
 }
 

@@ -27,7 +27,7 @@ struct SmallDisks {
   SmallDisks(FleetOptions options, std::initializer_list<std::size_t> small) : fleet{options} {
     fleet.found(options.hosts);
     fleet.run_for(1min);
-    for (const auto host : small) fleet.host(host).set_room(small_disk_bytes);
+    for (const auto host : small) fleet.host(host).set_disk_size(small_disk_bytes);
     for (std::size_t key = 0; key < old_keys; ++key) fleet.write(0, key);
     fleet.run_for(10s);
   }
@@ -197,7 +197,7 @@ TEST_CASE("writes that a full office has never stored are merged when its shops 
   fleet.kill(3);
   disks.fill(0, 1, Garbage::tombstones);
   fleet.run_for(30s);
-  fleet.host(0).set_room(fleet.host(0).bytes_used() + 40'000);
+  fleet.host(0).set_disk_size(fleet.host(0).bytes_used() + 40'000);
   fleet.run_for(5s);
   const auto stored = disks.status(0).live_records[0];
   disks.write_live(1, 30);
@@ -229,13 +229,13 @@ TEST_CASE("the only office keeps its shops if another program has filled its dis
   fleet.kill(3);
   disks.write_garbage(1, Garbage::tombstones, 150);
   fleet.run_for(10s);
-  fleet.host(0).set_room(fleet.host(0).bytes_used() + 10'000);
+  fleet.host(0).set_disk_size(fleet.host(0).bytes_used() + 10'000);
   disks.write_live(1, 100);
   fleet.start(3);
   fleet.run_for(30min);
   REQUIRE(disks.is_full(0));
   CHECK(fleet.host(0).node().roster().forgotten_count() == 0);
-  fleet.host(0).set_room({});
+  fleet.host(0).set_disk_size({});
   disks.check_recovery(3min);
 }
 
@@ -246,7 +246,7 @@ TEST_CASE("writes that reached only one member stay marked if that member is rem
   SmallDisks disks{{.hosts = 5, .forget_after = 1min}, {}};
   auto& fleet = disks.fleet;
   for (std::size_t host = 0; host < receiver; ++host)
-    fleet.host(host).set_room(fleet.host(host).bytes_used() + 10'000);
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 10'000);
   fleet.run_for(10s);
   disks.write_live(writer, 5);
   fleet.run_for(5s);
@@ -258,7 +258,7 @@ TEST_CASE("writes that reached only one member stay marked if that member is rem
   };
   remove(writer);
   remove(receiver);
-  for (std::size_t host = 0; host < receiver; ++host) fleet.host(host).set_room({});
+  for (std::size_t host = 0; host < receiver; ++host) fleet.host(host).set_disk_size({});
   fleet.run_for(10s);
   disks.delete_old_keys(0);
   REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
@@ -289,7 +289,7 @@ TEST_CASE("a returning host accepts writes while it replaces all its data") {
     };
     for_each_item("b", put);
     REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
-    fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 250'000);
+    fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + 250'000);
     fleet.kill(shop);
     for_each_item("b", [](auto& records, const auto& key) { records.erase(key); });
     for_each_item(new_prefix, put);
@@ -356,7 +356,7 @@ TEST_CASE("a node that has used half of its reserve on expired values catches up
     fleet.run_for(20ms);
   }
   fleet.run_for(30s);
-  fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 45'000);
+  fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + 45'000);
   fleet.run_for(1ms);
   REQUIRE(disks.is_full(shop));
 
@@ -381,7 +381,7 @@ TEST_CASE("a full node accepts an expired write that beats a large value of its 
   fleet.split(shop);
   put(shop, 20'000, 0);
   put(office, 1'000, fleet.host(office).node_time().ms() + 5'000);
-  fleet.host(shop).set_room(fleet.host(shop).bytes_used() + 60'000);
+  fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + 60'000);
   fleet.run_for(1ms);
   REQUIRE(disks.is_full(shop));
 
@@ -399,14 +399,14 @@ TEST_CASE("a node on which the live data does not fit keeps its id, and needs a 
   disks.fleet.run_for(12min);
   REQUIRE(disks.is_full(1));
   CHECK(disks.fleet.host(0).node().roster().contains(id));
-  disks.fleet.host(1).set_room(4 * small_disk_bytes);
+  disks.fleet.host(1).set_disk_size(4 * small_disk_bytes);
   disks.check_recovery(3min);
 }
 
 // Host 1 is off while `write` runs, and then returns with this much free space.
 void miss_writes(SmallDisks& disks, std::uint64_t free_bytes, const auto& write) {
   auto& fleet = disks.fleet;
-  fleet.host(1).set_room(fleet.host(1).bytes_used() + free_bytes);
+  fleet.host(1).set_disk_size(fleet.host(1).bytes_used() + free_bytes);
   fleet.kill(1);
   write();
   fleet.run_for(1s);
@@ -486,9 +486,9 @@ TEST_CASE("a backlog that is too large leaves a node writable, and resumes when 
   // The disk is still low on space after this.
   const auto records = [&] { return disks.status(1).live_records[0] + disks.status(1).tombstones; };
   const auto before = records();
-  fleet.host(1).set_room(fleet.host(1).bytes_used() + 190'000);
+  fleet.host(1).set_disk_size(fleet.host(1).bytes_used() + 190'000);
   CHECK(fleet.run_until([&] { return records() > before + 20; }, 20s));
-  fleet.host(1).set_room({});
+  fleet.host(1).set_disk_size({});
   CHECK(fleet.run_until([&] { return !disks.status(1).stall && records() > 300; }, 20s));
 }
 
@@ -528,7 +528,7 @@ TEST_CASE("a full member recovers although the only other one is behind") {
   REQUIRE(fleet.run_until([&] { return disks.status(0).tombstones == 0; }, 5min));
   fleet.split(1);
   disks.fill(0, 0, Garbage::tombstones);
-  fleet.host(0).set_room(fleet.host(0).bytes_used() + 40'000);
+  fleet.host(0).set_disk_size(fleet.host(0).bytes_used() + 40'000);
   disks.write_live(1, 100);
   fleet.split(0);
   const auto former = fleet.host(1).id();

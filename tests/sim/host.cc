@@ -160,7 +160,7 @@ void Host::start() {
                                        prng_.fork("node" + std::to_string(lives_)));
   process_->node.start(now());
   report_wall_clock();
-  if (room_) {
+  if (disk_size_) {
     ++measurings_;
     measure_disk();
   }
@@ -565,7 +565,7 @@ void Host::perform_all(node::Effects effects) {
 void Host::perform(node::WriteBatch&& effect) {
   testing::check_key_metadata(effect.changes);
   around_.on_batch(options_.index, effect.changes);
-  if (has_room_for(effect.changes) &&
+  if (has_space_for(effect.changes) &&
       process_->store.write(effect.changes).value() == ports::WriteOutcome::written) {
     outdated_bytes_ += effect.changes.bytes;
     log_versions(effect.changes);
@@ -592,15 +592,15 @@ void Host::follow_ledger(core::BytesView ledger) {
 
 // ---- the disk -----------------------------------------------------------------------------------
 
-void Host::set_room(std::optional<std::uint64_t> bytes) {
-  if (!room_) outdated_bytes_ = 0;  // Nobody has counted the merges since.
-  room_ = bytes;
-  if (!room_) is_out_of_room_ = false;
+void Host::set_disk_size(std::optional<std::uint64_t> bytes) {
+  if (!disk_size_) outdated_bytes_ = 0;  // Nobody has counted the merges since.
+  disk_size_ = bytes;
+  if (!disk_size_) is_out_of_space_ = false;
   ++measurings_;
   measure_disk();
 }
 
-std::uint64_t Host::room_for(std::uint64_t bytes) {
+std::uint64_t Host::disk_size_for(std::uint64_t bytes) {
   // Without large values it must not be full.
   return std::max(bytes + disk_needs_bytes * 11 / 10, disk_needs_bytes * 5 / 2);
 }
@@ -608,17 +608,17 @@ std::uint64_t Host::room_for(std::uint64_t bytes) {
 // A disk stays full until a quarter more than the reserve is free. The rest is for the node's own
 // notes and the tree.
 bool Host::can_hold(std::uint64_t record_bytes) const {
-  return !room_ || record_bytes + disk_needs_bytes * 7 / 4 <= *room_;
+  return !disk_size_ || record_bytes + disk_needs_bytes * 7 / 4 <= *disk_size_;
 }
 
-bool Host::has_room_for(const ports::Batch& changes) const {
-  return !room_ || bytes_used() + changes.bytes <= *room_;
+bool Host::has_space_for(const ports::Batch& changes) const {
+  return !disk_size_ || bytes_used() + changes.bytes <= *disk_size_;
 }
 
-// As the store does: it deletes the ballast, and waits until there is room.
+// As the store does: it deletes the ballast, and waits for free space.
 void Host::write_blocking(node::WriteBatch&& effect) {
-  is_out_of_room_ = !has_room_for(effect.changes);
-  if (is_out_of_room_ && bytes_used() + effect.changes.bytes > *room_ + ballast_bytes) {
+  is_out_of_space_ = !has_space_for(effect.changes);
+  if (is_out_of_space_ && bytes_used() + effect.changes.bytes > *disk_size_ + ballast_bytes) {
     return on_worker(
         [this, effect = std::move(effect)]() mutable { write_blocking(std::move(effect)); });
   }
@@ -630,16 +630,16 @@ void Host::write_blocking(node::WriteBatch&& effect) {
 
 // As Assembly::probe_store does.
 void Host::measure_disk() {
-  const auto total = room_.value_or(1'000 * disk_needs_bytes);
+  const auto total = disk_size_.value_or(1'000 * disk_needs_bytes);
   // The store itself merges what it has written, but not while space is short.
   const bool is_tight = is_up() && process_->node.disk().is_tight();
   if (!is_tight) outdated_bytes_ /= 2;
   deliver(replica::DiskMeasured{.free_bytes = total - std::min(total, bytes_used()),
                                 .total_bytes = 1'000 * disk_needs_bytes,
-                                .is_out_of_room = is_out_of_room_,
+                                .is_out_of_space = is_out_of_space_,
                                 .needed_bytes = disk_needs_bytes,
                                 .times_freed = times_freed_});
-  if (!room_ && !is_tight) return;
+  if (!disk_size_ && !is_tight) return;
   if (is_tight) free_space();
   timeline_.after(is_tight ? tight_disk_interval : disk_interval, [this, series = measurings_] {
     if (series == measurings_) measure_disk();
@@ -651,7 +651,7 @@ void Host::free_space() {
   is_freeing_ = true;
   timeline_.after(knobs_.work_spread, [this, began = timeline_.time()] {
     is_freeing_ = false;
-    is_out_of_room_ = false;
+    is_out_of_space_ = false;
     outdated_bytes_ = 0;
     ++times_freed_;
     space_rests_until_ = timeline_.time() + std::max(timeline_.time() - began, free_space_pause);

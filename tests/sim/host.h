@@ -137,9 +137,9 @@ class Host {
   void slow_down(bool slow);
   void calm_down();  // Ends cache misses, refused batches and the clock offset.
   // The store's disk has room for so many bytes from now on; none: for all.
-  void set_room(std::optional<std::uint64_t> bytes);
+  void set_disk_size(std::optional<std::uint64_t> bytes);
   // A little more than the store needs, if it holds so much.
-  static std::uint64_t room_for(std::uint64_t bytes);
+  static std::uint64_t disk_size_for(std::uint64_t bytes);
   // Whether the disk would not be full with these records alone.
   bool can_hold(std::uint64_t record_bytes) const;
   std::uint64_t bytes_used() const { return disk_.bytes() + outdated_bytes_; }
@@ -296,7 +296,7 @@ class Host {
   // Call it when the disk has taken the batch.
   void log_versions(const ports::Batch& changes);
   void follow_ledger(core::BytesView ledger);
-  bool has_room_for(const ports::Batch& changes) const;
+  bool has_space_for(const ports::Batch& changes) const;
   void measure_disk();
   void free_space();
 
@@ -321,11 +321,11 @@ class Host {
   membership::Address place_;
   bool has_moved_ = false;
   bool is_connected_ = true;
-  std::optional<std::uint64_t> room_;
+  std::optional<std::uint64_t> disk_size_;
   std::uint64_t outdated_bytes_ = 0;  // Written to the disk, and replaced or merged since.
   std::uint64_t times_freed_ = 0;
   std::uint64_t measurings_ = 0;  // Number of the newest series of measurements.
-  bool is_out_of_room_ = false;
+  bool is_out_of_space_ = false;
   bool is_freeing_ = false;
   core::Instant space_rests_until_;
   HostKeys keys_;

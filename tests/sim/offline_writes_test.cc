@@ -181,13 +181,13 @@ TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a hash with an extended 
   wait_until_in_sync();
   // The members have no space for the new TTL, but they store a later delete of the shop.
   for (const std::size_t host : {0U, 1U})
-    fleet.host(host).set_room(fleet.host(host).bytes_used() + 40'000);
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 40'000);
   fleet.run_for(5s);
   expire(shop, 1h);
   fleet.erase(shop, 1);
   fleet.run_for(5s);
   fleet.split(shop);
-  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_disk_size({});
   stay_away();
   REQUIRE(hgetall(office).empty());
   reconnect();
@@ -200,14 +200,14 @@ TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a write replaces the mem
   wait_until_in_sync();
   // The members have no space for the new value, but they store a later write of the shop.
   for (const std::size_t host : {0U, 1U})
-    fleet.host(host).set_room(fleet.host(host).bytes_used() + 150'000);
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 150'000);
   fleet.run_for(5s);
   const core::Bytes large(200'000, 'n');
   set(shop, large);
   fleet.write(shop, 1);
   fleet.run_for(5s);
   fleet.split(shop);
-  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_disk_size({});
   stay_away();
   reconnect();
   for (std::size_t host = 0; host < fleet.size(); ++host) CHECK((get(host) == large));
@@ -219,7 +219,7 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
   wait_until_in_sync();
   // The members have no space for the new field, but they store a later write of the shop.
   for (const std::size_t host : {0U, 1U})
-    fleet.host(host).set_room(fleet.host(host).bytes_used() + 150'000);
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 150'000);
   fleet.run_for(5s);
   const core::Bytes large(200'000, 'n');
   call(shop, [&](auto& records) {
@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
   fleet.write(shop, 1);
   fleet.run_for(5s);
   fleet.split(shop);
-  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_room({});
+  for (const std::size_t host : {0U, 1U}) fleet.host(host).set_disk_size({});
   stay_away();
   reconnect();
   CHECK(hgetall(office).empty());  // An expected failure.

@@ -54,7 +54,7 @@ enum class FaultKind {
   late_addresses,   // `hosts` reboot, and their nodes start long before there is an address.
   thin_links,       // What `hosts` send and receive passes at 100 kbit/s.
   standing_queue,   // Another program fills the line of `hosts`: packets wait 2 s, one way.
-  full_disks,       // The disks of all hosts have hardly any room left.
+  full_disks,       // The disks of all hosts have hardly any free space.
   // ---- the days of a small fleet, only in plans with a profile ----------------------------------
   idle,        // No client makes a call, so the horizon passes the last write.
   night,       // `hosts` are switched off, and hours or weeks pass.

@@ -447,9 +447,9 @@ TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs whe
   auto& fleet = star.fleet;
   const auto healthy = star.traffic_in(10min);
   fleet.split(11);
-  auto obstacle = node::Obstacle::no_room;
+  auto obstacle = node::Obstacle::no_space;
   SUBCASE("a full disk") {
-    fleet.host(11).set_room(50'000);
+    fleet.host(11).set_disk_size(50'000);
     star.fill(0, 1, 5'000, 50);
   }
   SUBCASE("refused records") {
@@ -472,7 +472,7 @@ TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs whe
   CHECK(stalled <= 3 * healthy);
   CHECK(star.view(11, 0).obstacle == obstacle);
   CHECK(star.view(0, 11).obstacle != node::Obstacle::none);
-  fleet.host(11).set_room({});
+  fleet.host(11).set_disk_size({});
   fleet.alter_frame = {};
   CHECK(fleet.run_until([&] { return star.holds(11, 1); }, 30s));
 }
@@ -493,7 +493,7 @@ TEST_CASE("a node with a tight disk repairs soon if its peer has missed one of i
   measure(1, 190'000);
   fleet.start(0);
   fleet.run_for(1min);
-  REQUIRE(pair.view(1, 0).obstacle == node::Obstacle::no_room);
+  REQUIRE(pair.view(1, 0).obstacle == node::Obstacle::no_space);
   SUBCASE("the peer was full") { measure(0, 10'000); }
   SUBCASE("the peer has refused it") {
     fleet.alter_frame = [](std::size_t, node::Frame& frame) {
@@ -514,8 +514,9 @@ TEST_CASE("a full node recovers when the data fits again, although it has missed
   auto& fleet = pair.fleet;
   pair.fill(0, 0, 600, 1'000);
   fleet.run_for(10s);
-  fleet.host(1).set_room(100'000'000);  // From now on, bytes_used() is exact.
-  fleet.host(1).set_room(fleet.host(1).bytes_used() + 45'000);  // Less than half of its reserve.
+  fleet.host(1).set_disk_size(100'000'000);  // From now on, bytes_used() is exact.
+  fleet.host(1).set_disk_size(fleet.host(1).bytes_used() +
+                              45'000);  // Less than half of its reserve.
   fleet.run_for(2s);
   REQUIRE(fleet.host(1).status()->is_disk_full);
   bool is_away = false;

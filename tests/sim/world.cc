@@ -96,7 +96,7 @@ World::World(Plan plan, bool story)
                                            prng_.fork("host" + std::to_string(i))));
     host_of_address_[at(i).place()] = i;
   }
-  for (const auto& [host, bytes] : plan_.small_disks) at(host).set_room(bytes);
+  for (const auto& [host, bytes] : plan_.small_disks) at(host).set_disk_size(bytes);
   for (const auto& [from, to] : plan_.shut) {
     network_.shut(from, to);
     if (!plan_.shut.contains({to, from})) continue;
@@ -140,7 +140,7 @@ Outcome World::run() {
   if (plan_.steady) run_steady();
   clients_.stop();
   typed_.stop();
-  plan_.profile == Profile::ordinary ? await_recovery() : make_room();
+  plan_.profile == Profile::ordinary ? await_recovery() : free_disk_space();
   auto equal_after = await_equal();
   if (equal_after && leaving_) {
     remove_leaving_host();

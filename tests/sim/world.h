@@ -181,7 +181,7 @@ class World final : private Receiver, private Surroundings {
   bool is_absent(core::NodeId id) const { return holdings_.absent().contains(id); }
   Excuse excuse_for_new_id(std::size_t host, core::NodeId former) const;
   void fill_disks();
-  void make_room();
+  void free_disk_space();
   void delete_large_values();
   bool does_live_data_fit();
   void await_recovery();

@@ -94,11 +94,11 @@ Excuse World::excuse_for_new_id(std::size_t host, core::NodeId former) const {
 void World::fill_disks() {
   std::uint64_t used = 0;
   for (const auto& host : hosts_) used = std::max(used, host->bytes_used());
-  for (const auto& host : hosts_) host->set_room(Host::room_for(used));
+  for (const auto& host : hosts_) host->set_disk_size(Host::disk_size_for(used));
 }
 
 // The operator deletes large values on one host. That must be enough for all, except for values for
-// which that host had no room: these are deleted where they are.
+// which that host had no space: these are deleted where they are.
 void World::delete_large_values() {
   const auto first = home().value_or(0);
   const auto known = contents_of(first);
@@ -115,7 +115,7 @@ void World::delete_large_values() {
 }
 
 // In runs with accidents, the operator frees disk space and then enlarges the disks.
-void World::make_room() {
+void World::free_disk_space() {
   if (!plan_.may_run_out_of_space()) return;
   // Sessions expire by themselves, and a host that is behind may be unable to purge them.
   if (!plan_.knobs.sessions) {
@@ -125,7 +125,7 @@ void World::make_room() {
     if (std::ranges::any_of(hosts_, has_full_disk))
       add({{"deletes make room", "but a disk is still full"}});
   }
-  for (const auto& host : hosts_) host->set_room({});
+  for (const auto& host : hosts_) host->set_disk_size({});
 }
 
 // Whether every disk can hold the newest versions that have not expired, and resolve any conflict.
@@ -183,7 +183,7 @@ void World::await_recovery() {
   outcome_.stats.recovered_after = timeline_.time() - began;
   // The undo at the end of the run brings deleted values back.
   if (plan_.may_run_out_of_space()) {
-    for (const auto& host : hosts_) host->set_room({});
+    for (const auto& host : hosts_) host->set_disk_size({});
   }
 }
 

@@ -181,7 +181,7 @@ void World::check_deprived(std::size_t host) {
 }
 
 void World::run_steady() {
-  for (const auto& host : hosts_) host->set_room({});
+  for (const auto& host : hosts_) host->set_disk_size({});
   // A host whose clock was far ahead may be about to take a new id.
   const auto now_cut = [this] {
     return core::cut_of(std::ranges::min(statuses(), {}, &node::Status::hlc).hlc);

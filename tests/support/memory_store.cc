@@ -32,7 +32,7 @@ ports::Listing list(const VersionedMap& records, const core::Range& range,
   bool complete = true;
   const auto add = [&](const core::Bytes& key, const core::Bytes& bytes) {
     const auto stored = decode_stored(bytes);
-    complete = listing.has_room(key, stored ? stored->value_bytes : 0);
+    complete = listing.has_capacity(key, stored ? stored->value_bytes : 0);
     if (!complete) return false;
     if (!stored) {
       listing.add_corrupt(key);
@@ -138,7 +138,7 @@ class MemorySnapshot final : public ports::Snapshot {
     records_.walk(purge_keys_after(after), [&](const auto& key, const auto& value) {
       auto entry = decode_purge_key(key);
       if (!entry) return false;
-      complete = listing.has_room(*entry);
+      complete = listing.has_capacity(*entry);
       if (!complete) return false;
       listing.add(*std::move(entry), decode_purge_value(value));
       return true;

@@ -117,7 +117,7 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   const auto fresh = key_to_change_to(folder);
   if (!fresh) return std::unexpected(fresh.error());
   node::Entry entry{.id = fresh->id(), .key = fresh->hash()};
-  // Without room there, the node starts alone and needs an invitation.
+  // Without free space there, the node starts alone and needs an invitation.
   if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
   // Without the old key, the new one signs. That admits nobody, but it names the former id, so that
   // members can tell this node if they have forgotten that id.

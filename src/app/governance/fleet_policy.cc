@@ -282,11 +282,11 @@ void FleetPolicy::write(policy::DocumentChanges records, Answered done) {
                        false, "this node is currently refusing writes; see starling status"});
   };
   call.is_write = true;
-  call.needs_room = false;
+  call.needs_space = false;
   call.ack = node::Ack::durable;
   for (const auto& [key, record] : records) {
     call.keys.push_back(core::encode_key(key, core::documents));
-    call.needs_room |= record.has_value();
+    call.needs_space |= record.has_value();
   }
   call.body = [changes = std::move(records)](node::RecordAccess& access) {
     for (const auto& [key, record] : changes) {

@@ -36,7 +36,7 @@ bool DiskMonitor::is_alive() const {
   const auto oldest_job = parts_.driver.oldest_job().value_or(now);
   // Writes may wait for space as long as they have to.
   return now - probed_at_ < probe_timeout &&
-         now - std::max(oldest_job, out_of_room_at_) < probe_timeout;
+         now - std::max(oldest_job, out_of_space_at_) < probe_timeout;
 }
 
 void DiskMonitor::probe() {
@@ -51,7 +51,7 @@ void DiskMonitor::probe() {
       [this, disk] {
         is_probing_ = false;
         probed_at_ = parts_.loop.now().instant;
-        if (disk->is_out_of_room) out_of_room_at_ = probed_at_;
+        if (disk->is_out_of_space) out_of_space_at_ = probed_at_;
         if (disk->is_stuck && !is_stopping_) {
           parts_.restart(
               "the disk has free space again, but RocksDB did not resume; a restart fixes this "
@@ -67,7 +67,7 @@ void DiskMonitor::probe() {
 }
 
 void DiskMonitor::report(const store::DiskUse& disk) {
-  parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_room,
+  parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_space,
                                            disk.needed_bytes, times_freed_, disk.history,
                                            disk.transient_bytes});
 }

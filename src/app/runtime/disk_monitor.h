@@ -39,7 +39,7 @@ class DiskMonitor {
   // Whether the disk answers.
   bool is_alive() const;
   // Whether writes were waiting for space at the last probe.
-  bool is_out_of_room() const { return out_of_room_at_ >= probed_at_; }
+  bool is_out_of_space() const { return out_of_space_at_ >= probed_at_; }
 
  private:
   void report(const store::DiskUse& disk);
@@ -49,7 +49,7 @@ class DiskMonitor {
 
   Parts parts_;
   core::Instant probed_at_{};
-  core::Instant out_of_room_at_{};  // The last probe that found the disk full.
+  core::Instant out_of_space_at_{};  // The last probe that found the disk full.
   core::Instant space_rests_until_{};
   std::uint64_t stale_seen_ = 0;  // See DiskUse::stale.
   std::uint64_t times_freed_ = 0;

@@ -245,8 +245,8 @@ class RecordAccess {
 
   // ---- the call as a whole
   // Returns why a change would be refused now; none if it would be accepted. Meant for calls with
-  // `asks_first`. `needs_room`: as in CallTerms.
-  virtual std::optional<Refused> refusal(bool needs_room) const = 0;
+  // `asks_first`. `needs_space`: as in CallTerms.
+  virtual std::optional<Refused> refusal(bool needs_space) const = 0;
   // Sets aside disk space for the writes in which a worker records a popped job. False: the disk is
   // almost full.
   virtual bool reserve_space_for_job() = 0;
@@ -278,7 +278,7 @@ class RecordAccess {
 struct CallTerms {
   bool is_write = false;
   // The call may add data. Calls that only delete are also accepted when the disk is full.
-  bool needs_room = true;
+  bool needs_space = true;
   // The call only deletes what it names, so a lost reply is harmless and the client can retry.
   bool is_plain_delete = false;
   // The body checks before each change whether it would be refused, so the call always runs.

@@ -59,8 +59,8 @@ using CoherenceHours = std::map<std::chrono::hours, CoherenceTally>;
 // A known reason why a linked member refuses this node's writes.
 enum class PairHindrance : std::uint8_t {
   none,
-  clock,    // This node's clock is too far ahead of the member's.
-  no_room,  // The member is short of disk space.
+  clock,     // This node's clock is too far ahead of the member's.
+  no_space,  // The member is short of disk space.
 };
 
 struct PairStatus {

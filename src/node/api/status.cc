@@ -114,7 +114,7 @@ std::string Status::clock_text() const {
 std::string Status::stall_text() const {
   if (!stall) return {};
   auto text = "cannot catch up with " + stall->member + ": " + std::string{text_of(stall->reason)};
-  if (stall->reason != Obstacle::no_room) return text;
+  if (stall->reason != Obstacle::no_space) return text;
   text += " (" + mebibytes_text(disk_free_bytes) + " free, with a reserve of " +
           mebibytes_text(disk_reserve_bytes);
   if (stall->missing_records > 1)
@@ -126,9 +126,9 @@ std::string_view text_of(Obstacle obstacle) {
   switch (obstacle) {
     case Obstacle::none:
       break;
-    case Obstacle::no_room:
+    case Obstacle::no_space:
       return "this node's disk is too full for its records";
-    case Obstacle::no_room_there:
+    case Obstacle::no_space_there:
       return "its disk is too full for this node's records";
     case Obstacle::refused:
       return "this node rejects some of its records because they are corrupt, have future "

@@ -32,7 +32,7 @@ struct Counters : replica::Counters {
   std::uint64_t rumours_dropped = 0;       // Left the log before every peer had answered.
   std::uint64_t rumours_applied = 0;       // Received, and won the merge.
   std::uint64_t rumours_known = 0;         // Received, but known already or older.
-  // Received, but refused: frozen, no room, corrupt, too far ahead, or excluded by horizon or
+  // Received, but refused: frozen, no disk space, corrupt, too far ahead, or excluded by horizon or
   // roster.
   std::uint64_t rumours_refused = 0;
   std::uint64_t rumours_skipped = 0;  // Own versions that a link has left out, once for each peer.
@@ -92,8 +92,8 @@ struct PeerVersion {
 // Why this node and a member are not converging, or cannot be compared.
 enum class Obstacle : std::uint8_t {
   none,
-  no_room,
-  no_room_there,
+  no_space,
+  no_space_there,
   refused,
   refused_there,
   both_behind,
@@ -186,7 +186,7 @@ struct HistoryStatus {
   };
 
   bool is_on = false;
-  history::Reach reach{};  // history::Ledger::never while the disk has no room for rows.
+  history::Reach reach{};  // history::Ledger::never while the disk has no space for rows.
   std::uint64_t step_seconds = 0;
   std::uint64_t bytes = 0;
   std::size_t gaps = 0;

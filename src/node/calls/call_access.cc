@@ -245,11 +245,11 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
   return true;
 }
 
-std::optional<Refused> CallAccess::refusal(bool needs_room) const {
+std::optional<Refused> CallAccess::refusal(bool needs_space) const {
   if (!call_->asks_first) return std::nullopt;
   if (terms_.timed_out != nullptr) return *terms_.timed_out;
   const auto why =
-      replica_.writer.refusal({.needs_room = needs_room && !pop_grace_.covers(*call_)});
+      replica_.writer.refusal({.needs_space = needs_space && !pop_grace_.covers(*call_)});
   if (!why && needs_second_host(call_->ack) && sync_replication_.turns_away(*call_))
     return sync_replication_.refusal(call_->ack);
   if (!why) return std::nullopt;

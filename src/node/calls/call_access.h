@@ -84,7 +84,7 @@ class CallAccess final : public RecordAccess {
 
   std::optional<KeyPage> list_keys(const KeyQuery& query) override;
 
-  std::optional<Refused> refusal(bool needs_room) const override;
+  std::optional<Refused> refusal(bool needs_space) const override;
   bool reserve_space_for_job() override { return pop_grace_.admit_pop(); }
   bool has_rescued_pops() const override { return storage_.records.rescued().pops > 0; }
   void drop() override { is_dropped_ = true; }

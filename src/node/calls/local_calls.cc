@@ -142,7 +142,7 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms,
   }
   if (needs_grace(call) && transaction.bytes_to_write() > pop_grace_.bytes_left()) {
     transaction.drop();
-    return Outcome::no_room;
+    return Outcome::no_space;
   }
   // Only now it is known how much the body answers. Without memory for that it runs again later.
   const bool is_unexpected = terms.waiting != nullptr && answer.bytes.size() > terms.bytes_free &&
@@ -193,7 +193,7 @@ void LocalCalls::refuse(WaitingCall& call, Refusal why) {
   } else if (!call.is_part) {
     shared_.refuse(call.reply_to, why);
   } else {
-    const bool refuses_writes = why == replica_.writer.refusal({.needs_room = call.needs_room});
+    const bool refuses_writes = why == replica_.writer.refusal({.needs_space = call.needs_space});
     split_call_.on_refused(why, refuses_writes || why == Refusal::overloaded);
     // That may last, so the clients that wait learn the reason.
     while (refuses_writes && calls_.count(WaitReason::split_call) > 0) {
@@ -246,12 +246,12 @@ void LocalCalls::supply(WaitingCall& call, replica::Lacks lacks) {
   }
   const bool is_small = added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max;
   auto unlisted = access_.take_unlisted();
-  const bool has_room = (is_small && !unlisted) || loader.take_room(call.held);
-  if (has_room && unlisted) {
+  const bool has_memory = (is_small && !unlisted) || loader.try_become_large(call.held);
+  if (has_memory && unlisted) {
     begin_listing(call, *std::move(unlisted));
     return list_keys(call);
   }
-  if (!has_room || lacks.count) {
+  if (!has_memory || lacks.count) {
     call.keys.resize(known_keys);
     drop_added_keys(call);
   }
@@ -259,7 +259,7 @@ void LocalCalls::supply(WaitingCall& call, replica::Lacks lacks) {
   auto again = [this, id = call.id] {
     if (auto* const parked = calls_.find(id)) run_when_readable(calls_.wake(*parked));
   };
-  if (!has_room && !lacks.count) return loader.wait_for_room(call.held, again);
+  if (!has_memory && !lacks.count) return loader.wait_to_become_large(call.held, again);
   if (lacks.count) lacks.ranges.clear();
   // The call reads its keys itself, because large values need memory of its client.
   replica_.sweeper.when_available(
@@ -421,7 +421,7 @@ void LocalCalls::run_admitted(WaitingCall& call, const RunTerms& terms) {
       return supply(call, std::move(lacks));
     case Outcome::too_large:
       return refuse(call, Refusal::too_many_elements);
-    case Outcome::no_room:
+    case Outcome::no_space:
       return refuse(call, Refusal::disk_full);
     case Outcome::locked_out:
       drop_added_keys(call);
@@ -605,7 +605,7 @@ void LocalCalls::resume_paused() {
 }
 
 bool LocalCalls::needs_grace(const LocalCall& call) const {
-  return call.is_write && (call.needs_room || call.asks_first) && pop_grace_.covers(call);
+  return call.is_write && (call.needs_space || call.asks_first) && pop_grace_.covers(call);
 }
 
 bool LocalCalls::must_pause(const LocalCall& call) const {
@@ -615,7 +615,7 @@ bool LocalCalls::must_pause(const LocalCall& call) const {
 std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
   if (!call.is_write) return std::nullopt;
   const auto why =
-      replica_.writer.refusal({.needs_room = call.needs_room && !pop_grace_.covers(call),
+      replica_.writer.refusal({.needs_space = call.needs_space && !pop_grace_.covers(call),
                                .is_of_rules = writes_rules(call)});
   // A body that asks first may only read.
   if (why || !needs_second_host(call.ack) || call.asks_first) return why;

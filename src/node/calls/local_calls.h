@@ -74,7 +74,7 @@ class LocalCalls {
     has_run,
     lacks_records,
     postponed,
-    no_room,
+    no_space,
     locked_out,
     split,
     too_large

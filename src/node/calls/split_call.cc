@@ -13,7 +13,7 @@ namespace {
 // The items of Meta::split_call.
 enum PlanItem : std::size_t {
   plan_origin,
-  plan_needs_room,
+  plan_needs_space,
   plan_keys,
   plan_isolated,
   plan_description,
@@ -28,7 +28,7 @@ SplitCall::SplitCall(replica::Storage& storage, const replica::Clock& clock,
   auto items = decode_meta_list(persisted.split_call);
   if (items.size() != plan_items) return;
   if (decode_meta_number(items[plan_origin]) != storage.options.id.value) return;
-  needs_room_ = decode_meta_number(items[plan_needs_room]) != 0;
+  needs_space_ = decode_meta_number(items[plan_needs_space]) != 0;
   plan_ = {decode_meta_list(items[plan_keys]), decode_meta_list(items[plan_isolated]),
            std::move(items[plan_description])};
   progress_ = persisted.split_progress;
@@ -44,11 +44,11 @@ void SplitCall::lock(core::Cut own_cut_max) {
 
 void SplitCall::begin(const LocalCall& call, SplitPlan plan) {
   STARLING_ASSERT(is_idle());
-  needs_room_ = call.needs_room;
+  needs_space_ = call.needs_space;
   result_ = {call.reply_to, call.ack};
   std::vector<core::Bytes> items(plan_items);
   items[plan_origin] = core::little_endian(storage_.options.id.value);
-  items[plan_needs_room] = core::little_endian(needs_room_ ? 1 : 0);
+  items[plan_needs_space] = core::little_endian(needs_space_ ? 1 : 0);
   items[plan_keys] = encode_meta_list(plan.keys);
   items[plan_isolated] = encode_meta_list(plan.isolated);
   items[plan_description] = std::move(plan.description);
@@ -68,7 +68,7 @@ void SplitCall::resume(PartBodyMaker make_body) {
 LocalCall SplitCall::take_part() {
   STARLING_ASSERT(due_at_.has_value());
   due_at_.reset();
-  LocalCall call{{.is_write = true, .needs_room = needs_room_, .may_run_again = true}, {}};
+  LocalCall call{{.is_write = true, .needs_space = needs_space_, .may_run_again = true}, {}};
   call.body = [this](RecordAccess& records) {
     auto part = plan_->body(records, progress_, refused_);
     next_progress_ = std::move(part.progress);

@@ -59,7 +59,7 @@ class SplitCall {
   const replica::Clock& clock_;
   std::optional<SplitPlan> plan_;
   std::set<core::Bytes, std::less<>> locked_;
-  bool needs_room_ = true;
+  bool needs_space_ = true;
   core::Bytes progress_;
   std::optional<core::Bytes> next_progress_;  // The result of the last run of the present part.
   std::optional<Refused> refused_;

@@ -86,7 +86,7 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
                                                      const std::string& name, core::Instant now,
                                                      bool is_alone) {
   const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
-  if (!peers_.contains(refused.address)) make_room(was_dialled);
+  if (!peers_.contains(refused.address)) ensure_capacity(was_dialled);
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused, is_alone);
   if (was_dialled && peer.reason != reason) peer.logged_at.reset();
@@ -103,7 +103,7 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
 
 // Nodes that this one has dialled are named in its configuration or roster. Others do not displace
 // them.
-void RefusedPeers::make_room(bool is_dialled) {
+void RefusedPeers::ensure_capacity(bool is_dialled) {
   const auto is_alike = [is_dialled](const auto& entry) {
     return entry.second.was_dialled == is_dialled;
   };

@@ -39,7 +39,7 @@ class RefusedPeers {
     core::Instant listed_until;
     std::optional<core::Instant> logged_at{};
   };
-  void make_room(bool is_dialled);
+  void ensure_capacity(bool is_dialled);
 
   std::map<membership::Address, Entry> peers_;
   core::Instant next_log_at_{};  // Limits the log lines about incoming connections.

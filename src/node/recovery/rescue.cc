@@ -341,12 +341,12 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(listed.key);
   const auto& head = listed.record.head;
-  const bool has_room = applied_deletes_.size() < applied_deletes_max;
-  if (head.kind == core::ChangeKind::replacement && !has_room)
+  const bool has_capacity = applied_deletes_.size() < applied_deletes_max;
+  if (head.kind == core::ChangeKind::replacement && !has_capacity)
     return RescueOutcome::waits;  // Elements follow for certain.
   replica::rewrite(collection, listed.key, listed.record, nullptr);
-  // Elements can follow an expired string, too. Such strings leave half of the room to deletes.
-  const bool is_noted = head.tombstone ? has_room
+  // Elements can follow an expired string, too. Such strings leave half of the capacity to deletes.
+  const bool is_noted = head.tombstone ? has_capacity
                                        : head.is_expired(transaction.now_ms()) &&
                                              applied_deletes_.size() < applied_deletes_max / 2;
   if (is_noted && !transaction.lacks_records()) {
@@ -439,7 +439,7 @@ void Rescue::watch_disk(bool lacks_space) {
 void Rescue::continue_eviction() {
   // Each eviction is a write. watch_disk() tries again.
   if (storage_.lifecycle() != replica::Lifecycle::serving) return;
-  if (replica_.must_pause() || storage_.disk.is_out_of_room()) return;
+  if (replica_.must_pause() || storage_.disk.is_out_of_space()) return;
   eviction_->is_listing = true;
   auto done = [this, dropped = dropped_](const KeptListing& listing) {
     eviction_->is_listing = false;

@@ -37,7 +37,7 @@ std::uint64_t Sessions::space_for_backlog() const {
 
 bool Sessions::lacks_space() const {
   return std::ranges::any_of(std::views::values(peers_), [](const PeerRepair& state) {
-    return state.backoff.obstacle() == Obstacle::no_room;
+    return state.backoff.obstacle() == Obstacle::no_space;
   });
 }
 
@@ -53,12 +53,12 @@ std::optional<Sessions::Stall> Sessions::stall() const {
   for (const auto& [peer, state] : peers_) {
     // A node that has just rejoined may have lacked space for hours under its former id.
     const bool is_still_full =
-        state.backoff.obstacle() == Obstacle::no_room && !storage_.stability.is_current();
+        state.backoff.obstacle() == Obstacle::no_space && !storage_.stability.is_current();
     if (!is_still_full && !state.backoff.is_lasting(clock_.instant())) continue;
     const auto count = state.record_count;
     const Stall one{peer, state.backoff.obstacle(),
                     count - std::min(count, storage_.index.newest().count)};
-    if (one.reason == Obstacle::no_room) return one;
+    if (one.reason == Obstacle::no_space) return one;
     if (one.reason == Obstacle::refused) found = one;
     if (found || one.reason != Obstacle::both_behind || storage_.stability.is_current()) continue;
     // Any other peer may still bring this node up to date.
@@ -76,7 +76,7 @@ bool Sessions::is_stale() const {
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
-  if (causes.has_made_room && !storage_.is_disk_used_up()) return true;
+  if (causes.has_freed_space && !storage_.is_disk_used_up()) return true;
   if (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) return true;
   if (causes.is_locked_out && storage_.isolated_keys.empty()) return true;
   if (!causes.space) return false;
@@ -87,7 +87,7 @@ bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
 
 void Sessions::watch_obstacles(const membership::Membership& members) {
   namespace condition = membership::condition;
-  constexpr auto no_room = condition::disk_tight | condition::disk_full;
+  constexpr auto no_space = condition::disk_tight | condition::disk_full;
   constexpr auto refusing = condition::frozen | condition::behind | condition::clock_off;
   const auto max_ttls = storage_.max_ttl.versions();
   const bool has_other_max_ttls = std::exchange(max_ttls_, max_ttls) != max_ttls;
@@ -95,7 +95,7 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
     const auto* const member = members.members().find(peer);
     if (member == nullptr) continue;
     const auto ended = std::exchange(state.condition, member->condition) & ~member->condition;
-    if ((ended & no_room) != 0) state.backoff.reset();
+    if ((ended & no_space) != 0) state.backoff.reset();
     if ((ended & refusing) != 0 || has_other_max_ttls || has_one_ended(state.causes)) {
       state.causes = {};
       state.backoff.set_opened(false);
@@ -107,7 +107,7 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
   for (const auto id : storage_.stability.membership_history().members()) {
     if (id == options_.id) continue;
     const auto* const member = members.members().find(id);
-    const bool is_available = member != nullptr && (member->condition & no_room) == 0 &&
+    const bool is_available = member != nullptr && (member->condition & no_space) == 0 &&
                               member->state == membership::MemberState::alive;
     if (!is_available) return seek_current_peer();
   }
@@ -203,12 +203,12 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
 void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
   auto& state = peers_[peer];
   // A lack of space explains all other symptoms of the same repair.
-  state.backoff.on_obstacle(state.causes.space ? Obstacle::no_room : obstacle, clock_.instant());
+  state.backoff.on_obstacle(state.causes.space ? Obstacle::no_space : obstacle, clock_.instant());
 }
 
 void Sessions::note_lack_of_space(core::NodeId peer) {
   peers_[peer].causes.space = space_for_backlog();
-  note_obstacle(peer, Obstacle::no_room);
+  note_obstacle(peer, Obstacle::no_space);
 }
 
 }

@@ -14,7 +14,7 @@ constexpr std::int64_t bytes_of_change = 50;
 constexpr core::Duration passing_obstacle = 30s;
 // For an obstacle whose end the node cannot see, such as a peer that sends corrupt records.
 constexpr core::Duration backoff_most = 10min;
-constexpr core::Duration backoff_without_room_most = 24h;
+constexpr core::Duration backoff_without_space_most = 24h;
 
 }
 
@@ -38,7 +38,7 @@ void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
   if (obstacle_ == Obstacle::none) since_ = now;
   obstacle_ = obstacle;
   last_met_at_ = now;
-  is_stalled_ = obstacle != Obstacle::no_room_there && obstacle != Obstacle::refused_there;
+  is_stalled_ = obstacle != Obstacle::no_space_there && obstacle != Obstacle::refused_there;
 }
 
 core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {
@@ -50,11 +50,11 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
   const auto since = is_missed ? std::max(since_, missing_since_.value_or(ended_at_)) : since_;
   const auto by_duration = (ended_at_ - since - passing_obstacle) / 4;
   auto wait = std::min({paid_after, backoff_most, by_duration});
-  if (obstacle_ == Obstacle::no_room && !is_missed) {
+  if (obstacle_ == Obstacle::no_space && !is_missed) {
     if (waste_ > large_waste_bytes) wait = paid_after;
     const core::Duration values_paid_after = 1s * (large_values_waste_ / bytes_per_second);
     wait = std::max(wait, std::min(values_paid_after, by_duration));
-    wait = std::min(wait, backoff_without_room_most);
+    wait = std::min(wait, backoff_without_space_most);
   }
   return std::max(ended_at_ + wait - now, core::Duration{});
 }
@@ -62,7 +62,7 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
 bool RepairBackoff::is_lasting(core::Instant now) const {
   if (obstacle_ == Obstacle::none) return false;
   // Without space, the next repair may be hours away. Other obstacles must have appeared again.
-  return (obstacle_ == Obstacle::no_room ? now : last_met_at_) - since_ >= passing_obstacle;
+  return (obstacle_ == Obstacle::no_space ? now : last_met_at_) - since_ >= passing_obstacle;
 }
 
 bool RepairBackoff::is_quiet(Changes changes, core::Instant now) const {

@@ -45,7 +45,7 @@ class RepairBackoff {
   void retry() { is_retrying_ = true; }
   // Only the initiator can tell whether a backlog is smaller than the data that it replaces, so a
   // node that is low on disk space opens one repair itself before backing off.
-  bool must_open() const { return obstacle_ == Obstacle::no_room && !has_opened_; }
+  bool must_open() const { return obstacle_ == Obstacle::no_space && !has_opened_; }
   void set_opened(bool has_opened) { has_opened_ = has_opened; }
   bool is_retrying() const { return is_retrying_; }
   // Like retry(), but also resets the backoff.

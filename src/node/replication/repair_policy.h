@@ -32,7 +32,7 @@ struct PeerRepair {
   struct Causes {
     core::Hlc too_early{};
     bool is_locked_out = false;
-    bool has_made_room = false;
+    bool has_freed_space = false;
     std::uint64_t refused = 0;
     // If the disk was too full: the space that the repair has left for a backlog.
     std::optional<std::uint64_t> space{};

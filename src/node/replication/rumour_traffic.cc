@@ -597,7 +597,7 @@ std::optional<core::Instant> RumourTraffic::delayed_until(core::NodeId peer,
 
 void RumourTraffic::push_to(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
-  while (link.window.has_room(now)) {
+  while (link.window.has_capacity(now)) {
     auto rumours = next_for(peer, link);
     if (!rumours) break;
     link.batch_sent_at = now;

@@ -158,7 +158,7 @@ void Sessions::update_local_state(bool is_ready) {
   const reconcile::LocalState local_state{
       .is_ready = is_ready,
       .is_frozen = shared_.is_frozen(),
-      .has_room = !storage_.disk.is_tight(),
+      .has_free_space = !storage_.disk.is_tight(),
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
@@ -177,11 +177,12 @@ void Sessions::update_local_state(bool is_ready) {
   }
   const bool has_other_terms =
       local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
-  const bool begins_anew = before.is_frozen || (local_state.has_room && !before.has_room);
+  const bool begins_anew =
+      before.is_frozen || (local_state.has_free_space && !before.has_free_space);
   for (auto& state : std::views::values(peers_)) {
     const auto obstacle = state.backoff.obstacle();
     // New terms may allow the purge that a disk waits for, but they free no space yet.
-    if (begins_anew || (has_other_terms && obstacle != Obstacle::no_room)) state.backoff.reset();
+    if (begins_anew || (has_other_terms && obstacle != Obstacle::no_space)) state.backoff.reset();
     if (obstacle == Obstacle::none) continue;
     if (has_other_terms) state.backoff.set_opened(false);
     if (begins_anew || has_other_terms || local_state.horizon != before.horizon)
@@ -314,7 +315,7 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
                                   .horizon = stability.horizon(),
                                   .roster_hash = stability.roster_hash(),
                                   .is_current = stability.is_current(),
-                                  .takes_deletes_only = obstacle_of(peer) == Obstacle::no_room}});
+                                  .takes_deletes_only = obstacle_of(peer) == Obstacle::no_space}});
 }
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
@@ -335,8 +336,8 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
       peers_[from].backoff.on_peer_stalled(clock_.instant());
     if (reply->takes_deletes_only) {
       // Only the end of a repair shows whether this node's own lack of space is over.
-      if (was_open || obstacle_of(from) != Obstacle::no_room)
-        note_obstacle(from, Obstacle::no_room_there);
+      if (was_open || obstacle_of(from) != Obstacle::no_space)
+        note_obstacle(from, Obstacle::no_space_there);
     } else if (reply->verdict == reconcile::Verdict::stalled) {
       note_obstacle(from, Obstacle::refused_there);
     }
@@ -543,7 +544,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
         // Space that is freed after the last refusal must count as a gain: see has_one_ended().
         if (merged.lacks_space || space_for_backlog() < causes.space) note_lack_of_space(peer);
-        causes.has_made_room |= merged.has_made_room;
+        causes.has_freed_space |= merged.has_freed_space;
         causes.too_early = std::max(causes.too_early, merged.too_early);
         causes.is_locked_out |= merged.is_locked_out;
         peers_[peer].incomplete.keys.add(merged.incomplete);

@@ -45,9 +45,9 @@ bool SyncReplication::turns_away(const CallTerms& call) {
   if (!is_refusing(call.ack)) return false;
   set_fails_clients(lane, true);
   // Only deletes can end this state. They wait like any write, and mostly stay unconfirmed.
-  const bool lacks_room =
-      state_of(lane) == State::overdue && lane.hindrance == PairHindrance::no_room;
-  return !(lacks_room && call.is_plain_delete);
+  const bool is_short_of_space =
+      state_of(lane) == State::overdue && lane.hindrance == PairHindrance::no_space;
+  return !(is_short_of_space && call.is_plain_delete);
 }
 
 bool SyncReplication::is_congested(Ack ack) const {

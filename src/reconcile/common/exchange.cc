@@ -54,17 +54,17 @@ void Pulls::wait_first(Wish wish) {
   wishes_.push_front(std::move(wish));
 }
 
-// Takes the whole first wish, or at most `room` of its keys if it is split.
-Pulls::Wish Pulls::take_first(std::size_t room) {
+// Takes the whole first wish, or at most `capacity` of its keys if it is split.
+Pulls::Wish Pulls::take_first(std::size_t capacity) {
   auto wish = std::move(wishes_.front());
   wishes_.pop_front();
   keys_waiting_ -= wish.records();
-  if (wish.is_split && wish.wanted.keys.size() > room) {
+  if (wish.is_split && wish.wanted.keys.size() > capacity) {
     auto rest = wish;
     auto& keys = rest.wanted.keys;
-    keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(room));
+    keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(capacity));
     wait_first(std::move(rest));
-    wish.wanted.keys.resize(room);
+    wish.wanted.keys.resize(capacity);
   }
   return wish;
 }
@@ -80,19 +80,19 @@ bool Pulls::has_question() const {
 std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   if (wishes_.empty()) return std::nullopt;
   Question question{.defers_large = may_get_large()};
-  auto room = keys_per_question();
+  auto capacity = keys_per_question();
   const bool is_stream = wishes_.front().streamed > 0;
   // Outlines are a little larger than asked for, and the rest of an answer would come out of order.
-  if (is_stream) room -= room / 4;
+  if (is_stream) capacity -= capacity / 4;
   std::size_t bytes = 0;
-  while (room > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
+  while (capacity > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
          question.wishes.size() < core::limits::ranges_per_message_max) {
     const auto count = wishes_.front().records();
     const bool is_split = wishes_.front().is_split;
-    if ((is_split || count > room) && !question.wishes.empty()) break;
+    if ((is_split || count > capacity) && !question.wishes.empty()) break;
     if (is_stream != (wishes_.front().streamed > 0)) break;
-    auto part = take_first(room);
-    room -= std::min(room, count);
+    auto part = take_first(capacity);
+    capacity -= std::min(capacity, count);
     bytes += size_of(part.wanted);
     question.round = std::max(question.round, part.round + 1);
     question.wishes.push_back(std::move(part));

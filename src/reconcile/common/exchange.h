@@ -74,7 +74,7 @@ class Pulls {
 
   core::Result<Position> check(const Question& question, const PullReply& reply) const;
   void wait_first(Wish wish);
-  Wish take_first(std::size_t room);
+  Wish take_first(std::size_t capacity);
   bool may_get_large() const;
   std::size_t keys_per_question() const;
 

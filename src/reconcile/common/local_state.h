@@ -12,7 +12,7 @@ namespace starling::reconcile {
 struct LocalState {
   bool is_ready = false;   // The index is filled and its stamps are below its cut: roots are valid.
   bool is_frozen = false;  // This node neither opens nor answers repairs.
-  bool has_room = true;    // If not, the disk is low on space, and `space_for_backlog` applies.
+  bool has_free_space = true;  // If not, the disk is low on space, and `space_for_backlog` applies.
   core::Hlc horizon{};
   std::uint64_t roster_hash = 0;
   bool is_current = false;  // Holds all records at or below the horizon (stability/rules.h).

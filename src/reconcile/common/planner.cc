@@ -30,7 +30,7 @@ std::uint64_t differences_of_dense_piece(const SketchOpening& plan) {
 }
 
 bool may_use_sketch(const merkle::Index& index, const LocalState& local_state, core::Cut cut) {
-  return index.has_sketch() && local_state.is_current && local_state.has_room &&
+  return index.has_sketch() && local_state.is_current && local_state.has_free_space &&
          index.changes_above(cut) <= limits::sketch_changes_max;
 }
 

@@ -21,11 +21,11 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
     const bool is_wanted = state_ == State::collecting ||
                            (state_ == State::checking && core::cut_of(made.hlc) <= holds_until_ &&
                             !seen_.contains(made));
-    const bool has_room =
+    const bool has_capacity =
         size() < limits::held_replacements_max && bytes_ < limits::held_replacement_bytes_max;
     // If this node's clock is behind, the second walk would not see the elements.
     const bool is_ahead = from == Side::theirs && core::cut_of(made.hlc) > present;
-    if (is_wanted && has_room && !held.is_given_up && !is_ahead) {
+    if (is_wanted && has_capacity && !held.is_given_up && !is_ahead) {
       held.fetched.push_back(one);
       seen_.insert(made);
       bytes_ += size_of(one);

@@ -395,7 +395,7 @@ void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, co
 // Cells prove nothing: they miss some differences, and a search may miss a key.
 bool Session::is_complete(Outcome outcome) const {
   if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
-  // A record that was to be set aside may still be here, if the disk had no room.
+  // A record that was to be set aside may still be here, if the disk had no space.
   return outcome == Outcome::incomplete && has_walked_all_ && !is_withheld_ &&
          !replacements_.has_left_any() && stats_.records_left == 0;
 }

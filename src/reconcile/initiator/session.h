@@ -182,7 +182,7 @@ class Session {
     return !leaves_.is_empty() || (key_lookup_ && key_lookup_->is_reading());
   }
   std::uint16_t outline_records() const {
-    return context_.local_state.has_room ? options_.outline_records : 0;
+    return context_.local_state.has_free_space ? options_.outline_records : 0;
   }
   bool must_fetch_deletes_only() const;
   // How many requests of each kind may be in flight.

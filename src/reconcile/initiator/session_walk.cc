@@ -339,7 +339,7 @@ bool Session::may_list() const {
 // A backlog that cannot fit would only waste the link, and take the last space from clients. The
 // sizes of the missing values are unknown, so each record counts as a head until it has arrived.
 bool Session::must_fetch_deletes_only() const {
-  if (context_.local_state.has_room || context_.local_state.must_compare_all) return false;
+  if (context_.local_state.has_free_space || context_.local_state.must_compare_all) return false;
   const auto download_least = [this](std::uint64_t records) {
     return stats_.exchange_received + records * core::footprint({}, 0);
   };

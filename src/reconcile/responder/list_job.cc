@@ -67,7 +67,7 @@ ListJob::ListJob(const merkle::Index& index, const Descend& descend,
 }
 
 // Every range of the question needs at least one entry in the answer.
-bool ListJob::has_room() const {
+bool ListJob::has_capacity() const {
   return reply_.divisions.size() + reply_.lists.size() + listings_.size() + still_to_come_ + 1 <
              core::limits::ranges_per_message_max &&
          bytes_ < reply_bytes_max;
@@ -76,7 +76,7 @@ bool ListJob::has_room() const {
 void ListJob::compare(const Division& theirs) {
   const auto pieces = differing(index_, theirs, theirs.level, basis_, Width::whole);
   for (const auto& piece : pieces) {
-    if (!has_room()) {
+    if (!has_capacity()) {
       reply_.divisions.push_back(name_only({piece.range.begin, pieces.back().range.end}));
       return;
     }
@@ -100,7 +100,7 @@ bool ListJob::outline(const core::Range& range, bool was_asked) {
   // One entry stays free for the name of the rest.
   ++still_to_come_;
   while (!rest.is_empty() && reply_.outlines < limits::outlines_per_answer_max &&
-         (has_room() || (was_asked && rest == range))) {
+         (has_capacity() || (was_asked && rest == range))) {
     const auto end = std::min(index_.boundary_behind(rest.begin, outline_records_), rest.end);
     reply_.lists.push_back({{std::exchange(rest.begin, end), end}});
     bytes_ += size_of(reply_.lists.back());

@@ -30,7 +30,7 @@ class ListJob {
 
  private:
   void compare(const Division& theirs);
-  bool has_room() const;
+  bool has_capacity() const;
   void list(core::Range range, bool was_asked);
   bool outline(const core::Range& range, bool was_asked);
   void take_chunk(Listings::Chunk chunk, core::Instant now);

@@ -106,7 +106,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
       reply.gives_only =
           objection == Objection::busy || (objection == Objection::if_bulk && !brings_few);
       const bool is_useful = !reply.gives_only || lacks_many(probe);
-      const bool is_admitted = is_useful && make_room(from, is_small, now, effects) &&
+      const bool is_admitted = is_useful && ensure_capacity(from, is_small, now, effects) &&
                                admit(from, probe, reply, is_small, now);
       if (!is_admitted) reply.verdict = Verdict::busy;
     }
@@ -130,7 +130,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
 
 // Whether the heads alone of the records that the peer would push are too large for this disk.
 bool Responder::must_take_deletes_only(const Probe& probe) const {
-  if (local_state_.has_room) return false;
+  if (local_state_.has_free_space) return false;
   // A peer that is behind may hold any number of records that it will set aside instead.
   const auto theirs = probe.is_current ? probe.root.count : 0;
   const auto missing = theirs - std::min(theirs, index_.newest().count);
@@ -144,7 +144,8 @@ bool Responder::lacks_many(const Probe& probe) const {
   return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
 }
 
-bool Responder::make_room(core::NodeId from, bool is_small, core::Instant now, Effects& effects) {
+bool Responder::ensure_capacity(core::NodeId from, bool is_small, core::Instant now,
+                                Effects& effects) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
   const auto old =
       std::ranges::find_if(askers_, [&](const PeerSession& one) { return one.peer == from; });

@@ -36,7 +36,7 @@ void RecentRecords::limit(std::size_t bytes_max) {
   const bool starts_afresh = bytes_max_ == 0 || allowed < bytes_ / 4 * 3;
   bytes_max_ = starts_afresh ? 0 : allowed;
   const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_at_once_max);
-  make_room(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
+  evict_to_fit(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
   if (bytes_ == 0) bytes_max_ = allowed;
 }
 
@@ -170,7 +170,7 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   }
   std::ranges::copy(key, block.get() + key_at);
   std::ranges::copy(record.value, block.get() + key_at + key.size());
-  make_room(set.bytes[place]);
+  evict_to_fit(set.bytes[place]);
 }
 
 bool RecentRecords::still_has(const HashedKey& key) {
@@ -179,7 +179,7 @@ bool RecentRecords::still_has(const HashedKey& key) {
   return place != Set::places && bytes_ <= bytes_max_ && set.bytes[place] <= bytes_max_ / share_max;
 }
 
-bool RecentRecords::has_room_for(const HashedKey& key) {
+bool RecentRecords::has_capacity_for(const HashedKey& key) {
   return !sets_.empty() && bytes_ < bytes_max_ / 8 * 7 && set_of(key.hash).tags.back() == 0;
 }
 
@@ -195,7 +195,7 @@ void RecentRecords::clear(Set& set, std::size_t place) {
   set.blocks[place].reset();
 }
 
-void RecentRecords::make_room(std::size_t bytes) {
+void RecentRecords::evict_to_fit(std::size_t bytes) {
   if (bytes_ <= bytes_max_) return;
   const auto enough = bytes_ - std::min(bytes_, bytes);
   while (bytes_ > enough) {

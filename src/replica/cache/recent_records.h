@@ -43,7 +43,7 @@ class RecentRecords {
   // For a record that find() has given and that has not changed: true if keep() would do nothing.
   bool still_has(const HashedKey& key);
   // Whether keep() of another small record would evict nothing.
-  bool has_room_for(const HashedKey& key);
+  bool has_capacity_for(const HashedKey& key);
   void forget(const HashedKey& key);
 
   // Size of the cached records, without the table.
@@ -91,13 +91,13 @@ class RecentRecords {
   }
   void clear(Set& set, std::size_t place);
   // Evicts `bytes` of records if the cache is too large.
-  void make_room(std::size_t bytes);
+  void evict_to_fit(std::size_t bytes);
 
   std::vector<Set> sets_;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
   std::array<std::uint64_t, 3> expected_{};  // The hash that was prefetched last in each lane.
-  std::size_t hand_ = 0;                     // The set from which make_room() evicted last.
+  std::size_t hand_ = 0;                     // The set from which evict_to_fit() evicted last.
 };
 
 }

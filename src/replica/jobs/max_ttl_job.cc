@@ -104,7 +104,7 @@ void MaxTtlJob::save_walked() {
 }
 
 bool MaxTtlJob::may_write() const {
-  return !writer_.refusal({.needs_room = false, .is_of_rules = true}) && !storage_.index.is_full();
+  return !writer_.refusal({.needs_space = false, .is_of_rules = true}) && !storage_.index.is_full();
 }
 
 // No listing of aged records runs now, so none is removed by a limit after its confirmation.

@@ -25,8 +25,8 @@ namespace {
 // On a tight disk, repair may be unable to close a gap in a stream. No client can delete the
 // entries that wait behind it, so they must not fill the disk. Each is taken to be as large as this
 // one.
-bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
-                      const ports::KeyedRecord& entry) {
+bool has_space_to_wait(const DiskWatch& disk, std::uint64_t waiting,
+                       const ports::KeyedRecord& entry) {
   constexpr std::uint64_t share = 32;
   const auto bytes = 2 * entry.key.size() + entry.record.value.size();
   return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
@@ -35,7 +35,7 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
 // Small records take several times the bytes that are counted for them, so a repair could use up
 // the reserve between two measurements. A refusal would cost another repair.
 bool awaits_measurement(const Storage& storage) {
-  return storage.is_disk_used_up() && storage.disk.has_room_for_peers();
+  return storage.is_disk_used_up() && storage.disk.has_space_for_peers();
 }
 
 // The record amends the very version that is stored here.
@@ -462,7 +462,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
   const bool must_wait = collection.entry().stream.waiting > waiting;
-  if (must_wait && !work.terms && !has_room_to_wait(storage_.disk, waiting, incoming)) {
+  if (must_wait && !work.terms && !has_space_to_wait(storage_.disk, waiting, incoming)) {
     ++work.merged.refused;
     return transaction.drop();
   }
@@ -598,7 +598,7 @@ bool Merger::is_admitted(Work& work, PeerChange change) {
     storage_.disk.lend_reserve(change.peak_bytes() - change.growth());
   if (admission == Admission::accept_into_margin || admission == Admission::accept_into_reserve)
     storage_.use_margin(change.growth());
-  work.merged.has_made_room |= admission == Admission::accept_to_free_space;
+  work.merged.has_freed_space |= admission == Admission::accept_to_free_space;
   return true;
 }
 

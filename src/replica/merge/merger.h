@@ -51,7 +51,7 @@ class Merger {
     core::Hlc too_early{};             // Some refused records are acceptable from this time on.
     bool is_locked_out = false;        // Some records belong to Storage::isolated_keys.
     bool lacks_space = false;          // Some records did not fit on the disk.
-    bool has_made_room = false;  // A full disk has taken a smaller value or an earlier expiry.
+    bool has_freed_space = false;  // A full disk has taken a smaller value or an earlier expiry.
 
     bool has_passed_winners() const { return has_outdated_winner || !passed_winners.empty(); }
   };

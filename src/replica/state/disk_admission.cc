@@ -10,7 +10,7 @@ namespace {
 
 std::uint64_t free_above(const DiskUsage& disk, std::uint64_t floor_bytes) {
   if (disk.measured.total_bytes() == 0) return std::numeric_limits<std::uint64_t>::max();
-  if (disk.measured.is_out_of_room()) return 0;
+  if (disk.measured.is_out_of_space()) return 0;
   const auto free = disk.measured.free_bytes();
   return free - std::min(free, floor_bytes + disk.unmeasured_bytes);
 }
@@ -48,7 +48,7 @@ Admission admit(const DiskUsage& disk, const PeerChange& change) {
   if (by_size != Admission::refuse || !change.frees_space) return by_size;
   // The larger value stays on the disk until the next compaction.
   const auto share = disk.measured.free_bytes() / limits::smaller_values_share;
-  if (disk.measured.is_out_of_room() || disk.unmeasured_bytes + change.bytes > share)
+  if (disk.measured.is_out_of_space() || disk.unmeasured_bytes + change.bytes > share)
     return Admission::refuse;
   return Admission::accept_to_free_space;
 }

@@ -29,14 +29,14 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
   const auto is_below = [](std::uint64_t free, std::uint64_t bound, bool was_below) {
     return free < (was_below ? bound / 4 * 5 : bound);
   };
-  auto state = State::roomy;
+  auto state = State::normal;
   if (is_below(free_, bounds.tight, is_tight())) state = State::tight;
   // The reserve is there for compactions, so one that uses it must not make the node refuse writes.
   const auto borrowed = lent_ + (is_full() ? 0 : measured.transient_bytes);
-  if (measured.is_out_of_room || is_below(free_ + borrowed, bounds.full, is_full()))
+  if (measured.is_out_of_space || is_below(free_ + borrowed, bounds.full, is_full()))
     state = State::full;
   reserve_ = bounds.full;
-  is_out_of_room_ = measured.is_out_of_room;
+  is_out_of_space_ = measured.is_out_of_space;
   return std::exchange(state_, state) != state;
 }
 
@@ -50,7 +50,7 @@ void DiskWatch::lend_reserve(std::uint64_t bytes) {
 std::uint64_t DiskWatch::allowance() const {
   if (total_ == 0) return std::numeric_limits<std::uint64_t>::max();
   if (!is_full()) return std::max(free_ - std::min(free_, reserve_), reserve_ / 2) / 4;
-  return has_room_for_peers() ? free_ / 16 : free_ / 64;
+  return has_space_for_peers() ? free_ / 16 : free_ / 64;
 }
 
 // Rounded up, but a disk with at least 1 % free is never at 100.

@@ -1,7 +1,7 @@
 #pragma once
 // Uses the free disk space to decide which data this node still accepts.
 //
-//   roomy ◀──▶ tight ◀──▶ full
+//   normal ◀──▶ tight ◀──▶ full
 //
 // Both thresholds are derived from the space that the store needs to flush, compact and delete, and
 // are capped at a fraction of the disk. Operators can override them. The node leaves a state only
@@ -18,7 +18,7 @@ namespace starling::replica {
 class DiskWatch {
  public:
   enum class State : std::uint8_t {
-    roomy,
+    normal,
     tight,  // The node purges and compacts early. Repair fetches only what fits.
     full,   // In addition, it refuses writes of applications, except deletes.
   };
@@ -39,15 +39,15 @@ class DiskWatch {
   bool can_lend_reserve() const { return lent_ == 0; }
 
   State state() const { return state_; }
-  bool is_tight() const { return state_ != State::roomy; }
+  bool is_tight() const { return state_ != State::normal; }
   bool is_full() const { return state_ == State::full; }
   // The disk is full, or may be so at the next measurement.
   bool is_almost_full() const { return is_full() || free_ < margin_end_bytes(); }
   // The disk has refused changes that the store still holds.
-  bool is_out_of_room() const { return is_out_of_room_; }
+  bool is_out_of_space() const { return is_out_of_space_; }
   // Whether the disk can take values from peers. Half of the reserve is left for deletes.
-  bool has_room_for_peers() const {
-    return !is_out_of_room_ && (total_ == 0 || free_ >= reserve_ / 2);
+  bool has_space_for_peers() const {
+    return !is_out_of_space_ && (total_ == 0 || free_ >= reserve_ / 2);
   }
   // The bytes that may be written until the next measurement or, on a full disk, until the store
   // has tried again to free space. Without this limit a fast writer could fill the disk in between,
@@ -67,8 +67,8 @@ class DiskWatch {
   Bounds bounds_for(const DiskMeasured& measured) const;
 
   Bounds bounds_;
-  State state_ = State::roomy;
-  bool is_out_of_room_ = false;
+  State state_ = State::normal;
+  bool is_out_of_space_ = false;
   std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
   std::uint64_t free_ = 0;
   std::uint64_t total_ = 0;  // 0: never measured.

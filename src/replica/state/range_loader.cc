@@ -28,8 +28,8 @@ void hold_run(HeldRuns& held, std::shared_ptr<RangeCache::Run> run, bool needs_r
 void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
                        Continuation done) {
   if (ranges.empty()) return done();
-  if (held->bytes > limits::held_rows_bytes_free && !take_room(held)) {
-    return wait_for_room(std::move(held), std::move(done));
+  if (held->bytes > limits::held_rows_bytes_free && !try_become_large(held)) {
+    return wait_to_become_large(std::move(held), std::move(done));
   }
   const bool is_short = std::exchange(held->wants_short_listing, false) && ranges.size() == 1;
   Load load{std::move(ranges), std::move(held), std::move(done)};
@@ -54,18 +54,18 @@ void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<Range
        });
 }
 
-bool RangeLoader::take_room(const std::shared_ptr<HeldRuns>& held) {
-  if (large_.expired() && waiting_for_room_.empty()) large_ = held;
+bool RangeLoader::try_become_large(const std::shared_ptr<HeldRuns>& held) {
+  if (large_.expired() && waiting_to_become_large_.empty()) large_ = held;
   return large_.lock() == held;
 }
 
-void RangeLoader::wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done) {
+void RangeLoader::wait_to_become_large(std::shared_ptr<HeldRuns> held, Continuation done) {
   *held = {};
-  waiting_for_room_.push_back({{}, std::move(held), std::move(done)});
+  waiting_to_become_large_.push_back({{}, std::move(held), std::move(done)});
 }
 
 std::optional<core::Instant> RangeLoader::next_deadline() const {
-  if (already_listed_.empty() && (waiting_for_room_.empty() || !large_.expired()))
+  if (already_listed_.empty() && (waiting_to_become_large_.empty() || !large_.expired()))
     return std::nullopt;
   return clock_.next_turn();
 }
@@ -76,8 +76,8 @@ void RangeLoader::on_time() {
     already_listed_.front().done();
   }
   if (!next_deadline()) return;
-  auto next = std::move(waiting_for_room_.front());
-  waiting_for_room_.pop_front();
+  auto next = std::move(waiting_to_become_large_.front());
+  waiting_to_become_large_.pop_front();
   large_ = next.held;
   next.done();
 }

@@ -54,9 +54,9 @@ class RangeLoader {
   void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
                      std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
   // Makes this the large operation. Returns false if another one is, or waits to become it.
-  bool take_room(const std::shared_ptr<HeldRuns>& held);
+  bool try_become_large(const std::shared_ptr<HeldRuns>& held);
   // Releases the runs in `held`, and runs `done` when this has become the large operation.
-  void wait_for_room(std::shared_ptr<HeldRuns> held, Continuation done);
+  void wait_to_become_large(std::shared_ptr<HeldRuns> held, Continuation done);
   // An operation that holds more must be refused.
   std::size_t held_bytes_max() const;
   // Starts the listings that may start.
@@ -87,7 +87,7 @@ class RangeLoader {
   std::deque<Load> waiting_;
   std::vector<Load> short_;
   std::deque<Load> already_listed_;  // These count as running until the next turn.
-  std::deque<Load> waiting_for_room_;
+  std::deque<Load> waiting_to_become_large_;
   std::weak_ptr<HeldRuns> large_;  // The runs of the large operation.
   std::size_t running_ = 0;
 };

@@ -436,9 +436,10 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   stored_writes_.on_change(change);
   use.batch = open_batch_;
   use.place = static_cast<std::uint32_t>(changed_.size() - 1);
-  // New records of peers take only free room in the cache: a repair would evict all that clients
-  // use.
-  if (change.is_ours || use.caching != Caching::needless || recent_.has_room_for(entry.hashed()))
+  // New records of peers take only free capacity in the cache: a repair would evict all that
+  // clients use.
+  if (change.is_ours || use.caching != Caching::needless ||
+      recent_.has_capacity_for(entry.hashed()))
     use.caching = Caching::wanted;
   if (removes_from_index(change)) add_live(live_moving_, change.key, *change.before, minus_one);
   if (adds_to_index(change)) add_live(live_moving_, change.key, change.after, 1);

@@ -36,13 +36,13 @@ enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
 struct Hindrances {
   Lifecycle lifecycle = Lifecycle::serving;
   bool is_disk_full = false;
-  bool is_out_of_room = false;  // The disk has refused what the store holds already.
+  bool is_out_of_space = false;  // The disk has refused what the store holds already.
   bool are_rules_broken = false;
   std::optional<Refusal> departure{};  // See LocalWriter::set_departure.
 };
 
 struct Change {
-  bool needs_room = true;    // False: it only deletes.
+  bool needs_space = true;   // False: it only deletes.
   bool is_of_rules = false;  // It writes rules of the fleet (policy/).
 };
 
@@ -55,7 +55,7 @@ constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindranc
   if (hindrances.departure) return hindrances.departure;
   if (hindrances.is_disk_full) {
     // A change that frees space is accepted, even against the rules.
-    if (change.needs_room || hindrances.is_out_of_room) return Refusal::disk_full;
+    if (change.needs_space || hindrances.is_out_of_space) return Refusal::disk_full;
     return std::nullopt;
   }
   // Rules can always be replaced.

@@ -116,7 +116,7 @@ struct DiskMeasured {
   std::uint64_t free_bytes = 0;
   std::uint64_t total_bytes = 0;
   // The disk has refused changes, and the store waits for space.
-  bool is_out_of_room = false;
+  bool is_out_of_space = false;
   // The space that the store needs to flush, to compact and to delete. The maximum means unknown.
   std::uint64_t needed_bytes = ~std::uint64_t{0};
   std::uint64_t times_freed = 0;  // How often the store has tried to free space.

@@ -247,7 +247,7 @@ void Storage::limit_cache() {
   // buffer, and in the buffers that it has outgrown. The changes of a call are there twice: here
   // and in the store.
   const auto wanted = std::max(4 * clients_bytes_, 2 * large_call_bytes_);
-  // The log of cuts gives first: it drops old cuts, and has room that it does not use.
+  // The log of cuts gives first: it drops old cuts, and has memory that it does not use.
   const auto cuts_max = options.cut_sums_bytes_max;
   const auto lent = std::min(wanted, cuts_max / 2);
   index.lend(lent);

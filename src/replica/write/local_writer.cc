@@ -61,7 +61,7 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
   return refusal_of(change, {.lifecycle = storage_.lifecycle(),
                              .is_disk_full = storage_.disk.is_full(),
-                             .is_out_of_room = storage_.disk.is_out_of_room(),
+                             .is_out_of_space = storage_.disk.is_out_of_space(),
                              .are_rules_broken = is_refused_by_rules_,
                              .departure = departure_});
 }

@@ -54,8 +54,8 @@ class LocalWriter {
   const Runs& runs() const { return runs_; }
   // This node is behind, and a current member lacks this record. Moves the record to the rescue
   // list, or discards it if it is unmarked and the disk is low on space. Does nothing if the record
-  // has changed, `horizon` is no longer in force, or the disk has no room now; a later session asks
-  // again. Requires that the key is pinned.
+  // has changed, `horizon` is no longer in force, or the disk has no space now; a later session
+  // asks again. Requires that the key is pinned.
   void set_aside(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
   // How many records set_aside() has discarded since the last call.
   std::uint64_t take_discarded() { return std::exchange(discarded_, 0); }

@@ -107,7 +107,7 @@ bool Sweeper::must_wait() const {
 }
 
 bool Sweeper::may_write() const {
-  return !writer_.refusal({.needs_room = false}) && !storage_.index.is_full();
+  return !writer_.refusal({.needs_space = false}) && !storage_.index.is_full();
 }
 
 bool Sweeper::has_new_roster() const {

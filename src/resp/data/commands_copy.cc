@@ -40,15 +40,15 @@ struct CopyProgress {
 
 // The checks of the command have passed in an earlier part.
 bool is_copying(const DataCall& call) {
-  return call.room != nullptr && !call.room->progress.empty();
+  return call.budget != nullptr && !call.budget->progress.empty();
 }
 
-// Gathers elements while there is room. Returns the sub-key of the next one, if there is one.
+// Gathers elements while the budget lasts. Returns the sub-key of the next one, if there is one.
 std::optional<core::Bytes> gather_part(DataCall& call, node::Collection& collection, Type type,
                                        core::BytesView from, Gathered& gathered) {
   std::optional<core::Bytes> next;
   collection.each(type, from, 0, [&](const Element& element) {
-    if (take_room(call, type, element)) return gathered.add(element);
+    if (charge_change(call, type, element)) return gathered.add(element);
     next = crdt::sub_key_of(element.name);
     return false;
   });
@@ -67,7 +67,7 @@ bool copy_next_part(DataCall& call, const node::KeyState& state, core::BytesView
     call.records.erase(key);
     return true;
   }
-  auto progress = CopyProgress::decode(call.room->progress);
+  auto progress = CopyProgress::decode(call.budget->progress);
   auto& source = call.records.collection(call.request.key(1));
   auto& target = call.records.collection(key);
   const bool is_first = progress.floor == core::Hlc{};
@@ -94,8 +94,8 @@ bool copy_next_part(DataCall& call, const node::KeyState& state, core::BytesView
   if (is_last) target.end_replacement(progress.floor);
   progress.is_erasing |= !next;
   progress.from = next.value_or(core::Bytes{});
-  call.room->progress = progress.encode();
-  call.room->has_more = !is_last;
+  call.budget->progress = progress.encode();
+  call.budget->has_more = !is_last;
   return is_last;
 }
 
@@ -117,12 +117,12 @@ bool copy_key(DataCall& call, const node::KeyState& state, core::BytesView targe
     return true;
   }
   auto* source = call.open(1, state.type);
-  if (source == nullptr || (call.room == nullptr && !may_change(call, state.size))) return false;
+  if (source == nullptr || (call.budget == nullptr && !may_change(call, state.size))) return false;
   Gathered copies{call};
   if (state.size > core::limits::call_records_max ||
       gather_part(call, *source, state.type, {}, copies)) {
-    call.room->has_more = true;
-    call.room->progress = CopyProgress{}.encode();
+    call.budget->has_more = true;
+    call.budget->progress = CopyProgress{}.encode();
     return false;
   }
   if (!copies.is_complete() || !replace_key(call, target, state.type, copies.elements))

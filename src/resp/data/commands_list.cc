@@ -82,15 +82,15 @@ std::optional<ListSection> open_section(DataCall& call) {
 
 // Empty in the first part.
 core::BytesView list_progress(const DataCall& call, std::size_t index) {
-  if (call.room == nullptr || index >= call.room->progress.size()) return {};
-  return call.room->progress[index];
+  if (call.budget == nullptr || index >= call.budget->progress.size()) return {};
+  return call.budget->progress[index];
 }
 
 // False: the run will be dropped, so the handler need not change anything.
 bool continue_with(DataCall& call, std::vector<core::Bytes> progress) {
-  call.room->has_more = true;
-  call.room->progress = std::move(progress);
-  return call.room->is_split;
+  call.budget->has_more = true;
+  call.budget->progress = std::move(progress);
+  return call.budget->is_split;
 }
 
 // ---- pushes -------------------------------------------------------------------------------------
@@ -103,11 +103,12 @@ void push_items(DataCall& call, ListEnd side) {
   const auto begin =
       std::clamp<std::size_t>(core::from_little_endian(list_progress(call, 0)), 2, end);
   // In a transaction the items may replace the key, which peers must get in one piece.
-  if (end > core::limits::slice_keys && call.room != nullptr && call.room->is_alone) {
+  if (end > core::limits::slice_keys && call.budget != nullptr && call.budget->is_alone) {
     end = begin;
-    while (end < call.arguments() && take_room(call, Type::list, {{}, call.argument(end)})) ++end;
+    while (end < call.arguments() && charge_change(call, Type::list, {{}, call.argument(end)}))
+      ++end;
     if (end < call.arguments() && !continue_with(call, {core::little_endian(end)})) return;
-  } else if (!take_room(call, Type::list, {{}, call.argument(2)})) {
+  } else if (!charge_change(call, Type::list, {{}, call.argument(2)})) {
     return void(continue_with(call, {}));  // The transaction has thousands of pushes.
   }
   if (!may_change(call, end - begin)) return;
@@ -180,7 +181,7 @@ void move_item(DataCall& call, ListEnd from, ListEnd to) {
   }
   if (!may_pop(call, options)) return;
   // Redis replies a null array only after a wait. A transaction never waits.
-  const bool is_in_transaction = call.room != nullptr && !call.room->is_alone;
+  const bool is_in_transaction = call.budget != nullptr && !call.budget->is_alone;
   if ((!options.timeout_ms || is_in_transaction) && call.describe(1).type == Type::none)
     return call.reply.null();
   pop_from_first(call, Type::list, options, [&](node::Collection& collection, std::size_t) {
@@ -238,16 +239,16 @@ std::optional<ItemSearch> parse_item_search(DataCall& call) {
   return search;
 }
 
-// Gathers positions at one end while there is room, and subtracts their number from `count`.
+// Gathers positions at one end while the budget lasts, and subtracts their number from `count`.
 void gather_trimmed(DataCall& call, List& list, ListEnd side, std::uint64_t& count,
                     Gathered& trimmed) {
   if (count == 0) return;
-  bool has_room = true;
+  bool has_capacity = true;
   list.each(side, 0, [&](const Element& item) {
-    has_room = take_room(call, Type::list, item);
-    return has_room && trimmed.add({item.name}) && --count > 0;
+    has_capacity = charge_change(call, Type::list, item);
+    return has_capacity && trimmed.add({item.name}) && --count > 0;
   });
-  if (has_room) count = 0;  // Items may have expired since the first part.
+  if (has_capacity) count = 0;  // Items may have expired since the first part.
 }
 
 // False: the call is stopped.
@@ -369,7 +370,7 @@ void lrem(DataCall& call) {
   std::optional<core::Bytes> next;
   list->each_from(end_by_sign(*count), from, [&](const Element& item) {
     const bool is_match = item.value == call.argument(3);
-    if (is_match ? !take_room(call, Type::list, item) : !take_room_to_read(call, item)) {
+    if (is_match ? !charge_change(call, Type::list, item) : !charge_read(call, item)) {
       next = item.name;
       return false;
     }

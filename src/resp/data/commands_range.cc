@@ -248,26 +248,26 @@ ElementCopy last_member_of(Selection selection) {
 }
 
 void remove_range(DataCall& call, By by) {
-  const bool has_begun = call.room != nullptr && !call.room->progress.empty();
-  auto rest = has_begun ? RestOfRemoval::decode(call.room->progress) : RestOfRemoval{};
+  const bool has_begun = call.budget != nullptr && !call.budget->progress.empty();
+  auto rest = has_begun ? RestOfRemoval::decode(call.budget->progress) : RestOfRemoval{};
   const auto selection = has_begun ? Selection{call.open(1, Type::zset), rest.range()}
                                    : select_members(call, {.by = by});
   if (!selection || selection->zset == nullptr) return;
   Gathered members{call};
   std::optional<ElementCopy> next;
   visit_selection(*selection, [&](const Element& member) {
-    if (take_room(call, Type::zset, member)) return members.add(member);
+    if (charge_change(call, Type::zset, member)) return members.add(member);
     next = copy_of_member(member);
     return false;
   });
   if (!members.is_complete()) return;
   rest.removed += members.elements.size();
   if (next) {
-    call.room->has_more = true;
-    if (!call.room->is_split) return;
+    call.budget->has_more = true;
+    if (!call.budget->is_split) return;
     if (!has_begun) rest.last = last_member_of(*selection);
     rest.first = *std::move(next);
-    call.room->progress = rest.encode();
+    call.budget->progress = rest.encode();
   }
   if (erase_elements(call, *selection->zset, Type::zset, members.elements) && !next) {
     call.reply.count(rest.removed);

@@ -190,7 +190,7 @@ class FlushOperation final : public AskingOperation {
     node::LocalCall call;
     call.reply_to = reply_to_;
     call.is_write = true;
-    call.needs_room = false;
+    call.needs_space = false;
     call.ack = ack_;
     must_confirm_ = false;
     call.keys = std::exchange(found_, {});

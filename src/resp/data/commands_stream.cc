@@ -91,8 +91,8 @@ struct Trim {
     return {last.encode(), core::little_endian(left), core::little_endian(removed), added.encode()};
   }
   static std::optional<Trim> resume(const DataCall& call) {
-    if (call.room == nullptr || call.room->progress.size() != 4) return std::nullopt;
-    const auto& parts = call.room->progress;
+    if (call.budget == nullptr || call.budget->progress.size() != 4) return std::nullopt;
+    const auto& parts = call.budget->progress;
     return Trim{StreamId::decode(parts[0]), core::from_little_endian(parts[1]),
                 core::from_little_endian(parts[2]), StreamId::decode(parts[3])};
   }
@@ -105,9 +105,9 @@ Trim plan_trim(const DataCall& call, Stream& stream, const TrimOptions& options)
   Trim trim{stream.state().last_id, shown - std::min(shown, kept)};
   if (options.id_min) trim.last = std::min(trim.last, options.id_min->previous());
   if (options.is_approximate) {
-    const auto usual = call.room ? limits::trimmed_max : limits::trimmed_in_script_max;
+    const auto usual = call.budget ? limits::trimmed_max : limits::trimmed_in_script_max;
     const auto limit = options.limit ? static_cast<std::uint64_t>(*options.limit) : usual;
-    if (call.room == nullptr) trim.bytes_max = limits::entries_bytes_max;
+    if (call.budget == nullptr) trim.bytes_max = limits::entries_bytes_max;
     if (limit > 0) trim.left = std::min(trim.left, limit);
     if (options.id_min) trim.left = stream.count({{}, trim.last}, trim.left);
     if (trim.left < shown) trim.left -= trim.left % limits::trimmed_together;
@@ -122,22 +122,22 @@ bool run_trim(DataCall& call, Stream& stream, Trim& trim) {
   bool has_more = false;
   std::size_t bytes = 0;
   stream.each({{}, trim.last}, core::Direction::forwards, [&](const Stream::Entry& entry) {
-    has_more = !take_room(call, Type::stream, {entry.name, entry.payload});
+    has_more = !charge_change(call, Type::stream, {entry.name, entry.payload});
     if (!has_more) names.emplace_back(entry.name);
     bytes += entry.payload.size();
     return !has_more && names.size() < trim.left && bytes < trim.bytes_max;
   });
   if (call.records.lacks_records()) return true;
   // Peers may remove entries between two parts. Then the count alone would take too many.
-  if (has_more && call.room->is_split && trim.removed == 0) {
+  if (has_more && call.budget->is_split && trim.removed == 0) {
     trim.last = std::min(trim.last, stream.id_at(trim.left - 1));
   }
   trim.left -= names.size();
   trim.removed += names.size();
   if (has_more) {
-    call.room->has_more = true;
-    if (!call.room->is_split) return false;
-    call.room->progress = trim.encode();
+    call.budget->has_more = true;
+    if (!call.budget->is_split) return false;
+    call.budget->progress = trim.encode();
   }
   for (const auto& name : names) stream.trim(name);
   return !has_more;
@@ -208,8 +208,8 @@ void xadd(DataCall& call) {
   auto stream = open_stream(call, 1);
   if (!stream) return;
   auto trim = Trim::resume(call);
-  if (!trim && !take_room(call, Type::stream, {{}, call.request.arguments.back()})) {
-    call.room->has_more = true;  // A long transaction goes on in a further part.
+  if (!trim && !charge_change(call, Type::stream, {{}, call.request.arguments.back()})) {
+    call.budget->has_more = true;  // A long transaction goes on in a further part.
     return;
   }
   if (!trim) trim = add_entry(call, *stream, *options);

@@ -123,17 +123,17 @@ void xgroup_delconsumer(DataCall& call) {
   std::vector<StreamId> ids;
   bool has_more = false;
   group->each_pending(name, {}, [&](const ConsumerGroup::Pending& entry) {
-    has_more = !take_room(call, Type::stream, {name, call.argument(2)});
+    has_more = !charge_change(call, Type::stream, {name, call.argument(2)});
     if (!has_more) ids.push_back(entry.id);
     return !has_more;
   });
-  const bool has_begun = call.room != nullptr && !call.room->progress.empty();
+  const bool has_begun = call.budget != nullptr && !call.budget->progress.empty();
   const auto dropped =
-      ids.size() + (has_begun ? core::from_little_endian(call.room->progress[0]) : 0);
+      ids.size() + (has_begun ? core::from_little_endian(call.budget->progress[0]) : 0);
   if (has_more) {
-    call.room->has_more = true;
-    if (!call.room->is_split) return;
-    call.room->progress = {core::little_endian(dropped)};
+    call.budget->has_more = true;
+    if (!call.budget->is_split) return;
+    call.budget->progress = {core::little_endian(dropped)};
   }
   for (const auto id : ids) group->acknowledge(id);
   if (has_more) return;

@@ -12,9 +12,9 @@ namespace {
 
 constexpr std::size_t record_bytes = 700;  // Of a changed record: see replica::memory_for.
 
-bool take_bytes(PartRoom& room, std::size_t bytes) {
-  if (room.bytes > 0 && room.bytes + bytes > room.bytes_max) return false;
-  room.bytes += bytes;
+bool take_bytes(PartBudget& budget, std::size_t bytes) {
+  if (budget.bytes > 0 && budget.bytes + bytes > budget.bytes_max) return false;
+  budget.bytes += bytes;
   return true;
 }
 
@@ -71,9 +71,9 @@ void Gathered::add_all(node::Collection& collection, Type type) {
   collection.each(type, {}, 0, [&](const Element& element) { return add(element); });
 }
 
-bool take_room(DataCall& call, Type type, const Element& element) {
-  auto* const room = call.room;
-  if (room == nullptr) return true;
+bool charge_change(DataCall& call, Type type, const Element& element) {
+  auto* const budget = call.budget;
+  if (budget == nullptr) return true;
   const auto key_bytes =
       std::max(call.argument(1).size(),
                call.request.command->has(flag_copies) ? call.argument(2).size() : 0);
@@ -83,12 +83,12 @@ bool take_room(DataCall& call, Type type, const Element& element) {
   // The bytes of an element are also in the cache, in the copy, in the batch and in a rumour.
   const auto bytes = records * (record_bytes + 6 * (key_bytes + name.size()) +
                                 4 * (element.name.size() + element.value.size()));
-  return take_bytes(*room, bytes);
+  return take_bytes(*budget, bytes);
 }
 
-bool take_room_to_read(DataCall& call, const Element& element) {
+bool charge_read(DataCall& call, const Element& element) {
   const auto bytes = call.argument(1).size() + element.name.size() + element.value.size();
-  return call.room == nullptr || take_bytes(*call.room, record_bytes / 2 + 4 * bytes);
+  return call.budget == nullptr || take_bytes(*call.budget, record_bytes / 2 + 4 * bytes);
 }
 
 void stop_call(DataCall& call, core::BytesView error) {
@@ -181,16 +181,16 @@ std::uint64_t put_members(node::Collection& zset, const ScoreRules& rules,
 // The progress is the number of members done, and the number for the reply.
 void put_next_members(DataCall& call, node::Collection& zset, const ScoreRules& rules,
                       std::span<const Element> members) {
-  auto& progress = call.room->progress;
+  auto& progress = call.budget->progress;
   progress.resize(2);
   const auto begin = std::min<std::size_t>(core::from_little_endian(progress[0]), members.size());
   auto end = begin;
-  while (end < members.size() && take_room(call, Type::zset, members[end])) ++end;
-  call.room->has_more = end < members.size();
-  if (call.room->has_more && !call.room->is_split) return;
+  while (end < members.size() && charge_change(call, Type::zset, members[end])) ++end;
+  call.budget->has_more = end < members.size();
+  if (call.budget->has_more && !call.budget->is_split) return;
   const auto counted = core::from_little_endian(progress[1]) +
                        put_members(zset, rules, members.subspan(begin, end - begin));
-  if (!call.room->has_more) return call.reply.count(counted);
+  if (!call.budget->has_more) return call.reply.count(counted);
   progress = {core::little_endian(end), core::little_endian(counted)};
 }
 
@@ -200,7 +200,8 @@ void put_scored(DataCall& call, const ScoreRules& rules, std::span<const Element
   auto* zset = call.open(1, Type::zset);
   if (zset == nullptr) return;
   // In a transaction the members may replace the key, which peers must get in one piece.
-  if (members.size() > core::limits::slice_keys && call.room != nullptr && call.room->is_alone) {
+  if (members.size() > core::limits::slice_keys && call.budget != nullptr &&
+      call.budget->is_alone) {
     return put_next_members(call, *zset, rules, members);
   }
   call.reply.count(put_members(*zset, rules, members));

@@ -74,11 +74,11 @@ class Gathered {
   std::size_t bytes_ = 0;
 };
 
-// Charges the cost of changing this element to DataCall::room. Returns false if the run's budget is
-// used up. The first element of a run always fits.
-bool take_room(DataCall& call, Type type, const Element& element);
+// Charges the cost of changing this element to DataCall::budget. Returns false if the run's budget
+// is used up. The first element of a run always fits.
+bool charge_change(DataCall& call, Type type, const Element& element);
 // The same for an element that a search only reads.
-bool take_room_to_read(DataCall& call, const Element& element);
+bool charge_read(DataCall& call, const Element& element);
 // Aborts the call because it hit a limit. The handler must not have written a reply yet.
 void stop_call(DataCall& call, core::BytesView error);
 // False: one call cannot change this many elements, and is stopped.

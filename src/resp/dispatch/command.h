@@ -20,7 +20,7 @@ namespace starling::resp {
 // ---- what a handler is given --------------------------------------------------------------------
 
 // The per-run budget for commands that can be split into parts. See parts.h.
-struct PartRoom {
+struct PartBudget {
   std::size_t bytes_max = 0;  // The memory that their changes may take.
   bool is_alone = false;      // The call consists of one command.
   bool is_split = false;      // The call runs in parts already.
@@ -39,7 +39,7 @@ struct DataCall {
   Reply& reply;
   Service& service;
   const core::Bytes* key = nullptr;  // Encoded, if the command names one key; else null.
-  PartRoom* room = nullptr;          // Null: the command must run as a whole, as in a script.
+  PartBudget* budget = nullptr;      // Null: the command must run as a whole, as in a script.
   // The handler has reached a limit. Its reply is an error, and none of its changes may count.
   bool is_stopped = false;
   // Set when the handler encounters a key of the wrong type. The reply becomes WRONGTYPE regardless
@@ -145,7 +145,7 @@ enum Flag : Flags {
   flag_slices = 1 << 12,     // Many keys run in slices: each sees one state, or is one batch.
   flag_moves = 1 << 13,      // Its key counts in two databases: the last argument names the other.
   flag_operator = 1 << 14,   // Changes the node or the cluster, or reveals deleted values.
-  flag_rewrites = 1 << 15,   // Writes the present value again, which also takes room on the disk.
+  flag_rewrites = 1 << 15,   // Writes the present value again, which also takes space on the disk.
   flag_script = 1 << 16,     // Learns only while it runs which records it needs.
   flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.
   flag_elements = 1 << 18,   // Uses elements or shares, so it may run again.
@@ -195,7 +195,7 @@ struct Command {
 
   bool has(Flag flag) const { return (flags & flag) != 0; }
   // Refused while the disk is full.
-  bool needs_room() const { return has(flag_denyoom) || has(flag_rewrites); }
+  bool needs_space() const { return has(flag_denyoom) || has(flag_rewrites); }
   bool exists_with(const RespSettings& settings) const {
     return has(flag_sentinel) ? !settings.sentinel_name.empty()
                               : !has(flag_cluster) || settings.answers_cluster;

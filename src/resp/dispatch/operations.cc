@@ -13,7 +13,7 @@ std::string advice_for(node::PairHindrance hindrance) {
   switch (hindrance) {
     case node::PairHindrance::clock:
       return "this host's clock is ahead of the second node's; see starling doctor";
-    case node::PairHindrance::no_room:
+    case node::PairHindrance::no_space:
       return "the second node is low on disk space; DEL and UNLINK still take effect";
     case node::PairHindrance::none:
       break;

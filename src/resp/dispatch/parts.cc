@@ -23,9 +23,9 @@ using node::decode_meta_list;
 using node::decode_meta_number;
 using node::encode_meta_list;
 
-// Each failure divides the room by 16. After the last one there is room for one element.
+// Each failure divides the budget by 16. After the last one it covers one element.
 constexpr std::uint64_t part_failures_max = 3;
-// Each command needs a reply, also after the others have used up the room. Errors fit into this.
+// Each command needs a reply, also after the others have used up the budget. Errors fit into this.
 constexpr std::size_t part_reply_bytes_min = 512;
 constexpr std::chrono::milliseconds part_time_max{50};
 
@@ -80,9 +80,9 @@ class CommandsInParts {
                                                       PartsProgress at) {
     const auto& settings = service_.settings;
     const auto script_steps_max = service_.script_steps + settings.script_steps;
-    PartRoom room{.bytes_max = settings.part_bytes >> (4 * at.failures),
-                  .is_alone = commands_.size() == 1,
-                  .is_split = true};
+    PartBudget budget{.bytes_max = settings.part_bytes >> (4 * at.failures),
+                      .is_alone = commands_.size() == 1,
+                      .is_split = true};
     core::Bytes answer;
     const auto time_max = time_taken_ + part_time_max;
     while (at.command < commands_.size()) {
@@ -92,12 +92,12 @@ class CommandsInParts {
           std::max(settings.reply_bytes_max() - used, part_reply_bytes_min);
       Reply reply{request.protocol, reply_bytes_max};
       const bool has_begun = !at.of_handler.empty();
-      room.progress = std::move(at.of_handler);
-      if (touches_records(request) && !run_one(request, records, reply, room)) {
+      budget.progress = std::move(at.of_handler);
+      if (touches_records(request) && !run_one(request, records, reply, budget)) {
         return std::unexpected(reply.take());
       }
-      if (room.has_more) {
-        at.of_handler = std::move(room.progress);
+      if (budget.has_more) {
+        at.of_handler = std::move(budget.progress);
         break;
       }
       answer.append(reply.view()).append(made);
@@ -113,8 +113,8 @@ class CommandsInParts {
 
   // Other clients wait for the keys, so scripts and commands that write nothing share one limit. A
   // command that has begun runs to its end.
-  bool run_one(Request& request, node::RecordAccess& records, Reply& reply, PartRoom& room) {
-    if (!room.progress.empty()) return run(request, records, service_, reply, nullptr, &room);
+  bool run_one(Request& request, node::RecordAccess& records, Reply& reply, PartBudget& budget) {
+    if (!budget.progress.empty()) return run(request, records, service_, reply, nullptr, &budget);
     if (time_taken_ > limits::split_time_factor * service_.settings.transaction_time_max()) {
       reply.error(texts::earlier_commands_too_long);
       return true;
@@ -122,7 +122,7 @@ class CommandsInParts {
     const auto before = cpu_time();
     const auto written = records.bytes_to_write();
     if (request.command->has(flag_names_script)) load_again(request.arguments[1]);
-    const bool fits = run(request, records, service_, reply, nullptr, &room);
+    const bool fits = run(request, records, service_, reply, nullptr, &budget);
     if (request.command->has(flag_script) || records.bytes_to_write() == written)
       time_taken_ += cpu_time() - before;
     return fits;

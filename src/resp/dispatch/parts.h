@@ -26,8 +26,8 @@ std::span<const core::Bytes> declared_keys(const Request& request);
 
 // Whether the call must be split, given the budget left after a run. Elements with many counter
 // shares cost more than the budget accounts for.
-inline bool needs_split(const PartRoom& room, node::RecordAccess& records) {
-  return room.has_more || (room.bytes > limits::part_bytes && records.is_too_large());
+inline bool needs_split(const PartBudget& budget, node::RecordAccess& records) {
+  return budget.has_more || (budget.bytes > limits::part_bytes && records.is_too_large());
 }
 
 node::SplitPlan plan_parts(Service& service, Request request);

@@ -14,7 +14,7 @@ namespace starling::resp {
 namespace {
 
 bool is_plain_delete(const Command& command) {
-  return command.has(flag_write) && !command.needs_room() && !command.has(flag_per_node) &&
+  return command.has(flag_write) && !command.needs_space() && !command.has(flag_per_node) &&
          !command.has(flag_script);
 }
 
@@ -159,7 +159,7 @@ ports::Want want_of(const Request& request) {
 }
 
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
-         const core::Bytes* key, PartRoom* room) {
+         const core::Bytes* key, PartBudget* budget) {
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
   if (request.tracked_for.value != 0 && request.command->has(flag_readonly)) {
@@ -167,7 +167,7 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
       service.tracking.on_read(request.tracked_for, request.arguments[index]);
     });
   }
-  DataCall call{records, request, reply, service, key, room};
+  DataCall call{records, request, reply, service, key, budget};
   const bool has_rows = request.command->has(flag_elements);
   const auto rows = has_rows ? records.rows_used() : 0;
   std::get<DataHandler>(request.command->handler)(call);
@@ -196,8 +196,8 @@ std::size_t make_unique(std::vector<core::Bytes>& keys) {
   return count;
 }
 
-std::function<bool(std::size_t)> room_of(Service& service, node::ClientId client,
-                                         std::size_t repeats) {
+std::function<bool(std::size_t)> memory_reserver(Service& service, node::ClientId client,
+                                                 std::size_t repeats) {
   return [&service, client, repeats](std::size_t bytes) {
     const auto answer = std::min(bytes * repeats, service.settings.reply_bytes_max());
     return service.await_answer(client, std::max(bytes, answer));
@@ -206,7 +206,7 @@ std::function<bool(std::size_t)> room_of(Service& service, node::ClientId client
 
 node::CallTerms terms_of(const Request& request, node::Ack ack) {
   return {.is_write = request.command->has(flag_write),
-          .needs_room = request.command->needs_room(),
+          .needs_space = request.command->needs_space(),
           .is_plain_delete = is_plain_delete(*request.command),
           .asks_first = request.command->has(flag_script),
           .may_run_again = request.command->has(flag_script) || request.command->has(flag_elements),
@@ -217,14 +217,14 @@ node::CallTerms terms_of(const Request& request, node::Ack ack) {
 node::LocalCall make_call(Service& service, const Session& session, Request request) {
   node::LocalCall call{terms_of(request, session.ack), {}};
   add_keys(request, call.keys);
-  call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
+  call.may_hold = memory_reserver(service, session.id, make_unique(call.keys) + 1);
   call.body = [&service, client = session.id,
                request = std::move(request)](node::RecordAccess& records) mutable {
     Reply reply{request.protocol, service.settings.reply_bytes_max()};
     const auto messages = service.subscriptions.held();
-    PartRoom room{.bytes_max = service.settings.unsplit_bytes_max(), .is_alone = true};
-    run(request, records, service, reply, nullptr, &room);
-    if (needs_split(room, records)) {
+    PartBudget budget{.bytes_max = service.settings.unsplit_bytes_max(), .is_alone = true};
+    run(request, records, service, reply, nullptr, &budget);
+    if (needs_split(budget, records)) {
       records.split([&] { return plan_parts(service, std::move(request)); });
       return core::Bytes{};
     }
@@ -247,7 +247,7 @@ node::LocalCall make_call(Service& service, const Session& session,
                           std::shared_ptr<Waiter> waiter) {
   node::LocalCall call{terms_of(waiter->request, session.ack), {}};
   add_keys(waiter->request, call.keys);
-  call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
+  call.may_hold = memory_reserver(service, session.id, make_unique(call.keys) + 1);
   call.body = [&service, waiter = std::move(waiter)](node::RecordAccess& records) {
     auto& request = waiter->request;
     if (request.has_blocked && request.command->has(flag_write) &&

@@ -23,8 +23,8 @@ std::size_t make_unique(std::vector<core::Bytes>& keys);
 
 // Reserves memory for the answer to a call of this client: see node::LocalCall::may_hold.
 // `repeats`: how often the answer may have the same value.
-std::function<bool(std::size_t bytes)> room_of(Service& service, node::ClientId client,
-                                               std::size_t repeats);
+std::function<bool(std::size_t bytes)> memory_reserver(Service& service, node::ClientId client,
+                                                       std::size_t repeats);
 node::CallTerms terms_of(const Request& request, node::Ack ack);
 // The call that runs one data command. It has no ReplyTo yet.
 node::LocalCall make_call(Service& service, const Session& session, Request request);
@@ -40,7 +40,7 @@ ports::Want want_of(const Request& request);
 // reply is then an error and the call's changes are discarded, so that GETDEL never deletes a value
 // it cannot return. `key` is the encoded key of a single-key command, otherwise null.
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
-         const core::Bytes* key = nullptr, PartRoom* room = nullptr);
+         const core::Bytes* key = nullptr, PartBudget* budget = nullptr);
 
 // Counts an encoded answer in the statistics if it is an error.
 void count_answer(Service& service, const Command& command, core::BytesView encoded);

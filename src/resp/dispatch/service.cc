@@ -56,8 +56,8 @@ std::size_t Service::first_claim_before(node::ClientId client) const {
   return 0;
 }
 
-bool Service::has_room_for_answer(node::ClientId client, std::size_t bytes) const {
-  return has_room(bytes + bytes_claimed(client) + settings.budget().small_commands());
+bool Service::has_memory_for_answer(node::ClientId client, std::size_t bytes) const {
+  return has_memory(bytes + bytes_claimed(client) + settings.budget().small_commands());
 }
 
 void Service::claim(node::ClientId client, std::size_t bytes) {
@@ -99,7 +99,7 @@ bool Service::reserve(node::ClientId client, std::size_t bytes, std::size_t spar
   if (session.reserved_bytes >= wanted) return true;
   // Clients that keep what is too little could wait for each other for ever.
   set_reserved(session, 0);
-  if (!has_room(wanted + spared + settings.budget().small_commands())) return false;
+  if (!has_memory(wanted + spared + settings.budget().small_commands())) return false;
   set_reserved(session, wanted);
   return true;
 }

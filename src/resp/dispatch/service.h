@@ -131,7 +131,7 @@ class Service {
             }};
   }
   CommandStatistics& statistics_of(const Command& command);
-  bool has_room(std::size_t bytes = 0) const {
+  bool has_memory(std::size_t bytes = 0) const {
     return buffered_bytes + subscriptions.waiting_bytes() + bytes <= settings.buffer_bytes_max;
   }
 
@@ -140,9 +140,9 @@ class Service {
   std::size_t bytes_claimed(node::ClientId client) const {
     return claims_.empty() ? 0 : first_claim_before(client);
   }
-  // Whether there is room for `bytes`, plus that claim, plus a reserve for other clients' small
+  // Whether there is memory for `bytes`, plus that claim, plus a reserve for other clients' small
   // commands, which never wait.
-  bool has_room_for_answer(node::ClientId client, std::size_t bytes) const;
+  bool has_memory_for_answer(node::ClientId client, std::size_t bytes) const;
   // The client waits for this much memory for an answer. It keeps the place of an earlier claim.
   void claim(node::ClientId client, std::size_t bytes);
   void drop_claim(node::ClientId client);

@@ -67,11 +67,11 @@ void Subscriptions::remove_all(node::ClientId client) {
   }
 }
 
-bool Subscriptions::has_room(node::ClientId client, Kind kind) const {
+bool Subscriptions::has_capacity(node::ClientId client, Kind kind) const {
   const bool fits =
       count(client, Kind::channel) + count(client, Kind::shard_channel) < limits::subscriptions_max;
   if (!fits || kind != Kind::pattern) return fits;
-  // Some room is left for the first pattern of each client, so that one client cannot take all.
+  // Some capacity is left for the first pattern of each client, so that one client cannot take all.
   const bool is_first = names_of(client, kind).empty();
   return listeners(kind).size() < limits::patterns_max * (is_first ? 2 : 1);
 }
@@ -163,7 +163,7 @@ std::optional<std::size_t> Subscriptions::publish(Kind kind, core::BytesView cha
                                                   core::BytesView text) {
   auto to = audiences_of(kind, channel, false);
   if (to.empty()) return 0;
-  if (!has_room_for_message()) return std::nullopt;
+  if (!has_memory_for_message()) return std::nullopt;
   Message message{kind, core::Bytes{channel}, core::Bytes{text}, std::move(to)};
   const auto count = message.clients();
   enqueue(std::move(message));
@@ -172,7 +172,7 @@ std::optional<std::size_t> Subscriptions::publish(Kind kind, core::BytesView cha
 
 std::optional<std::size_t> Subscriptions::hold(Kind kind, core::BytesView channel,
                                                core::BytesView text) {
-  if (!has_room_for_message()) return std::nullopt;
+  if (!has_memory_for_message()) return std::nullopt;
   held_.push_back(
       {kind, core::Bytes{channel}, core::Bytes{text}, audiences_of(kind, channel, false)});
   waiting_bytes_ += held_.back().bytes();
@@ -180,7 +180,7 @@ std::optional<std::size_t> Subscriptions::hold(Kind kind, core::BytesView channe
 }
 
 void Subscriptions::hold_for_monitors(core::BytesView line) {
-  // Half of the room stays for the messages of applications.
+  // Half of the memory stays for the messages of applications.
   if (waiting_bytes_ > limits::publications_queued_max / 2)
     return miss(listeners(Kind::monitor).begin()->second);
   hold(Kind::monitor, {}, line);
@@ -203,7 +203,7 @@ void Subscriptions::publish_event(core::BytesView channel, core::BytesView text,
                                   bool only_by_name) {
   auto to = audiences_of(Kind::channel, channel, only_by_name);
   if (to.empty()) return;
-  if (has_room_for_message()) {
+  if (has_memory_for_message()) {
     return enqueue({Kind::channel, core::Bytes{channel}, core::Bytes{text}, std::move(to)});
   }
   for (const auto& audience : to) miss(audience);
@@ -217,7 +217,7 @@ void Subscriptions::miss_events() {
   }
 }
 
-bool Subscriptions::has_room_for_message() const {
+bool Subscriptions::has_memory_for_message() const {
   return waiting_bytes_ <= limits::publications_queued_max;
 }
 

@@ -36,7 +36,7 @@ class Subscriptions {
   bool remove(node::ClientId client, Kind kind, core::BytesView name);
   void remove_all(node::ClientId client);
   // Whether one more subscription fits into the limits of the client, and of all clients.
-  bool has_room(node::ClientId client, Kind kind) const;
+  bool has_capacity(node::ClientId client, Kind kind) const;
 
   const Names& names_of(node::ClientId client, Kind kind) const;
   // As in the replies of Redis: channels and patterns are counted together.
@@ -49,7 +49,7 @@ class Subscriptions {
     bool is_of_pattern;
     // Each with the number of messages that had been published when it subscribed.
     std::map<node::ClientId, std::uint64_t> clients;
-    std::uint64_t missed = 0;    // The number of the last message that had no room.
+    std::uint64_t missed = 0;    // The number of the last message that did not fit.
     std::uint64_t turn = 0;      // The last turn in which the pattern was compared.
     std::size_t steps_left = 0;  // Of its share of limits::match_steps_per_turn.
   };
@@ -68,7 +68,7 @@ class Subscriptions {
   // The same for a body that the node runs. The body may still fail or run again, so the message
   // is held until release(). drop() takes back all but the first `count` of those held.
   std::optional<std::size_t> hold(Kind kind, core::BytesView channel, core::BytesView text);
-  // If there is no room, the monitors are disconnected. Requires has_monitors().
+  // If there is no memory, the monitors are disconnected. Requires has_monitors().
   void hold_for_monitors(core::BytesView line);
   std::size_t held() const { return held_.size(); }
   void drop(std::size_t count);
@@ -125,7 +125,7 @@ class Subscriptions {
   // None: the comparison takes too long.
   std::optional<bool> matches(Audience& pattern, core::BytesView channel);
   Audiences audiences_of(Kind kind, core::BytesView channel, bool only_by_name);
-  bool has_room_for_message() const;
+  bool has_memory_for_message() const;
   void enqueue(Message message);
   void miss(const std::shared_ptr<Audience>& audience);
   void lose_clients(const Outlet& outlet);

@@ -34,15 +34,15 @@ class TurnShares {
   // last time, or has waited for many turns.
   bool may_run(const Used& used) const {
     if (cost_ >= limits::turn_cost_stalled) return false;
-    const bool has_room = cost_ < limits::turn_cost_max;
-    if (used.turn == turn_) return used.cost < used.granted || (has_room && used.cost < share_);
-    return has_room || used.cost < limits::turn_cost_least ||
+    const bool has_capacity = cost_ < limits::turn_cost_max;
+    if (used.turn == turn_) return used.cost < used.granted || (has_capacity && used.cost < share_);
+    return has_capacity || used.cost < limits::turn_cost_least ||
            used.turn + limits::turns_waited_max < turn_;
   }
   void charge(Used& used, std::size_t cost) {
-    const bool has_room = cost_ < limits::turn_cost_max;
+    const bool has_capacity = cost_ < limits::turn_cost_max;
     if (used.turn != turn_) {
-      used = {turn_, 0, has_room ? limits::turn_cost_least : limits::turn_cost_late};
+      used = {turn_, 0, has_capacity ? limits::turn_cost_least : limits::turn_cost_late};
     }
     used.cost += cost;
     cost_ += cost;

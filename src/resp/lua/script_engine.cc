@@ -233,7 +233,7 @@ struct ScriptEngine::Impl final : ScriptWork {
     luaL_unref(lua, LUA_REGISTRYINDEX, script->second.function);
     scripts.erase(script);
   }
-  void make_room() {
+  void evict_to_limit() {
     while (scripts.size() > limits::scripts_max || weight > limits::scripts_bytes_max) {
       forget(
           std::ranges::min_element(scripts, {}, [](const auto& each) { return each.second.used; }));
@@ -287,7 +287,7 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
                              text.size(), limits::scripts_bytes_max);
   self.weight += script.weight;
   self.scripts.emplace(name, std::move(script));
-  self.make_room();
+  self.evict_to_limit();
   return name;
 }
 

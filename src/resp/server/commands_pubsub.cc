@@ -66,7 +66,7 @@ void subscribe(Caller caller, const Request& request, Reply& reply) {
     if (name.size() > bytes_max) {
       reply.error("ERR the name is too long: the limit is " + std::to_string(bytes_max) + " bytes");
     } else if (!subscriptions.names_of(caller.session.id, kind).contains(name) &&
-               !subscriptions.has_room(caller.session.id, kind)) {
+               !subscriptions.has_capacity(caller.session.id, kind)) {
       reply.error("ERR too many subscriptions");
     } else {
       subscriptions.add(caller.session.id, kind, name);

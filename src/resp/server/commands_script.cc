@@ -155,7 +155,7 @@ class CommandsOfScript final : public ScriptCommands {
   std::string limit_reached_by(const Request& request) const {
     if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
     if (!request.command->has(flag_write)) return {};
-    const auto refused = call_.records.refusal(request.command->needs_room());
+    const auto refused = call_.records.refusal(request.command->needs_space());
     return refused ? text_of(*refused) : std::string{};
   }
 

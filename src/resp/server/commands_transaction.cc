@@ -36,8 +36,8 @@ void keep_choices(Service& service, node::ClientId client, Choices chosen) {
   if (at != service.sessions.end()) static_cast<Choices&>(*at->second) = std::move(chosen);
 }
 
-// Reserves room for the replies that exist already, and for some small ones. A buffer that grows by
-// doubling leaves up to twice its size in freed pages, which stay resident until the turn ends.
+// Reserves memory for the replies that exist already, and for some small ones. A buffer that grows
+// by doubling leaves up to twice its size in freed pages, which stay resident until the turn ends.
 core::Bytes make_reply_buffer(const std::vector<QueuedCommand>& steps) {
   std::size_t bytes = 0;
   for (const auto& [request, made] : steps) bytes += made.size();
@@ -50,7 +50,7 @@ core::Bytes make_reply_buffer(const std::vector<QueuedCommand>& steps) {
 // exceed a limit, nothing must: the error says which. Empty if records are lacking.
 std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
                                                 Protocol protocol, node::RecordAccess& records,
-                                                Service& service, PartRoom& room) {
+                                                Service& service, PartBudget& budget) {
   const auto reply_bytes_max = service.settings.reply_bytes_max();
   const auto call_bytes_max = service.settings.call_bytes_max();
   Reply reply{protocol, reply_bytes_max, make_reply_buffer(steps)};
@@ -61,8 +61,8 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
   for (auto& [request, made] : steps) {
     const auto before = reply.size();
     const bool fits =
-        !touches_records(request) || run(request, records, service, reply, nullptr, &room);
-    if (room.has_more || records.is_too_large()) break;
+        !touches_records(request) || run(request, records, service, reply, nullptr, &budget);
+    if (budget.has_more || records.is_too_large()) break;
     if (request.command->has(flag_script) &&
         timer.taken() > service.settings.transaction_time_max()) {
       return std::unexpected(std::string{texts::exec_takes_too_long});
@@ -131,7 +131,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   const Choices before = session;
   node::LocalCall call;
   call.ack = session.ack;
-  call.needs_room = false;
+  call.needs_space = false;
   std::vector<QueuedCommand> steps;
   steps.reserve(transaction.queue.size());
   std::size_t made_bytes = 0;
@@ -157,7 +157,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       has_script |= is_script;
       call.may_run_again |= is_script || request.command->has(flag_elements);
       has_other_write |= request.command->has(flag_write) && !is_script;
-      call.needs_room |= request.command->needs_room();
+      call.needs_space |= request.command->needs_space();
       needs_values |= want_of(request) == ports::Want::values;
     } else {
       Reply part{session.protocol};
@@ -184,10 +184,10 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   if (watched) {
     for (const auto& [key, stamp] : watched->stamps) call.keys.push_back(key);
   }
-  call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
+  call.may_hold = memory_reserver(service, session.id, make_unique(call.keys) + 1);
   if (!needs_values) call.want = ports::Want::heads;
   call.asks_first = has_script && !has_other_write;
-  call.needs_room |= has_script && has_other_write;  // The script will not ask.
+  call.needs_space |= has_script && has_other_write;  // The script will not ask.
   call.body = [&service, client = session.id, watched, may_run_again = call.may_run_again,
                steps = std::move(steps),
                chosen = std::exchange(static_cast<Choices&>(session), before)](
@@ -202,9 +202,9 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     }
     // If one command lacks records, all of them run again.
     const auto messages = service.subscriptions.held();
-    PartRoom room{.bytes_max = service.settings.unsplit_bytes_max()};
-    auto answers = run_all(steps, chosen.protocol, records, service, room);
-    if (needs_split(room, records)) {
+    PartBudget budget{.bytes_max = service.settings.unsplit_bytes_max()};
+    auto answers = run_all(steps, chosen.protocol, records, service, budget);
+    if (needs_split(budget, records)) {
       service.subscriptions.drop(messages);
       records.split([&] {
         keep_choices(service, client, std::move(chosen));
@@ -248,7 +248,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   std::size_t bytes = 0;
   for (const auto& key : call.keys) bytes += 2 * key.size() + limits::watched_key_bytes;
   if (session.watched->bytes + bytes > limits::client_free_bytes &&
-      !caller.service.has_room(bytes + caller.service.settings.budget().headroom())) {
+      !caller.service.has_memory(bytes + caller.service.settings.budget().headroom())) {
     session.watched->is_incomplete = true;
     reply.error(texts::out_of_memory);
     return std::nullopt;

@@ -319,8 +319,8 @@ TEST_CASE(
 TEST_CASE("records dropped from a full log leave a gap that only an equal root closes") {
   Story story;
   story.log.on_link_down(near);
-  const auto room = gossip::limits::rumour_log_bytes_max / 60'000;
-  for (std::size_t i = 0; i < room + 10; ++i) story.write(60'000);
+  const auto capacity = gossip::limits::rumour_log_bytes_max / 60'000;
+  for (std::size_t i = 0; i < capacity + 10; ++i) story.write(60'000);
   CHECK(story.log.bytes() <= gossip::limits::rumour_log_bytes_max);
   CHECK(story.log.counts().dropped >= 10);
   story.log.on_link_up(near);

@@ -30,7 +30,7 @@ struct SaturatedLink {
       for (; !answers.empty() && answers.front().first <= now; answers.pop_front()) {
         window.on_answer(answers.front().second, now);
       }
-      for (; window.has_room(now); sent += message_bytes) {
+      for (; window.has_capacity(now); sent += message_bytes) {
         busy_until =
             std::max(busy_until, now) + core::Duration{1s} * message_bytes / bytes_per_second;
         note(window.on_sent(message_bytes, now));

@@ -26,8 +26,8 @@ struct Strings {
   }
 
   // Further writes lie just after this cut.
-  void go_to(std::uint64_t number, bool has_room = true) {
-    recorder.set_now(now = core::end_of(second(number)), {}, has_room);
+  void go_to(std::uint64_t number, bool has_free_space = true) {
+    recorder.set_now(now = core::end_of(second(number)), {}, has_free_space);
   }
 
   // An empty value deletes the key.

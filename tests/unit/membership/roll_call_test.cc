@@ -21,8 +21,8 @@ constexpr VoterStanding stopped = voter.in(VoterStanding::Phase::handed_over);
 TEST_CASE("no member expires for which the list of forgotten ids has no room") {
   std::vector<RollEntry> roll{
       {{1}, voter, present}, {{2}, stopped, overdue}, {{3}, stopped, overdue}};
-  for (const std::size_t room : {0U, 1U, 2U})
-    CHECK(changes_after(roll, {1}, room).standings.size() == room);
+  for (const std::size_t capacity : {0U, 1U, 2U})
+    CHECK(changes_after(roll, {1}, capacity).standings.size() == capacity);
   roll[2].standing.tenure = VoterStanding::Tenure::expired;
   CHECK(changes_after(roll, {1}, 1).removals.size() == 1);
   CHECK(changes_after(roll, {1}, 1).standings.empty());

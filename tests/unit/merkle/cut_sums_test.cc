@@ -13,7 +13,7 @@ namespace {
 using testing::digests;
 using testing::head_at;
 
-constexpr std::size_t roomy = 1 << 20;
+constexpr std::size_t ample_bytes = 1 << 20;
 const core::Bytes key = "ukey";
 
 Summary summary_of(const core::RecordHead& head, core::BytesView name = key) {
@@ -31,7 +31,7 @@ core::RecordHead tombstone_at(std::uint64_t ms) {
 // At cut 10. The cuts from 3 on are kept.
 class AtCut10 {
  public:
-  explicit AtCut10(std::size_t bytes_max = roomy) : settling{tree, digests, bytes_max} {
+  explicit AtCut10(std::size_t bytes_max = ample_bytes) : settling{tree, digests, bytes_max} {
     settling.advance({10});
   }
 

@@ -10,6 +10,7 @@
 namespace starling::merkle::index_test {
 namespace {
 
+using testing::ample_bytes;
 using testing::count_of;
 using testing::digests;
 using testing::head_at;
@@ -19,7 +20,6 @@ using testing::low;
 using testing::newest;
 using testing::now_ms;
 using testing::plain;
-using testing::roomy;
 
 std::optional<core::RecordHead> version_at(const Index& index, const core::Bytes& key,
                                            std::optional<core::RecordHead> stored, core::Cut cut) {
@@ -32,7 +32,7 @@ std::optional<core::RecordHead> version_at(const Index& index, const core::Bytes
 }
 
 TEST_CASE("a cut is applied a second and a half after its second ended") {
-  Index index{digests, roomy};
+  Index index{digests, ample_bytes};
   index.advance(core::Hlc::from_ms(1'499));
   CHECK(index.newest_cut() == core::Cut{0});
   index.advance(core::Hlc{core::Hlc::from_ms(101'500).value - 1});
@@ -51,7 +51,7 @@ TEST_CASE("loaded records are in every cut that can be queried") {
 }
 
 TEST_CASE("no cut below a loaded stamp can be queried") {
-  Index index{digests, roomy};
+  Index index{digests, ample_bytes};
   index.load({plain[0], head_at(99'500)});
   index.finish_loading();
   index.advance(core::Hlc::from_ms(now_ms));
@@ -114,7 +114,7 @@ TEST_CASE("a removed record is in no cut, also while its old change waits behind
 }
 
 TEST_CASE("summaries stay exact while a split is pending, and the tree gets its shape later") {
-  Index index{digests, roomy};
+  Index index{digests, ample_bytes};
   index.finish_loading();
   index.advance(core::Hlc::from_ms(now_ms));
   // Older than what the changes of kept cuts tell.
@@ -192,7 +192,7 @@ TEST_CASE("a record that is replaced by a passed tombstone leaves every cut") {
 }
 
 TEST_CASE("records that were passed before the start are not loaded") {
-  Index index{digests, roomy};
+  Index index{digests, ample_bytes};
   index.start_after(core::PurgePoint::end_of(core::Hlc::from_ms(5'000)));
   CHECK(index.oldest_cut() == core::Cut{5});
   auto deleted = head_at(5'000);

@@ -12,7 +12,7 @@
 
 namespace starling::testing {
 
-inline constexpr std::size_t roomy = 1 << 20;
+inline constexpr std::size_t ample_bytes = 1 << 20;
 inline constexpr std::uint64_t now_ms = 100'000;
 inline constexpr core::Cut newest{98};  // 98 s + 1.5 s have passed, 99 s + 1.5 s have not.
 
@@ -21,7 +21,7 @@ inline const auto plain = keys_of_level(merkle::no_boundary, 3);
 
 // Loads the four boundaries and three other keys, all with old stamps.
 struct Loaded : merkle::Index {
-  Loaded() : Index{digests, roomy} {
+  Loaded() : Index{digests, ample_bytes} {
     std::vector<core::Bytes> keys{low};
     keys.insert(keys.end(), plain.begin(), plain.end());
     std::ranges::sort(keys);

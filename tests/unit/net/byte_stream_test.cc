@@ -19,11 +19,11 @@ using testing::make_pair;
 using testing::run_until;
 using namespace std::chrono_literals;
 
-constexpr StreamLimits roomy{.queue_bytes_max = 64 * 1024 * 1024};
+constexpr StreamLimits generous{.queue_bytes_max = 64 * 1024 * 1024};
 
 TEST_CASE("bytes arrive in order, whatever the sizes of the writes") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   core::Prng prng{3};
   std::string sent;
   std::string received;
@@ -58,7 +58,7 @@ TEST_CASE("a stream outlives outages only until it is closed, or its process is 
     return option.l_onoff != 0 && option.l_linger == 0;
   };
   {
-    ByteStream stream{loop, Descriptor{::dup(socket.number())}, roomy, "peer"};
+    ByteStream stream{loop, Descriptor{::dup(socket.number())}, generous, "peer"};
     stream.outlive_outages();
     CHECK(timeout_seconds() > 3600);
     CHECK(is_reset_at_exit());
@@ -110,7 +110,7 @@ TEST_CASE("on_drained follows even when the kernel takes everything at once") {
 
 TEST_CASE("a paused stream reads nothing until it is resumed") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::string received;
   right->start({.on_bytes =
                     [&](auto bytes) {
@@ -134,7 +134,7 @@ TEST_CASE("a paused stream reads nothing until it is resumed") {
 
 TEST_CASE("pausing in a callback takes effect before the next callback") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::size_t calls = 0;
   right->start({.on_bytes =
                     [&](auto) {
@@ -151,7 +151,7 @@ TEST_CASE("pausing in a callback takes effect before the next callback") {
 
 TEST_CASE("a close by the peer is reported once, with a reason") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::string reason;
   int closed = 0;
   left->start({.on_bytes = [](auto) {},
@@ -170,7 +170,7 @@ TEST_CASE("a close by the peer is reported once, with a reason") {
 
 TEST_CASE("a write that fails at the end of a turn is reported in a later turn") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   bool at_turn_end = false;
   bool closed = false;
   left->start({.on_bytes = [](auto) {},
@@ -198,7 +198,7 @@ TEST_CASE("a write that fails at the end of a turn is reported in a later turn")
 
 TEST_CASE("finishing sends the queued bytes, still reads, and ends when the peer closes") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::string at_left;
   std::size_t at_right = 0;
   std::string reason;
@@ -220,7 +220,7 @@ TEST_CASE("finishing sends the queued bytes, still reads, and ends when the peer
 
 TEST_CASE("a peer that has closed its sending side still gets what is written") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::string heard;
   std::string reason;
   left->start({.on_bytes = [&](auto bytes) { heard += bytes; },
@@ -246,7 +246,7 @@ TEST_CASE("a peer that has closed its sending side still gets what is written") 
 
 TEST_CASE("a finishing stream gives up on a silent peer after its timeout") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   std::string reason;
   left->start({.on_bytes = [](auto) {},
                .on_drained = {},
@@ -258,7 +258,7 @@ TEST_CASE("a finishing stream gives up on a silent peer after its timeout") {
 
 TEST_CASE("a stream may be destroyed by each of its callbacks") {
   EventLoop loop;
-  auto [left, right] = make_pair(loop, roomy);
+  auto [left, right] = make_pair(loop, generous);
   left->start({.on_bytes = [&](auto) { left.reset(); }, .on_drained = {}, .on_closed = {}});
   right->start({.on_bytes = [](auto) {},
                 .on_drained = {},
@@ -269,7 +269,7 @@ TEST_CASE("a stream may be destroyed by each of its callbacks") {
 
 TEST_CASE("the kernel measures no round trip on a unix socket") {
   EventLoop loop;
-  const auto [left, right] = make_pair(loop, roomy);
+  const auto [left, right] = make_pair(loop, generous);
   CHECK_FALSE(left->round_trip());
 }
 

@@ -68,12 +68,12 @@ void FakeHost::settle() {
 }
 
 std::optional<LocalReply> FakeHost::call(std::vector<core::Bytes> keys, bool is_write, Body body,
-                                         Ack ack, bool needs_room) {
+                                         Ack ack, bool needs_space) {
   LocalCall call;
   call.reply_to = make_reply_to(++tickets);
   call.keys = std::move(keys);
   call.is_write = is_write;
-  call.needs_room = needs_room;
+  call.needs_space = needs_space;
   call.ack = ack;
   call.body = std::move(body);
   deliver(std::move(call));

@@ -47,7 +47,7 @@ class FakeHost {
   // Runs a body on the keys. Returns the reply, or none if the call waits.
   using Body = std::move_only_function<core::Bytes(RecordAccess&)>;
   std::optional<LocalReply> call(std::vector<core::Bytes> keys, bool is_write, Body body,
-                                 Ack ack = Ack::fast, bool needs_room = true);
+                                 Ack ack = Ack::fast, bool needs_space = true);
   std::optional<LocalReply> set(const std::string& name, const std::string& value,
                                 Ack ack = Ack::fast);
   std::optional<LocalReply> del(const std::string& name);

@@ -116,20 +116,20 @@ TEST_CASE("large values are read when the caller has memory for the answer") {
   host.start();
   host.set("k", std::string(1'000'000, 'x'));
   const auto key = core::encode_key("k");
-  bool has_room = false;
+  bool has_memory = false;
   std::size_t asked = 0;
   LocalCall call;
   call.reply_to = host.make_reply_to(++host.tickets);
   call.keys = {key};
   call.may_hold = [&](std::size_t bytes) {
     asked = bytes;
-    return has_room;
+    return has_memory;
   };
   call.body = [&](RecordAccess& records) { return records.get(key)->value.substr(0, 1); };
   host.deliver(std::move(call));
   CHECK(asked == 1'000'000);
   CHECK_FALSE(host.reply_to(host.tickets));
-  has_room = true;
+  has_memory = true;
   host.pass(1ms);
   CHECK(answer(host.reply_to(host.tickets)) == "x");
 }
@@ -138,13 +138,13 @@ TEST_CASE(
     "a large answer of a script gets memory when its size is known, or the script runs again") {
   FakeHost host{1};
   host.start();
-  bool has_room = false;
+  bool has_memory = false;
   int runs = 0;
   LocalCall call;
   call.reply_to = host.make_reply_to(++host.tickets);
   call.is_write = true;
   call.asks_first = true;
-  call.may_hold = [&](std::size_t) { return has_room; };
+  call.may_hold = [&](std::size_t) { return has_memory; };
   call.body = [&](RecordAccess& records) {
     ++runs;
     const auto key = core::encode_key("runs");
@@ -154,7 +154,7 @@ TEST_CASE(
   host.deliver(std::move(call));
   CHECK_FALSE(host.reply_to(host.tickets));
   CHECK(answer(host.get("runs")) == "(none)");
-  has_room = true;
+  has_memory = true;
   host.pass(1ms);
   CHECK(answer(host.reply_to(host.tickets - 1)).size() == 1'000'000);
   CHECK(answer(host.get("runs")) == std::to_string(runs));

@@ -31,10 +31,10 @@ TEST_CASE("the first rule that applies decides whether a repair runs") {
        {start, already_running}},
       {{.is_peer_current = true, .obstacle = Obstacle::both_behind, .backoff = 1s},
        {start, peer_caught_up}},
-      {{.is_peer_current = true, .obstacle = Obstacle::no_room, .backoff = 1s},
+      {{.is_peer_current = true, .obstacle = Obstacle::no_space, .backoff = 1s},
        {wait, no_progress}},
       {{.obstacle = Obstacle::both_behind, .backoff = 1ns}, {wait, no_progress}},
-      {{.obstacle = Obstacle::no_room}, {start, due}},
+      {{.obstacle = Obstacle::no_space}, {start, due}},
   };
   for (std::size_t row = 0; row < rows.size(); ++row) {
     CAPTURE(row);

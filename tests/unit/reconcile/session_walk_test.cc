@@ -277,7 +277,7 @@ TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at
 TEST_CASE("a node that is low on space asks for deletes only if the heads cannot fit") {
   constexpr std::size_t records = 600;
   Played one{1};
-  one.local_state.has_room = false;
+  one.local_state.has_free_space = false;
   one.local_state.space_for_backlog = 10'000;
   one.start();
   one.answer_probe(Verdict::differ);
@@ -288,7 +288,7 @@ TEST_CASE("a node that is low on space asks for deletes only if the heads cannot
   CHECK(pull.deletes_only);
 
   Played few{1};
-  few.local_state.has_room = false;
+  few.local_state.has_free_space = false;
   few.local_state.space_for_backlog = 10'000;
   few.start();
   few.answer_probe(Verdict::differ);

@@ -13,7 +13,7 @@ constexpr std::uint64_t mebibyte = 1024 * 1024;
 constexpr std::uint64_t gibibyte = 1024 * mebibyte;
 
 TEST_CASE("a disk that was never measured counts as roomy") {
-  CHECK(DiskWatch{}.state() == State::roomy);
+  CHECK(DiskWatch{}.state() == State::normal);
   CHECK(DiskWatch{}.used_percent() == 0);
 }
 
@@ -35,7 +35,7 @@ TEST_CASE("a compaction that uses the reserve does not make a disk full, or end 
 TEST_CASE("a small disk is tight or full by the percentage that is free") {
   DiskWatch watch;
   CHECK_FALSE(watch.on_measured({15 * mebibyte, 100 * mebibyte, false}));
-  CHECK(watch.state() == State::roomy);
+  CHECK(watch.state() == State::normal);
   CHECK(watch.on_measured({15 * mebibyte - 1, 100 * mebibyte, false}));
   CHECK(watch.state() == State::tight);
   CHECK_FALSE(watch.is_almost_full());
@@ -50,7 +50,7 @@ TEST_CASE("a small disk is tight or full by the percentage that is free") {
 TEST_CASE("a large disk is tight or full by the bytes that are free, not by the percentage") {
   DiskWatch watch;
   watch.on_measured({5 * gibibyte, 1000 * gibibyte, false});
-  CHECK(watch.state() == State::roomy);
+  CHECK(watch.state() == State::normal);
   watch.on_measured({gibibyte - 1, 1000 * gibibyte, false});
   CHECK(watch.state() == State::tight);
   watch.on_measured({gibibyte / 2 - 1, 1000 * gibibyte, false});
@@ -68,7 +68,7 @@ TEST_CASE("a state is left only when a quarter more than its limit is free") {
   watch.on_measured({18 * mebibyte, 100 * mebibyte, false});
   CHECK(watch.state() == State::tight);
   watch.on_measured({19 * mebibyte, 100 * mebibyte, false});
-  CHECK(watch.state() == State::roomy);
+  CHECK(watch.state() == State::normal);
 }
 
 TEST_CASE("if the store needs less than its share of the disk, that decides") {
@@ -77,7 +77,7 @@ TEST_CASE("if the store needs less than its share of the disk, that decides") {
     watch.on_measured({free_mebibytes * mebibyte, 4 * gibibyte, false, 60 * mebibyte});
     return watch.state();
   };
-  CHECK(measure(200) == State::roomy);
+  CHECK(measure(200) == State::normal);
   CHECK(measure(119) == State::tight);
   CHECK(measure(60) == State::tight);
   CHECK(measure(59) == State::full);
@@ -86,7 +86,7 @@ TEST_CASE("if the store needs less than its share of the disk, that decides") {
 TEST_CASE("an operator may set both limits") {
   DiskWatch watch{{.full = 20 * mebibyte, .tight = 30 * mebibyte}};
   watch.on_measured({30 * mebibyte, 100 * mebibyte, false});
-  CHECK(watch.state() == State::roomy);
+  CHECK(watch.state() == State::normal);
   watch.on_measured({30 * mebibyte - 1, 100 * mebibyte, false});
   CHECK(watch.state() == State::tight);
   watch.on_measured({20 * mebibyte - 1, 100 * mebibyte, false});
@@ -95,14 +95,14 @@ TEST_CASE("an operator may set both limits") {
 
 TEST_CASE("peers may write until half of what keeps applications from writing is left") {
   DiskWatch watch;
-  CHECK(watch.has_room_for_peers());
+  CHECK(watch.has_space_for_peers());
   watch.on_measured({4 * mebibyte, 100 * mebibyte, false});
   CHECK(watch.is_full());
-  CHECK(watch.has_room_for_peers());
+  CHECK(watch.has_space_for_peers());
   watch.on_measured({4 * mebibyte - 1, 100 * mebibyte, false});
-  CHECK_FALSE(watch.has_room_for_peers());
+  CHECK_FALSE(watch.has_space_for_peers());
   watch.on_measured({50 * mebibyte, 100 * mebibyte, true});
-  CHECK_FALSE(watch.has_room_for_peers());
+  CHECK_FALSE(watch.has_space_for_peers());
 }
 
 TEST_CASE("between two measurements only a part of the free space may be used") {
@@ -120,7 +120,7 @@ TEST_CASE("a disk that has refused changes is full, whatever was measured") {
   CHECK(watch.on_measured({50 * mebibyte, 100 * mebibyte, true}));
   CHECK(watch.is_full());
   CHECK(watch.on_measured({50 * mebibyte, 100 * mebibyte, false}));
-  CHECK(watch.state() == State::roomy);
+  CHECK(watch.state() == State::normal);
 }
 
 TEST_CASE("space that is lent from the reserve does not make the disk full") {

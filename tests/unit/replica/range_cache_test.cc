@@ -8,7 +8,7 @@ namespace starling::replica::range_cache_test {
 namespace {
 
 constexpr auto forwards = core::Direction::forwards;
-constexpr std::size_t roomy = 1024 * 1024;
+constexpr std::size_t ample_bytes = 1024 * 1024;
 
 core::Bytes key_at(int number) { return std::to_string(1'000'000 + number); }
 
@@ -33,10 +33,10 @@ TEST_CASE("many short listings become one run, but not while a call holds them")
   RangeCache cache;
   auto held = list(cache, 0, 1);
   for (int at = 1; at < 500; ++at) list(cache, at, at + 1, at % 10 != 0);
-  cache.limit(roomy);
+  cache.limit(ample_bytes);
   CHECK(held.front()->range.end == key_at(1));
   held.clear();
-  cache.limit(roomy);
+  cache.limit(ample_bytes);
   CHECK(walk(cache).runs == 1);
   CHECK(walk(cache).last->rows_in(key_at(10), key_at(500)).size() == 49);
 }
@@ -48,7 +48,7 @@ TEST_CASE("a sliding window leaves no empty runs behind") {
   for (int now = 0; now < 5000; ++now) {
     cache.on_change(key_at(now), false, &member);
     if (now >= 300) cache.on_change(key_at(now - 300), true, nullptr);
-    cache.limit(roomy);
+    cache.limit(ample_bytes);
   }
   CHECK(walk(cache).rows == 300);
   CHECK(walk(cache).runs <= 4);
@@ -59,9 +59,9 @@ TEST_CASE("the counts of runs outlast idle turns and other listings, unless ther
   list(cache, 0, 12'800);
   for (int turn = 0; turn < 5000; ++turn) {
     list(cache, 20'000 + 10 * turn, 20'005 + 10 * turn);
-    cache.limit(roomy);
+    cache.limit(ample_bytes);
   }
-  CHECK(cache.bytes() < roomy / 4);
+  CHECK(cache.bytes() < ample_bytes / 4);
   CHECK(walk(cache).rows == 12'800);
   for (int turn = 0; turn < 3; ++turn) cache.limit(0);
   CHECK(cache.bytes() == 0);

@@ -10,7 +10,7 @@
 namespace starling::replica::recent_records_test {
 namespace {
 
-constexpr std::size_t room = 200'000;
+constexpr std::size_t cache_capacity = 200'000;
 
 HashedKey key_of(int number) {
   static std::string key;
@@ -23,7 +23,7 @@ ports::ReadResult holding(std::string value) {
 }
 
 struct Fixture {
-  RecentRecords recent{room};
+  RecentRecords recent{cache_capacity};
 
   void keep(int number, std::size_t bytes = 100) {
     recent.keep(key_of(number), holding(std::string(bytes, 'v')));
@@ -66,9 +66,9 @@ TEST_CASE_FIXTURE(Fixture, "a record that is used often stays in the cache") {
     for (int often = 0; often < 20; ++often) {
       if (!has(often)) keep(often);
     }
-    CHECK(recent.bytes() <= room);
+    CHECK(recent.bytes() <= cache_capacity);
   }
-  CHECK(recent.bytes() > room / 2);
+  CHECK(recent.bytes() > cache_capacity / 2);
   int left = 0;
   for (int often = 0; often < 20; ++often) left += has(often) ? 1 : 0;
   CHECK(left > 15);
@@ -77,16 +77,16 @@ TEST_CASE_FIXTURE(Fixture, "a record that is used often stays in the cache") {
 
 TEST_CASE_FIXTURE(Fixture, "large records also stay within the size of the cache") {
   for (int i = 0; i < 1'000; ++i) {
-    keep(i, room / 100);
-    CHECK(recent.bytes() < room + room / 50);
+    keep(i, cache_capacity / 100);
+    CHECK(recent.bytes() < cache_capacity + cache_capacity / 50);
   }
-  CHECK(recent.bytes() > room / 2);
+  CHECK(recent.bytes() > cache_capacity / 2);
 }
 
 TEST_CASE_FIXTURE(Fixture,
                   "a large or unreadable record is not cached, and replaces the cached copy") {
   keep(1);
-  keep(1, room / 10);
+  keep(1, cache_capacity / 10);
   CHECK_FALSE(has(1));
   keep(2);
   recent.keep(key_of(2), {ports::Presence::corrupt, {}});
@@ -96,9 +96,9 @@ TEST_CASE_FIXTURE(Fixture,
 
 TEST_CASE_FIXTURE(Fixture, "a small cache that must become smaller does so at once") {
   for (int i = 0; i < 10'000; ++i) keep(i);
-  CHECK(recent.bytes() > room / 2);
-  recent.limit(room / 4);
-  CHECK(recent.bytes() <= room / 4);
+  CHECK(recent.bytes() > cache_capacity / 2);
+  recent.limit(cache_capacity / 4);
+  CHECK(recent.bytes() <= cache_capacity / 4);
   recent.limit(0);
   CHECK(recent.bytes() == 0);
 }
@@ -115,18 +115,18 @@ TEST_CASE("a large cache that must become smaller does so in steps") {
 
 TEST_CASE_FIXTURE(Fixture, "a cache that must become much smaller starts afresh, once") {
   for (int i = 0; i < 10'000; ++i) keep(i);
-  recent.limit(room / 2);
+  recent.limit(cache_capacity / 2);
   CHECK(recent.bytes() == 0);
   for (int i = 0; i < 10'000; ++i) keep(i);
-  recent.limit(room / 2);
-  CHECK(recent.bytes() > room / 4);
+  recent.limit(cache_capacity / 2);
+  CHECK(recent.bytes() > cache_capacity / 4);
 }
 
 TEST_CASE_FIXTURE(Fixture,
                   "a cache that must become a little smaller evicts many records at once") {
   for (int i = 0; i < 10'000; ++i) keep(i);
   const auto before = recent.bytes();
-  for (auto limit = room; recent.bytes() == before; --limit) recent.limit(limit);
+  for (auto limit = cache_capacity; recent.bytes() == before; --limit) recent.limit(limit);
   CHECK(recent.bytes() + 10 * 100 < before);
   CHECK(recent.bytes() > before / 4 * 3);
 }

@@ -13,7 +13,7 @@ void for_each_combination(Visit visit) {
        {Lifecycle::starting, Lifecycle::serving, Lifecycle::renewing, Lifecycle::stopping}) {
     for (unsigned bits = 0; bits < 32; ++bits) {
       const auto bit = [bits](unsigned place) { return (bits >> place & 1) != 0; };
-      visit(Change{.needs_room = bit(0), .is_of_rules = bit(1)},
+      visit(Change{.needs_space = bit(0), .is_of_rules = bit(1)},
             Hindrances{lifecycle, bit(2), bit(3), bit(4)});
     }
   }
@@ -36,13 +36,14 @@ TEST_CASE("all combinations keep what is promised") {
     // Whatever else is true: no node stamps under an id that it gives up.
     if (!can_stamp) CHECK(why.has_value());
     // A full disk accepts what frees it, as long as the disk takes anything.
-    if (can_stamp && hindrances.is_disk_full && !hindrances.is_out_of_room && !change.needs_room) {
+    if (can_stamp && hindrances.is_disk_full && !hindrances.is_out_of_space &&
+        !change.needs_space) {
       CHECK(why == std::nullopt);
     }
-    if (hindrances.is_disk_full && change.needs_room) CHECK(why.has_value());
+    if (hindrances.is_disk_full && change.needs_space) CHECK(why.has_value());
     // Rules can be replaced whatever they demand, and users' keys cannot be written against them.
     if (change.is_of_rules) CHECK(why != Refusal::rules);
-    if (hindrances.are_rules_broken && !change.is_of_rules && change.needs_room) {
+    if (hindrances.are_rules_broken && !change.is_of_rules && change.needs_space) {
       CHECK(why.has_value());
     }
   });

@@ -229,12 +229,12 @@ TEST_CASE("one client cannot take the room for the patterns of all others") {
   Subscriptions subscriptions;
   const auto pattern = Subscriptions::Kind::pattern;
   int count = 0;
-  while (subscriptions.has_room({1}, pattern)) {
+  while (subscriptions.has_capacity({1}, pattern)) {
     subscriptions.add({1}, pattern, "p" + std::to_string(++count));
   }
-  CHECK(subscriptions.has_room({2}, pattern));
+  CHECK(subscriptions.has_capacity({2}, pattern));
   subscriptions.add({2}, pattern, "first");
-  CHECK_FALSE(subscriptions.has_room({2}, pattern));
+  CHECK_FALSE(subscriptions.has_capacity({2}, pattern));
 }
 
 TEST_CASE("other subscribers get the events that notify-keyspace-events names") {

@@ -85,7 +85,7 @@ TEST_CASE("memory for an answer is reserved before its values are read, and give
   CHECK_FALSE(service.await_answer(other.session().id, budget / 2));
   CHECK(service.awaited_bytes > budget / 2);  // The node asks again when there is this much.
   CHECK(service.await_answer(other.session().id, budget / 4));
-  CHECK(service.has_room(budget / 8));  // For small commands.
+  CHECK(service.has_memory(budget / 8));  // For small commands.
 
   server.node.thaw();
   CHECK(server.hear() == bulk("value"));

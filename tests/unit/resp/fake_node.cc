@@ -98,8 +98,8 @@ bool FakeNode::add_key(core::BytesView key) {
   return !cold.contains(core::Bytes{key});
 }
 
-std::optional<node::Refused> FakeNode::refusal(bool needs_room) const {
-  if (!refuses || (refuses_only_growth && !needs_room)) return std::nullopt;
+std::optional<node::Refused> FakeNode::refusal(bool needs_space) const {
+  if (!refuses || (refuses_only_growth && !needs_space)) return std::nullopt;
   return node::Refused{*refuses, amount};
 }
 

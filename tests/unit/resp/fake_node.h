@@ -29,7 +29,7 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t lead_ms = 0;  // How far `now` is ahead of the wall clock.
   std::uint64_t date_lead_ms = 0;
   std::optional<node::Refusal> refuses;
-  bool refuses_only_growth = false;  // Of these, only changes that need room.
+  bool refuses_only_growth = false;  // Of these, only changes that need disk space.
   bool reads_at_once = false;
   bool runs_now = false;
   bool is_loading = false;
@@ -81,7 +81,7 @@ class FakeNode final : public node::RecordAccess {
   // ---- node::RecordAccess
   bool add_key(core::BytesView key) override;
   bool lacks_records() const override { return !lacking_.empty(); }
-  std::optional<node::Refused> refusal(bool needs_room) const override;
+  std::optional<node::Refused> refusal(bool needs_space) const override;
   const core::Record* get(core::BytesView key) override;
   replica::KeyWatch watch(core::BytesView) override { return {}; }
   core::Stamp last_change(core::BytesView key) override;

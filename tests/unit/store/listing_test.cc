@@ -16,26 +16,26 @@ StoredRecord stored() { return *decode_stored(small); }
 
 TEST_CASE("the first record always fits") {
   const ListingBuilder listing{core::all_keys(), {Want::values, 0, 0}};
-  CHECK(listing.has_room("ua", 16'000'000));
+  CHECK(listing.has_capacity("ua", 16'000'000));
 }
 
 TEST_CASE("a listing of heads counts keys and headers, a listing of values counts values too") {
   ListingBuilder heads{core::all_keys(), {Want::heads, 9, 2 * key_cost}};
   heads.add_head("ua", stored());
-  CHECK(heads.has_room("ub", 1000));
-  CHECK_FALSE(heads.has_room("ubb", 0));
+  CHECK(heads.has_capacity("ub", 1000));
+  CHECK_FALSE(heads.has_capacity("ubb", 0));
 
   ListingBuilder values{core::all_keys(), {Want::values, 9, 2 * key_cost + 5 + 1}};
   values.add("ua", stored(), read_result(stored(), "small"));
-  CHECK(values.has_room("ub", 1));
-  CHECK_FALSE(values.has_room("ub", 2));
+  CHECK(values.has_capacity("ub", 1));
+  CHECK_FALSE(values.has_capacity("ub", 2));
 }
 
 TEST_CASE("corrupt records count towards the limits") {
   ListingBuilder listing{core::all_keys(), {Want::heads, 2, 1000}};
   listing.add_corrupt("ua");
   listing.add_corrupt("ub");
-  CHECK_FALSE(listing.has_room("uc", 0));
+  CHECK_FALSE(listing.has_capacity("uc", 0));
   CHECK(listing.take(false).covered == core::Range{"u", core::Bytes("ub\0", 3)});
 }
 
@@ -61,11 +61,11 @@ TEST_CASE("a listing of purgeable records ends at its limit and says where to co
   const auto at = [](std::uint64_t hlc) { return core::PurgePoint{{hlc}, "uk"}; };
   const core::RecordHead head{.stamp = {{5}, {1}}, .tombstone = true};
   PurgeListingBuilder listing{{}, {7}, 2};
-  CHECK(listing.has_room(at(5)));
+  CHECK(listing.has_capacity(at(5)));
   listing.add(at(5), PurgeValue{head});
-  CHECK(listing.has_room(at(6)));
+  CHECK(listing.has_capacity(at(6)));
   listing.add(at(6), PurgeValue{head});  // An entry that contradicts itself is skipped.
-  CHECK_FALSE(listing.has_room(at(7)));
+  CHECK_FALSE(listing.has_capacity(at(7)));
   const auto part = listing.take(false);
   CHECK(part.records == std::vector{ports::Purgeable{"uk", head}});
   CHECK(part.covered == at(6));
@@ -73,9 +73,9 @@ TEST_CASE("a listing of purgeable records ends at its limit and says where to co
 
   PurgeListingBuilder rest{part.covered, {7}, 2};
   CHECK(rest.covered() == at(6));
-  CHECK(rest.has_room(at(7)));
+  CHECK(rest.has_capacity(at(7)));
   rest.add(at(7), std::nullopt);
-  CHECK_FALSE(rest.has_room(at(8)));
+  CHECK_FALSE(rest.has_capacity(at(8)));
   const auto last = rest.take(false);
   CHECK(last.records.empty());
   CHECK(last.is_complete);
@@ -85,7 +85,7 @@ TEST_CASE("a listing of purgeable records ends at its limit and says where to co
 
 TEST_CASE("at least one entry is examined, whatever the limit") {
   PurgeListingBuilder listing{{}, {7}, 0};
-  CHECK(listing.has_room({{5}, "uk"}));
+  CHECK(listing.has_capacity({{5}, "uk"}));
 }
 
 }

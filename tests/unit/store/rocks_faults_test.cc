@@ -159,7 +159,7 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
   const auto refused = faulty.store->write(Faulty::batch(2));
   REQUIRE(refused.has_value());
   CHECK(*refused == ports::WriteOutcome::refused);
-  CHECK(faulty.store->measure_disk().is_out_of_room);
+  CHECK(faulty.store->measure_disk().is_out_of_space);
   CHECK(faulty.has(1));
   CHECK_FALSE(faulty.has(2));
 
@@ -173,7 +173,7 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
   faulty.heal();
   patient.join();
   CHECK(is_done);
-  CHECK_FALSE(faulty.store->measure_disk().is_out_of_room);
+  CHECK_FALSE(faulty.store->measure_disk().is_out_of_space);
   CHECK(*faulty.store->write(Faulty::batch(3)) == ports::WriteOutcome::written);
   REQUIRE(faulty.store->sync().has_value());
 
@@ -217,12 +217,12 @@ TEST_CASE("after background work has found the disk full, the store goes on with
   REQUIRE(faulty.store->write(replacing).has_value());
   faulty.fill(".sst");
   REQUIRE(faulty.store->free_space(true).has_value());
-  REQUIRE(faulty.store->measure_disk().is_out_of_room);
+  REQUIRE(faulty.store->measure_disk().is_out_of_space);
 
   SUBCASE("when there is space again") {
     faulty.heal();
     REQUIRE(faulty.store->free_space(true).has_value());
-    CHECK_FALSE(faulty.store->measure_disk().is_out_of_room);
+    CHECK_FALSE(faulty.store->measure_disk().is_out_of_space);
     CHECK(*faulty.store->write(Faulty::batch(2)) == ports::WriteOutcome::written);
   }
   SUBCASE("and the end of the process is no error") {

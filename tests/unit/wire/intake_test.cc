@@ -20,11 +20,11 @@ Numbers take_numbers(const Numbers& list, std::size_t max, Intake& intake) {
 
 TEST_CASE("a list is taken completely or not at all") {
   const Numbers list{1, 2, 3};
-  Intake roomy{1000};
-  CHECK(take_numbers(list, 3, roomy) == list);
-  CHECK_FALSE(roomy.refusal());
-  CHECK(take_numbers(list, 2, roomy).empty());
-  CHECK(roomy.refusal() == core::Error{Errc::over_limit, "too many numbers"});
+  Intake generous{1000};
+  CHECK(take_numbers(list, 3, generous) == list);
+  CHECK_FALSE(generous.refusal());
+  CHECK(take_numbers(list, 2, generous).empty());
+  CHECK(generous.refusal() == core::Error{Errc::over_limit, "too many numbers"});
 }
 
 TEST_CASE("after a refusal all values are empty") {

@@ -110,7 +110,7 @@ Lines ports(const Settings& settings) {
   return taken;
 }
 
-// Who owns the data directory, and whether there is room. `service`: the user of the unit file.
+// Who owns the data directory, and whether it has free space. `service`: the user of the unit file.
 Line data_directory(const std::string& folder) {
   struct stat status{};
   if (stat(folder.c_str(), &status) != 0) {
