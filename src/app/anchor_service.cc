@@ -120,7 +120,7 @@ bool AnchorService::is_witness() const {
 }
 
 void AnchorService::on_time(const policy::Enforcer& enforcer, const node::Status& status) {
-  is_disk_tight_ = parts_.node.disk().is_tight();
+  is_disk_low_ = parts_.node.disk().is_low_on_space();
   follow(enforcer);
   if (status.is_running() && !(followed_ && is_witness())) expire_leaves();
   if (!followed_ || !status.is_running() || status.first_sync) return;
@@ -183,7 +183,7 @@ void AnchorService::follow(const policy::Enforcer& enforcer) {
 void AnchorService::begin_pass() {
   const auto hour = *due_;
   if (parts_.settings.history_bytes == 0) return;
-  if (is_disk_tight_)
+  if (is_disk_low_)
     return on_pass(hour, core::fail(core::Errc::refused, "its disk is nearly full"));
   auto source = make_paced_source();
 
@@ -415,7 +415,7 @@ anchors::Source AnchorService::make_paced_source() const {
   auto source = make_source();
   source.may_go_on = [this, pacer = PassPacer{}](std::size_t items) mutable {
     pacer.add(items, items_per_second_);
-    return !is_stopping_ && !is_disk_tight_;
+    return !is_stopping_ && !is_disk_low_;
   };
   return source;
 }

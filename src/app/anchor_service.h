@@ -103,7 +103,7 @@ class AnchorService {
   bool is_proving_ = false;
   // The workers read these three.
   std::atomic<std::uint64_t> items_per_second_{policy::anchor_pace_start};
-  std::atomic<bool> is_disk_tight_{false};
+  std::atomic<bool> is_disk_low_{false};
   std::atomic<bool> is_stopping_{false};
   std::unique_ptr<net::WorkerPool> workers_;  // Last, because its threads use the other members.
 };

@@ -55,7 +55,7 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
   options.serves_while_loading = settings_.resp.serve_while_loading;
   options.conflict_alarm = settings_.conflict_alarm;
   options.sync_delay = settings_.sync;
-  options.disk = {.full = settings_.disk_full_bytes, .tight = settings_.disk_tight_bytes};
+  options.disk = {.full = settings_.disk_full_bytes, .low = settings_.disk_tight_bytes};
   options.history.is_on = settings_.history_bytes > 0;
   options.window = {.keep_ms = settings_.keep_deletes_ms,
                     .bytes_max = settings_.keep_deletes_bytes};

@@ -33,7 +33,7 @@ enum class MemberState : std::uint8_t { alive, suspect, dead, left };
 using Condition = std::uint16_t;
 namespace condition {
 inline constexpr Condition refuses_writes = 1;
-inline constexpr Condition disk_tight = 2;
+inline constexpr Condition disk_low = 2;
 inline constexpr Condition disk_full = 4;
 inline constexpr Condition clock_off = 8;
 inline constexpr Condition frozen = 16;

@@ -30,7 +30,7 @@ bool would_purge_help(const RemovalFacts& facts, Condition reported) {
 // After removals that did not help, a member may take very long to report that it is stuck again.
 bool may_be_stuck(Condition reported) {
   return has_flags(reported, condition::cannot_catch_up) ||
-         has_flags(reported, condition::behind | condition::disk_tight);
+         has_flags(reported, condition::behind | condition::disk_low);
 }
 
 }
@@ -47,8 +47,7 @@ OverdueReason why_overdue(const RemovalFacts& facts, const Absence& absence) {
   if (does_any_report(facts, condition::disk_full | condition::needs_purge) &&
       is_worth_a_purge(facts, absence.heads))
     return full_disk;
-  if (does_any_report(facts, condition::disk_tight) && absence.heads > facts.budget)
-    return low_disk;
+  if (does_any_report(facts, condition::disk_low) && absence.heads > facts.budget) return low_disk;
 
   // In these two cases the horizon has to reach the present, so any absent member is in the way.
   if (absence.node_time < limits::absence_if_member_waits) return none;

@@ -69,7 +69,7 @@ class CutSums {
   // Lowers the memory limit by `bytes` until the next call, and drops old cuts to meet it.
   void lend(std::size_t bytes);
   // As is_full(), with that lower limit.
-  bool is_tight() const { return exceeds(bytes_max_ - lent_); }
+  bool is_low_on_memory() const { return exceeds(bytes_max_ - lent_); }
   std::size_t bytes() const;
   std::size_t changes() const { return tree_.changes().size(); }
   // The changes that `cut` does not contain.

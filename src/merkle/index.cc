@@ -264,7 +264,7 @@ Summary Index::newest() const { return impl_->tree.total(); }
 core::Hlc Index::largest_hlc() const { return impl_->largest_hlc; }
 bool Index::is_full() const { return impl_->settling.is_full(); }
 void Index::lend(std::size_t bytes) { impl_->settling.lend(bytes); }
-bool Index::is_tight() const { return impl_->settling.is_tight(); }
+bool Index::is_low_on_memory() const { return impl_->settling.is_low_on_memory(); }
 std::size_t Index::settling_bytes() const { return impl_->settling.bytes(); }
 std::size_t Index::settling_changes() const { return impl_->settling.changes(); }
 std::size_t Index::changes_above(Cut cut) const { return impl_->settling.changes_above(cut); }

@@ -146,7 +146,7 @@ class Index {
   // Lends `bytes` of the memory for cuts to other uses until the next call. May drop old cuts.
   void lend(std::size_t bytes);
   // Backpressure: the memory that is not lent is used up, so clients must pause until the next cut.
-  bool is_tight() const;
+  bool is_low_on_memory() const;
   std::size_t settling_bytes() const;
   std::size_t settling_changes() const;
   std::size_t changes_above(core::Cut cut) const;

@@ -83,7 +83,7 @@ Status Node::status(core::Now now, Members members) {
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);
-  status.is_disk_tight = storage_.disk.is_tight();
+  status.is_disk_low = storage_.disk.is_low_on_space();
   status.is_disk_full = storage_.disk.is_full();
   status.disk_free_bytes = storage_.disk.free_bytes();
   status.disk_total_bytes = storage_.disk.total_bytes();
@@ -424,8 +424,8 @@ void Node::watch_horizon() {
 }
 
 PairHindrance Node::hindrance_of(const membership::Member& member) const {
-  // Repairs may show a tight disk before the member announces it.
-  if ((member.condition & (membership::condition::disk_tight | membership::condition::disk_full)) !=
+  // Repairs may show low disk space before the member announces it.
+  if ((member.condition & (membership::condition::disk_low | membership::condition::disk_full)) !=
           0 ||
       sessions_.obstacle_of(member.id) == Obstacle::no_space_there) {
     return PairHindrance::no_space;
@@ -450,7 +450,7 @@ membership::Condition Node::condition() const {
   membership::Condition found = 0;
   for (const auto& [holds, one] :
        {std::pair{is_full || replica_.writer.refusal() == Refusal::rules, flag::refuses_writes},
-        {storage_.disk.is_tight(), flag::disk_tight},
+        {storage_.disk.is_low_on_space(), flag::disk_low},
         {is_full, flag::disk_full},
         {clock_guard_.is_off(), flag::clock_off},
         {shared_.is_frozen(), flag::frozen},

@@ -18,7 +18,7 @@ bool is_in_order(const node::MemberStatus& member, const node::Status& status) {
   if (member.state != membership::MemberState::alive || problems != 0 || member.is_frozen)
     return false;
   if (member.is_self)
-    return status.refuses_writes.empty() && !status.is_disk_tight && status.is_current;
+    return status.refuses_writes.empty() && !status.is_disk_low && status.is_current;
   constexpr std::chrono::milliseconds tolerance{60'000};
   const std::chrono::milliseconds offset{member.offset_ms.value_or(0)};
   return member.obstacle != node::Obstacle::no_space_there && member.unproven_for <= tolerance &&

@@ -103,7 +103,7 @@ inline constexpr std::uint64_t expiry_lease_pause_ms = 60'000;
 // The horizon step on a nearly full disk, where deleted data must be purged soon. Settling rounds
 // up to a step twice. It also keeps two moves of the horizon some seconds apart, however small the
 // step is.
-inline constexpr std::uint64_t horizon_step_seconds_if_tight = 1;
+inline constexpr std::uint64_t horizon_step_seconds_if_disk_low = 1;
 // Memory for the changes of the last cuts. 16 MiB hold 34,000 distinct small keys a second for 2.5
 // s. Twice that keeps a benchmark with 100,000 hot keys from pausing clients.
 inline constexpr std::size_t cut_sums_bytes_max = 32 * 1024 * 1024;
@@ -197,7 +197,7 @@ inline constexpr std::size_t merge_slice_records = 128;
 inline constexpr std::uint64_t disk_full_percent = 8;
 inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 * 1024;
 // A disk is low on space when the free space is below both twice the reserve and this percentage.
-inline constexpr std::uint64_t disk_tight_percent = 15;
+inline constexpr std::uint64_t disk_low_percent = 15;
 // Jobs that free space may write this many times DiskWatch::allowance(). A removal takes half as
 // much space as a client's delete.
 inline constexpr std::uint64_t cleanup_allowances = 2;
@@ -205,7 +205,7 @@ inline constexpr std::uint64_t cleanup_allowances = 2;
 // divided by this number. Small records take up to five times the bytes that are counted for them.
 inline constexpr std::uint64_t margin_share = 8;
 // A loan from the reserve ends after this many attempts of the store to free space. The first may
-// have begun before the write, and the second before the disk was found to be tight.
+// have begun before the write, and the second before the disk was found to be low on space.
 inline constexpr int loan_rounds = 3;
 // Between two compactions, smaller values may use the free space divided by this number. Purging
 // needs the rest.

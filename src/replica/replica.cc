@@ -90,7 +90,7 @@ void Replica::begin_event() {
   if (!open_since_ms_) open_since_ms_ = clock_.hlc().ms();
   auto& recorder = storage.records.recorder();
   if (!recorder.is_on()) return;
-  recorder.set_now(clock_.hlc(), storage.stability.horizon(), !storage.disk.is_tight());
+  recorder.set_now(clock_.hlc(), storage.stability.horizon(), !storage.disk.is_low_on_space());
   std::uint64_t limited = 0;
   for (const auto& [space, database] : storage.max_ttl.databases()) {
     if (database.schedule.limit_at({~std::uint64_t{0}})) limited |= std::uint64_t{1} << space;
@@ -205,7 +205,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
 bool Replica::is_overloaded() const {
   const auto bytes_max =
       storage.outbox.is_writing() ? limits::next_batch_bytes_max : limits::turn_bytes_max;
-  return storage.index.is_tight() || storage.outbox.is_stalled(clock_.instant()) ||
+  return storage.index.is_low_on_memory() || storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
          storage.records.batch_bytes() >= bytes_max || sweeper.is_busy() || sweeper.is_in_debt() ||
          storage.max_ttl.lacks_history() ||

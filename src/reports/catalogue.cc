@@ -630,7 +630,7 @@ constexpr Metric rows[] = {
           status<&Status::is_disk_full>),
     gauge("disk_low", Unit::flag,
           "1 while the disk is nearly full, so that repair fetches only the records that fit.",
-          status<&Status::is_disk_tight>),
+          status<&Status::is_disk_low>),
     gauge("store_files_in_quarantine", Unit::count, "Damaged store files that were quarantined.",
           daemon<&Daemon::files_in_quarantine>),
     gauge("store_cache_bytes", Unit::bytes, {"store_memory_bytes", "part=cache"},

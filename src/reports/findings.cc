@@ -336,8 +336,7 @@ void upgrade(const Status& status, Findings& findings) {
 // A full disk implies that the member is low on space and refuses writes.
 bool is_implied(membership::Condition flag, const MemberStatus& member) {
   return (member.condition & membership::condition::disk_full) != 0 &&
-         (flag == membership::condition::disk_tight ||
-          flag == membership::condition::refuses_writes);
+         (flag == membership::condition::disk_low || flag == membership::condition::refuses_writes);
 }
 
 // What the members say about themselves. data() has those that differ.
@@ -640,7 +639,7 @@ std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_di
   const auto path = data_dir.empty() ? "" : " (data_dir is " + data_dir + ")";
   if (status.is_disk_full)
     return HealthFinding{"disk", Level::failure, text + ": writes are refused" + path, fix};
-  if (status.is_disk_tight)
+  if (status.is_disk_low)
     return HealthFinding{"disk", Level::warning,
                          text + ": repair fetches only the records that fit" + path, fix};
   return HealthFinding{"disk", Level::ok, text};
@@ -917,7 +916,7 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_tight || (status.stall && status.stall->reason == node::Obstacle::no_space))
+    if (status.is_disk_low || (status.stall && status.stall->reason == node::Obstacle::no_space))
       return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";

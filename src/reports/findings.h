@@ -31,7 +31,7 @@ std::string clock_problem_text(const node::Status& status);
 // The names of the conditions that a member of a large cluster reports about itself.
 inline constexpr std::pair<membership::Condition, std::string_view> problem_names[] = {
     {membership::condition::refuses_writes, "refuses writes"},
-    {membership::condition::disk_tight, "low on disk space"},
+    {membership::condition::disk_low, "low on disk space"},
     {membership::condition::disk_full, "disk full"},
     {membership::condition::clock_off, "clock off"},
     {membership::condition::frozen, "frozen"},

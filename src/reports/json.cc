@@ -266,7 +266,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
       check("store", is_alive, "the store is not responding"),
       check("index", status.is_ready(), status.why_not_ready()),
       check("writes", status.refuses_writes.empty(), status.refuses_writes),
-      check("repair", !status.is_frozen && !status.is_disk_tight,
+      check("repair", !status.is_frozen && !status.is_disk_low,
             status.is_frozen ? "frozen" : "the disk is nearly full"),
       check("current", status.is_current,
             "behind: this node will not send old records to peers until it has caught up"),

@@ -82,12 +82,12 @@ std::string tuning_json(const Measurements& from) {
       {"rumour trees", "trees", node.rumour_trees, 0, node.roster_members,
        count(node.counters.rumours_twice) + " duplicate messages"},
       {"horizon step", "s", node.horizon_step_seconds,
-       replica::limits::horizon_step_seconds_if_tight,
+       replica::limits::horizon_step_seconds_if_disk_low,
        core::limits::horizon_step_seconds *
            std::max<std::size_t>(node.roster_members / stability::limits::members_per_horizon_step,
                                  1),
        count(node.roster_members) + " members; the disk " +
-           (node.is_disk_tight ? "is low on space" : "has enough space")},
+           (node.is_disk_low ? "is low on space" : "has enough space")},
       tuned_history_step(node.history),
       tuned_anchor_pace(from.daemon.anchors.value_or(policy::AnchorMetrics{})),
       tuned_partner(node)};

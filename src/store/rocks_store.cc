@@ -736,7 +736,7 @@ RocksHistory::Bounds Impl::history_bounds() const {
   if (disk.total_bytes == 0) return {history_bytes, history_bytes, 0, history_bytes};
   const auto most = disk.total_bytes / 100 * limits::history_disk_percent;
   const auto bytes = std::min(history_bytes, most);
-  // A disk counts as tight until a quarter more than the bound is free.
+  // A disk counts as low on space until a quarter more than the bound is free.
   const auto wanted =
       std::max(free_bytes_min, short_below(needed_bytes(), disk.total_bytes)) / 4 * 5;
   const auto there = std::min(wanted, disk.free_bytes);

@@ -14,7 +14,7 @@ namespace starling::fuzz {
 namespace {
 
 constexpr resp::ParserLimits generous{2000, 1 << 20, 1 << 20, 1 << 22, true, true};
-constexpr resp::ParserLimits tight{6, 20, 40, 1000, true, false, 60};
+constexpr resp::ParserLimits strict{6, 20, 40, 1000, true, false, 60};
 constexpr resp::ParserLimits untrusted{10, 100, 200, 2000, false, true};
 constexpr std::string_view password = "sesame";
 
@@ -78,7 +78,7 @@ void fuzz_resp(std::string_view input) {
     check_words(line);
     bytes += line[0] == "!raw" ? line.joined(1) : line.as_command();
   }
-  for (const auto& limits : {generous, tight, untrusted}) {
+  for (const auto& limits : {generous, strict, untrusted}) {
     const auto whole = parse_in_parts(bytes, bytes.size(), limits);
     const auto parts = parse_in_parts(bytes, 1 + bytes.size() / 300 + input.size() % 7, limits);
     expect(whole == parts, "commands and errors do not depend on how the bytes arrive");

@@ -387,7 +387,7 @@ TEST_CASE_FIXTURE(Hosts,
 
 TEST_CASE_FIXTURE(Hosts, "a low disk keeps values for a day, in case the date is ahead") {
   const auto measure = [&](std::uint64_t free_bytes) {
-    storage(0).disk = replica::DiskWatch{{.full = 100'000'000, .tight = 200'000'000}};
+    storage(0).disk = replica::DiskWatch{{.full = 100'000'000, .low = 200'000'000}};
     storage(0).disk.on_measured({.free_bytes = free_bytes, .total_bytes = 1'000'000'000});
   };
   exceed_budget(0);

@@ -251,12 +251,12 @@ TEST_CASE("a repair walks at once if one side may not use its sketch") {
     const auto range = side.index.take_count_request().value();
     side.index.on_counted(range.end, side.heads_of(range));
   };
-  const LocalState tight{
+  const LocalState low_on_space{
       .is_ready = true, .has_free_space = false, .is_current = true, .space_for_backlog = 1 << 20};
   SUBCASE("the initiator's sketch is being filled") { fill_again(pair.a); }
   SUBCASE("the responder's sketch is being filled") { fill_again(pair.b); }
-  SUBCASE("the initiator's disk is full") { pair.set_local_state(pair.a, tight); }
-  SUBCASE("the responder's disk is full") { pair.set_local_state(pair.b, tight); }
+  SUBCASE("the initiator's disk is full") { pair.set_local_state(pair.a, low_on_space); }
+  SUBCASE("the responder's disk is full") { pair.set_local_state(pair.b, low_on_space); }
   repair.run();
   CHECK_FALSE(repair.has_cells());
 }

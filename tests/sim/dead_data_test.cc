@@ -267,7 +267,7 @@ TEST_CASE_FIXTURE(OfficeAndShop, "a shop catches up on expired sessions that exc
   const auto id = fleet.host(shop).id();
   download_on_return();
   CHECK(status(shop).keys[0] == 1);
-  CHECK_FALSE(status(shop).is_disk_tight);
+  CHECK_FALSE(status(shop).is_disk_low);
   CHECK(fleet.host(shop).id() == id);
 }
 

@@ -79,7 +79,7 @@ struct SmallDisks {
   }
 
   void wait_for_recovery(core::Duration timeout) {
-    const auto is_short = [](Host& host) { return host.node().disk().is_tight(); };
+    const auto is_short = [](Host& host) { return host.node().disk().is_low_on_space(); };
     const auto is_behind = [this](Host& host) { return !status(host.index()).is_current; };
     const auto has_recovered = [&] {
       return fleet.count(is_short) == 0 && fleet.is_equal() && fleet.count(is_behind) == 0;

@@ -30,7 +30,7 @@ constexpr std::uint64_t disk_needs_bytes = 100'000;
 constexpr std::uint64_t ballast_bytes = disk_needs_bytes / 4;
 // As in app/assembly.cc.
 constexpr core::Duration disk_interval = 1s;
-constexpr core::Duration tight_disk_interval = 100ms;
+constexpr core::Duration low_disk_interval = 100ms;
 constexpr core::Duration free_space_pause = 500ms;
 
 constexpr std::uint16_t link_version = wire::Versions{}.newest();
@@ -632,18 +632,19 @@ void Host::write_blocking(node::WriteBatch&& effect) {
 void Host::measure_disk() {
   const auto total = disk_size_.value_or(1'000 * disk_needs_bytes);
   // The store itself merges what it has written, but not while space is short.
-  const bool is_tight = is_up() && process_->node.disk().is_tight();
-  if (!is_tight) outdated_bytes_ /= 2;
+  const bool is_low_on_space = is_up() && process_->node.disk().is_low_on_space();
+  if (!is_low_on_space) outdated_bytes_ /= 2;
   deliver(replica::DiskMeasured{.free_bytes = total - std::min(total, bytes_used()),
                                 .total_bytes = 1'000 * disk_needs_bytes,
                                 .is_out_of_space = is_out_of_space_,
                                 .needed_bytes = disk_needs_bytes,
                                 .times_freed = times_freed_});
-  if (!disk_size_ && !is_tight) return;
-  if (is_tight) free_space();
-  timeline_.after(is_tight ? tight_disk_interval : disk_interval, [this, series = measurings_] {
-    if (series == measurings_) measure_disk();
-  });
+  if (!disk_size_ && !is_low_on_space) return;
+  if (is_low_on_space) free_space();
+  timeline_.after(is_low_on_space ? low_disk_interval : disk_interval,
+                  [this, series = measurings_] {
+                    if (series == measurings_) measure_disk();
+                  });
 }
 
 void Host::free_space() {

@@ -1103,7 +1103,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   const auto now = hosts_[host]->node_time();
   latest_time_ = std::max(latest_time_, now);
   note_removals(everything);
-  if (at(host).node().disk().is_tight()) holdings_.on_low_disk(book_of(host));
+  if (at(host).node().disk().is_low_on_space()) holdings_.on_low_disk(book_of(host));
   add(check_stubs(host, everything, now));
   siblings_.on_batch(host, everything);
   for (const auto& change : everything.records.writes()) {

@@ -28,7 +28,7 @@ bool has_full_disk(const std::unique_ptr<Host>& host) {
 }
 
 bool has_low_disk(const std::unique_ptr<Host>& host) {
-  return host->is_up() && host->node().disk().is_tight();
+  return host->is_up() && host->node().disk().is_low_on_space();
 }
 
 // The space that a host needs, beyond that of `winner`, to store it in place of `held`. The loser

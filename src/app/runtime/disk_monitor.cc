@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr core::Duration tight_disk_interval = 100ms;
+constexpr core::Duration low_disk_interval = 100ms;
 // Between two calls of free_space(). After a long one, the disk belongs to others for as long,
 // unless clients wait for the space.
 constexpr core::Duration free_space_pause = 500ms;
@@ -58,9 +58,9 @@ void DiskMonitor::probe() {
               "without losing acknowledged writes");
         }
         report(*disk);
-        if (disk->is_short || parts_.node.disk().is_tight()) {
+        if (disk->is_short || parts_.node.disk().is_low_on_space()) {
           free_space(disk->stale);
-          timer_.arm(parts_.loop.now().instant + tight_disk_interval);
+          timer_.arm(parts_.loop.now().instant + low_disk_interval);
         }
         if (disk->history.bytes > 0) trim_history();
       });

@@ -37,7 +37,7 @@ std::string Status::first_sync_text() const {
   if (forgotten_by) return text + "; a member has forgotten this node";
   if (roster_members == 1)
     return text + "; this node is not in a cluster, run starling join INVITATION";
-  if (is_disk_tight) return text + "; this node is low on disk space";
+  if (is_disk_low) return text + "; this node is low on disk space";
   for (const auto& member : members) {
     if (!member.is_self && !member.is_linked) continue;
     if (member.is_frozen) return text + "; " + member.name + " is frozen";

@@ -243,7 +243,7 @@ struct Status {
   bool is_index_loaded = true;                    // Until then, the numbers of keys are too low.
   bool is_frozen = false;
   std::string refuses_writes;  // The reason; empty: writes are accepted.
-  bool is_disk_tight = false;  // Repair brings the node only what fits.
+  bool is_disk_low = false;    // Repair brings the node only what fits.
   bool is_disk_full = false;   // In addition, it refuses writes.
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_reserve_bytes = 0;

@@ -109,7 +109,7 @@ std::optional<core::Duration> HorizonTracker::return_wait() const {
 
 bool HorizonTracker::needs_early_purge() const {
   const auto& stability = storage_.stability;
-  if (!storage_.are_all_upgraded || stability.is_current() || !storage_.disk.is_tight())
+  if (!storage_.are_all_upgraded || stability.is_current() || !storage_.disk.is_low_on_space())
     return false;
   return storage_.records.passed_records() > 0 && compared_up_to_ < stability.horizon();
 }
@@ -175,7 +175,7 @@ bool HorizonTracker::is_spreading() const {
 core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
   const auto& stability = storage_.stability;
   const auto& dead =
-      storage_.records.dead().against_budget(window().bytes_max, storage_.disk.is_tight());
+      storage_.records.dead().against_budget(window().bytes_max, storage_.disk.is_low_on_space());
   auto limit = stability::passable(window(), dead, horizon_to_be(), acknowledged);
   // The removed host has no space for the dead records of the window.
   if (is_return_waiting()) limit = std::max(limit, returns_after());

@@ -106,7 +106,7 @@ class HorizonTracker {
   };
 
   const stability::Window& window() const {
-    return storage_.disk.is_tight() ? stability::no_window : options_.window;
+    return storage_.disk.is_low_on_space() ? stability::no_window : options_.window;
   }
   // How far the tombstone window lets the horizon move, if all members acknowledge this reading.
   core::Hlc passable(core::Hlc acknowledged) const;

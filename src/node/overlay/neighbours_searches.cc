@@ -130,7 +130,7 @@ void Neighbours::look_for_other_site() {
   };
   const auto takes_writes = [&](core::NodeId id) {
     namespace condition = membership::condition;
-    constexpr auto refusing = condition::frozen | condition::disk_tight | condition::disk_full;
+    constexpr auto refusing = condition::frozen | condition::disk_low | condition::disk_full;
     return is_elsewhere(id) && !bridge_.too_slow.contains(id) &&
            (members_.members().find(id)->condition & refusing) == 0;
   };

@@ -461,7 +461,8 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
 }
 
 Availability Handover::availability(bool holds_all) const {
-  if (!holds_all && (shared_.is_frozen() || storage_.disk.is_tight())) return Availability::blocked;
+  if (!holds_all && (shared_.is_frozen() || storage_.disk.is_low_on_space()))
+    return Availability::blocked;
   if (state_ == State::leaving || has_left()) return Availability::leaving;
   if (parts_.readiness.readiness() == Readiness::stopping) return Availability::stopping;
   // A node that is behind may still set aside what it holds.

@@ -42,7 +42,7 @@ bool Sessions::lacks_space() const {
 }
 
 bool Sessions::needs_space() const {
-  return lacks_space() || (!storage_.stability.is_current() && storage_.disk.is_tight());
+  return lacks_space() || (!storage_.stability.is_current() && storage_.disk.is_low_on_space());
 }
 
 std::optional<Sessions::Stall> Sessions::stall() const {
@@ -69,7 +69,7 @@ std::optional<Sessions::Stall> Sessions::stall() const {
 
 bool Sessions::is_stale() const {
   // After a restart, it takes a repair to find the stall again.
-  if (!storage_.stability.is_current() && storage_.disk.is_tight()) return true;
+  if (!storage_.stability.is_current() && storage_.disk.is_low_on_space()) return true;
   const auto found = stall();
   // Refused records are their writer's fault.
   return found && found->reason != Obstacle::refused;
@@ -87,7 +87,7 @@ bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
 
 void Sessions::watch_obstacles(const membership::Membership& members) {
   namespace condition = membership::condition;
-  constexpr auto no_space = condition::disk_tight | condition::disk_full;
+  constexpr auto no_space = condition::disk_low | condition::disk_full;
   constexpr auto refusing = condition::frozen | condition::behind | condition::clock_off;
   const auto max_ttls = storage_.max_ttl.versions();
   const bool has_other_max_ttls = std::exchange(max_ttls_, max_ttls) != max_ttls;

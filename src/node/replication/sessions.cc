@@ -158,7 +158,7 @@ void Sessions::update_local_state(bool is_ready) {
   const reconcile::LocalState local_state{
       .is_ready = is_ready,
       .is_frozen = shared_.is_frozen(),
-      .has_free_space = !storage_.disk.is_tight(),
+      .has_free_space = !storage_.disk.is_low_on_space(),
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
@@ -285,7 +285,7 @@ void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
 // count as rumours, which may come at any time. A replacement needs the rest of its session.
 void Sessions::merge_late(reconcile::Message& message) {
   auto* const records = records_in(message);
-  if (records == nullptr || rumours_.refuses() || storage_.disk.is_tight()) return;
+  if (records == nullptr || rumours_.refuses() || storage_.disk.is_low_on_space()) return;
   std::erase_if(*records, [](const ports::KeyedRecord& one) {
     return !core::is_encoded_key(one.key) || stability::is_replacement(one.key, one.record.head);
   });
@@ -380,7 +380,7 @@ void Sessions::on_link_down(core::NodeId peer) {
 
 void Sessions::on_time() {
   // A frozen peer refuses pushed writes, and needs a repair as soon as it is thawed.
-  if (storage_.disk.is_tight()) {
+  if (storage_.disk.is_low_on_space()) {
     for (auto& [peer, state] : peers_) {
       const auto* const known = heartbeats_.peer(peer);
       if (state.charged && known != nullptr && known->is_frozen) state.backoff.reset();
@@ -413,7 +413,7 @@ void Sessions::perform(reconcile::Send&& send) {
   if (reply != nullptr && reply->verdict == reconcile::Verdict::differ) {
     if (reply->takes_deletes_only) note_lack_of_space(send.peer);
     // At the end of its repair, the peer learns why some of its records were refused.
-    if (storage_.disk.is_tight() && state_of(send.peer).causes.space)
+    if (storage_.disk.is_low_on_space() && state_of(send.peer).causes.space)
       reply->takes_deletes_only = true;
   }
   auto* const probe = std::get_if<reconcile::Probe>(&send.message);

@@ -20,7 +20,7 @@ void StuckWatch::poll() {
   // The purge that this node was waiting for has begun.
   const auto horizon = shared_.replica.storage.stability.horizon();
   if (std::exchange(horizon_, horizon) != horizon) shortage_.reset();
-  if (!shared_.replica.storage.disk.is_tight()) return shortage_.reset();
+  if (!shared_.replica.storage.disk.is_low_on_space()) return shortage_.reset();
   if (std::ranges::none_of(shared_.links.up(),
                            [this](auto peer) { return has_no_space_for(peer); }))
     return;
@@ -51,7 +51,7 @@ membership::Condition StuckWatch::condition() const {
 
 bool StuckWatch::needs_purge() const {
   const auto& storage = shared_.replica.storage;
-  if (!storage.disk.is_tight()) return false;
+  if (!storage.disk.is_low_on_space()) return false;
   // A full disk accepts writes again when it has gained a quarter of the reserve.
   const auto useful = std::min(shared_.options.window.bytes_max, storage.disk.reserve_bytes() / 4);
   return storage.records.dead().heads().total() > useful;

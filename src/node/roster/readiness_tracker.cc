@@ -158,7 +158,7 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
 bool ReadinessTracker::expects_records() const {
   // Removed nodes that return together can be a majority of their old roster. They should rejoin.
   if (forgotten_by() || is_returning()) return true;
-  if (shared_.is_frozen() || storage_.disk.is_tight()) return false;
+  if (shared_.is_frozen() || storage_.disk.is_low_on_space()) return false;
   return std::ranges::any_of(shared_.links.up(), [this](core::NodeId peer) {
     const auto source = sources_.find(peer);
     return source == sources_.end() || (!source->second.is_frozen && !has_covered(peer));

@@ -12,7 +12,7 @@ namespace {
 // wait.
 core::Hlc backlog_bound(const Storage& storage, const Clock& clock) {
   const auto now_ms = clock.hlc().ms();
-  const auto age_ms = storage.disk.is_tight() ? 0 : limits::sweep_backlog_age_ms;
+  const auto age_ms = storage.disk.is_low_on_space() ? 0 : limits::sweep_backlog_age_ms;
   return core::Hlc::from_ms(now_ms - std::min(now_ms, age_ms));
 }
 

@@ -72,7 +72,7 @@ std::optional<core::Instant> Purger::next_deadline() const {
 // On a full disk removals take space, too, until the store has been compacted.
 bool Purger::must_wait() const {
   return storage_.outbox.is_congested(clock_.instant()) || storage_.is_disk_used_up_for_cleanup() ||
-         sweeper_.is_busy() || (expiry_watch_.is_behind() && !storage_.disk.is_tight());
+         sweeper_.is_busy() || (expiry_watch_.is_behind() && !storage_.disk.is_low_on_space());
 }
 
 // ---- the tree -----------------------------------------------------------------------------------
@@ -105,7 +105,7 @@ void Purger::renew_quota() {
   if (quota_ > 0 || next_pass_ > now) return;
   quota_ = std::max(limits::purge_pass_records_min, storage_.records.size() / 100);
   // Everything, if the disk needs the space.
-  if (storage_.disk.is_tight()) quota_ = std::max(quota_, storage_.records.size());
+  if (storage_.disk.is_low_on_space()) quota_ = std::max(quota_, storage_.records.size());
   next_pass_ = now + pass_interval;
 }
 

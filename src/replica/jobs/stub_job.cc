@@ -57,11 +57,11 @@ void StubJob::take_candidates() {
 
 bool StubJob::is_needed() const {
   return storage_.records.dead().bytes().total() > storage_.options.window.bytes_max ||
-         storage_.disk.is_tight();
+         storage_.disk.is_low_on_space();
 }
 
 bool StubJob::has_ample_space() const {
-  if (storage_.disk.is_tight()) return false;
+  if (storage_.disk.is_low_on_space()) return false;
   const auto dead_bytes = storage_.records.dead().bytes().total();
   return dead_bytes < storage_.disk.free_bytes() / limits::stub_yield_space_factor;
 }
@@ -84,12 +84,12 @@ bool StubJob::must_wait() const {
 // months would fill its disk. It then relies on its date, except for the last day: to refuse writes
 // is better than to lose them.
 std::uint64_t StubJob::present_ms() const {
-  return (storage_.disk.is_tight() ? clock_.probable_time() : clock_.certain_time()).ms();
+  return (storage_.disk.is_low_on_space() ? clock_.probable_time() : clock_.certain_time()).ms();
 }
 
 core::Hlc StubJob::string_bound() const {
   const auto now_ms = present_ms();
-  const bool is_urgent = storage_.disk.is_tight() ||
+  const bool is_urgent = storage_.disk.is_low_on_space() ||
                          storage_.records.dead().bytes().total() > limits::stub_delay_bytes_max;
   const auto delay_ms = is_urgent ? 0 : limits::stub_delay_ms;
   return core::end_of({(now_ms - std::min(now_ms, delay_ms)) / 1000});

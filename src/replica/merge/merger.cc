@@ -22,14 +22,14 @@
 namespace starling::replica {
 namespace {
 
-// On a tight disk, repair may be unable to close a gap in a stream. No client can delete the
+// With low disk space, repair may be unable to close a gap in a stream. No client can delete the
 // entries that wait behind it, so they must not fill the disk. Each is taken to be as large as this
 // one.
 bool has_space_to_wait(const DiskWatch& disk, std::uint64_t waiting,
                        const ports::KeyedRecord& entry) {
   constexpr std::uint64_t share = 32;
   const auto bytes = 2 * entry.key.size() + entry.record.value.size();
-  return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
+  return !disk.is_low_on_space() || waiting * bytes <= disk.free_bytes() / share;
 }
 
 // Small records take several times the bytes that are counted for them, so a repair could use up
@@ -55,7 +55,7 @@ bool amends_stub(const core::Record& record, const ports::ReadResult& stored) {
 bool keeps_stored_value(const DiskWatch& disk, const ports::KeyedRecord& incoming,
                         const ports::ReadResult& stored) {
   const auto& [key, record] = incoming;
-  if (disk.is_tight()) return false;
+  if (disk.is_low_on_space()) return false;
   if (!amends(record.head, stored) || !crdt::is_stub(key, record)) return false;
   const bool has_value = stored.bytes_left_out > 0 || !crdt::is_stub(key, stored.record);
   return has_value && core::holds(core::Guard::stub_keeps_stored_value);

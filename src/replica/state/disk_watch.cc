@@ -14,23 +14,24 @@ DiskWatch::Bounds DiskWatch::bounds_for(const DiskMeasured& measured) const {
   const auto needed = std::min(measured.needed_bytes, limits::disk_full_bytes_max);
   return {.full = bounds_.full > 0 ? bounds_.full
                                    : std::min(percent * limits::disk_full_percent, needed),
-          .tight = bounds_.tight > 0 ? bounds_.tight
-                                     : std::min(percent * limits::disk_tight_percent, 2 * needed)};
+          .low = bounds_.low > 0 ? bounds_.low
+                                 : std::min(percent * limits::disk_low_percent, 2 * needed)};
 }
 
 bool DiskWatch::on_measured(const DiskMeasured& measured) {
   free_ = std::min(measured.free_bytes, measured.total_bytes);
   total_ = measured.total_bytes;
-  // The store frees space in rounds, but only while the disk is tight.
+  // The store frees space in rounds, but only while the disk is low on space.
   const bool has_round_ended =
-      std::exchange(times_freed_, measured.times_freed) != measured.times_freed || !is_tight();
+      std::exchange(times_freed_, measured.times_freed) != measured.times_freed ||
+      !is_low_on_space();
   if (lent_ > 0 && has_round_ended && --loan_rounds_left_ == 0) lent_ = 0;
   const auto bounds = bounds_for(measured);
   const auto is_below = [](std::uint64_t free, std::uint64_t bound, bool was_below) {
     return free < (was_below ? bound / 4 * 5 : bound);
   };
   auto state = State::normal;
-  if (is_below(free_, bounds.tight, is_tight())) state = State::tight;
+  if (is_below(free_, bounds.low, is_low_on_space())) state = State::low;
   // The reserve is there for compactions, so one that uses it must not make the node refuse writes.
   const auto borrowed = lent_ + (is_full() ? 0 : measured.transient_bytes);
   if (measured.is_out_of_space || is_below(free_ + borrowed, bounds.full, is_full()))
@@ -64,7 +65,7 @@ core::Notice DiskWatch::notice() const {
     return {core::Severity::alarm, "disk",
             used + "writes are refused until space is freed; reads and deletes still work"};
   }
-  if (is_tight())
+  if (is_low_on_space())
     return {core::Severity::warning, "disk", used + "repair fetches only the records that fit"};
   return {core::Severity::info, "disk", used + "all data is accepted again"};
 }

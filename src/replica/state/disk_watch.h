@@ -1,7 +1,7 @@
 #pragma once
 // Uses the free disk space to decide which data this node still accepts.
 //
-//   normal ◀──▶ tight ◀──▶ full
+//   normal ◀──▶ low ◀──▶ full
 //
 // Both thresholds are derived from the space that the store needs to flush, compact and delete, and
 // are capped at a fraction of the disk. Operators can override them. The node leaves a state only
@@ -19,13 +19,13 @@ class DiskWatch {
  public:
   enum class State : std::uint8_t {
     normal,
-    tight,  // The node purges and compacts early. Repair fetches only what fits.
-    full,   // In addition, it refuses writes of applications, except deletes.
+    low,   // The node purges and compacts early. Repair fetches only what fits.
+    full,  // In addition, it refuses writes of applications, except deletes.
   };
-  // The free bytes below which a disk is full, or tight. 0: derived from the store's needs.
+  // The free bytes below which a disk is full, or low on space. 0: derived from the store's needs.
   struct Bounds {
     std::uint64_t full = 0;
-    std::uint64_t tight = 0;
+    std::uint64_t low = 0;
   };
 
   DiskWatch() = default;
@@ -39,7 +39,7 @@ class DiskWatch {
   bool can_lend_reserve() const { return lent_ == 0; }
 
   State state() const { return state_; }
-  bool is_tight() const { return state_ != State::normal; }
+  bool is_low_on_space() const { return state_ != State::normal; }
   bool is_full() const { return state_ == State::full; }
   // The disk is full, or may be so at the next measurement.
   bool is_almost_full() const { return is_full() || free_ < margin_end_bytes(); }

@@ -190,9 +190,9 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
     bytes_before_allowance_ = records.bytes_stored();
   }
   if (!disk.is_almost_full()) margin_used_bytes_ = 0;
-  const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
-                                               limits::horizon_step_seconds_if_tight)
-                                    : options.horizon_step_seconds;
+  const auto step = disk.is_low_on_space() ? std::min(options.horizon_step_seconds,
+                                                      limits::horizon_step_seconds_if_disk_low)
+                                           : options.horizon_step_seconds;
   stability.set_step(step);
   return has_changed;
 }

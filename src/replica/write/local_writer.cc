@@ -188,7 +188,7 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // The members have probably deleted an unmarked record, so it is not worth a copy on a disk that
   // is low on space. But the versions of a share are applied together, and another may be unsent.
   const bool is_discarded =
-      mark == ports::Mark::none && storage_.disk.is_tight() && !core::is_share(key);
+      mark == ports::Mark::none && storage_.disk.is_low_on_space() && !core::is_share(key);
   // The copy takes space until the next compaction. It may use the reserve, as a delete does,
   // because the node could not catch up otherwise.
   const auto bytes = stored.record.value.size();

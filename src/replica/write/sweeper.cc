@@ -120,7 +120,8 @@ bool Sweeper::may_search() const {
 
 // A host that is low on space may be unable to fetch anything before it has swept.
 bool Sweeper::may_await_ttls() const {
-  return !storage_.stability.is_current() && !has_fetched_ttls() && !storage_.disk.is_tight();
+  return !storage_.stability.is_current() && !has_fetched_ttls() &&
+         !storage_.disk.is_low_on_space();
 }
 
 std::optional<core::Instant> Sweeper::next_deadline() const {

@@ -14,9 +14,9 @@ using namespace condition;
 
 constexpr std::uint64_t mib = 1024 * 1024;
 constexpr auto day = 24h;
-constexpr Condition low = disk_tight;
-constexpr Condition full = disk_tight | disk_full;
-constexpr Condition stuck = disk_tight | cannot_catch_up;
+constexpr Condition low = disk_low;
+constexpr Condition full = disk_low | disk_full;
+constexpr Condition stuck = disk_low | cannot_catch_up;
 
 RemovalFacts facts_with(Condition reported, std::uint64_t heads) {
   return {.is_automatic = true, .budget = 16 * mib, .heads = heads, .conditions = {0, reported}};

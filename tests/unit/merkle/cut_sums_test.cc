@@ -226,13 +226,13 @@ TEST_CASE("memory that is lent costs old cuts, and makes the rest tight but not 
   const auto before = set.settling.bytes();
   set.settling.lend(bytes_max - before / 2);
   CHECK(set.settling.bytes() <= before / 2);
-  CHECK_FALSE(set.settling.is_tight());
+  CHECK_FALSE(set.settling.is_low_on_memory());
 
   set.settling.lend(bytes_max - 1);
-  CHECK(set.settling.is_tight());
+  CHECK(set.settling.is_low_on_memory());
   CHECK_FALSE(set.settling.is_full());
   set.settling.lend(0);
-  CHECK_FALSE(set.settling.is_tight());
+  CHECK_FALSE(set.settling.is_low_on_memory());
 }
 
 TEST_CASE("a busy key has one change for each cut") {

@@ -208,7 +208,7 @@ TEST_CASE("after a long backoff, a repair starts as soon as the refused records 
   for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), std::string(4'000, 'v'));
   pair.pass(5min);
   REQUIRE(pair.b.node.status(pair.b.now).live_records[0] == 0);
-  measure(15'000'000);  // Still tight.
+  measure(15'000'000);  // Still low on space.
   pair.pass(30s);
   CHECK(pair.b.node.status(pair.b.now).live_records[0] == 100);
 }

@@ -80,7 +80,7 @@ TEST_CASE_FIXTURE(Keeping, "an expired value counts against the budget until it 
 TEST_CASE_FIXTURE(Keeping, "a tight disk has no window") {
   delete_keys(1);
   host.deliver(DiskMeasured{.free_bytes = 10 << 20, .total_bytes = 1000 << 20});
-  REQUIRE(status().is_disk_tight);
+  REQUIRE(status().is_disk_low);
   pass(purge_time);
   CHECK(status().tombstones == 0);
 }

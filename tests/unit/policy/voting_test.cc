@@ -138,7 +138,7 @@ TEST_CASE("members that report no condition are judged by what this node sees") 
   SUBCASE("its disk") { member.obstacle = node::Obstacle::no_space_there; }
   SUBCASE("its clock") { member.offset_ms = -3'600'000; }
   SUBCASE("its data") { member.unproven_for = std::chrono::minutes{2}; }
-  SUBCASE("this node") { member.is_self = status.is_disk_tight = true; }
+  SUBCASE("this node") { member.is_self = status.is_disk_low = true; }
   noted.note(status);
   CHECK(noted.of(member.id).per_thousand() == 500);
 }

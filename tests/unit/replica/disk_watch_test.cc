@@ -25,11 +25,11 @@ TEST_CASE("a compaction that uses the reserve does not make a disk full, or end 
                        .transient_bytes = transient_mib * mebibyte});
     return watch.state();
   };
-  CHECK(measure(5, 6) == State::tight);
+  CHECK(measure(5, 6) == State::low);
   CHECK(watch.free_bytes() == 5 * mebibyte);  // Repair must not count on that space.
   CHECK(measure(1, 6) == State::full);
   CHECK(measure(5, 6) == State::full);
-  CHECK(measure(11, 0) == State::tight);
+  CHECK(measure(11, 0) == State::low);
 }
 
 TEST_CASE("a small disk is tight or full by the percentage that is free") {
@@ -37,11 +37,11 @@ TEST_CASE("a small disk is tight or full by the percentage that is free") {
   CHECK_FALSE(watch.on_measured({15 * mebibyte, 100 * mebibyte, false}));
   CHECK(watch.state() == State::normal);
   CHECK(watch.on_measured({15 * mebibyte - 1, 100 * mebibyte, false}));
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   CHECK_FALSE(watch.is_almost_full());
   CHECK_FALSE(watch.on_measured({8 * mebibyte, 100 * mebibyte, false}));
   CHECK(watch.is_almost_full());
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   CHECK(watch.on_measured({8 * mebibyte - 1, 100 * mebibyte, false}));
   CHECK(watch.state() == State::full);
   CHECK(watch.used_percent() == 93);
@@ -52,7 +52,7 @@ TEST_CASE("a large disk is tight or full by the bytes that are free, not by the 
   watch.on_measured({5 * gibibyte, 1000 * gibibyte, false});
   CHECK(watch.state() == State::normal);
   watch.on_measured({gibibyte - 1, 1000 * gibibyte, false});
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   watch.on_measured({gibibyte / 2 - 1, 1000 * gibibyte, false});
   CHECK(watch.state() == State::full);
   CHECK(watch.used_percent() == 100);
@@ -64,9 +64,9 @@ TEST_CASE("a state is left only when a quarter more than its limit is free") {
   watch.on_measured({10 * mebibyte - 1, 100 * mebibyte, false});
   CHECK(watch.state() == State::full);
   watch.on_measured({10 * mebibyte, 100 * mebibyte, false});
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   watch.on_measured({18 * mebibyte, 100 * mebibyte, false});
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   watch.on_measured({19 * mebibyte, 100 * mebibyte, false});
   CHECK(watch.state() == State::normal);
 }
@@ -78,17 +78,17 @@ TEST_CASE("if the store needs less than its share of the disk, that decides") {
     return watch.state();
   };
   CHECK(measure(200) == State::normal);
-  CHECK(measure(119) == State::tight);
-  CHECK(measure(60) == State::tight);
+  CHECK(measure(119) == State::low);
+  CHECK(measure(60) == State::low);
   CHECK(measure(59) == State::full);
 }
 
 TEST_CASE("an operator may set both limits") {
-  DiskWatch watch{{.full = 20 * mebibyte, .tight = 30 * mebibyte}};
+  DiskWatch watch{{.full = 20 * mebibyte, .low = 30 * mebibyte}};
   watch.on_measured({30 * mebibyte, 100 * mebibyte, false});
   CHECK(watch.state() == State::normal);
   watch.on_measured({30 * mebibyte - 1, 100 * mebibyte, false});
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   watch.on_measured({20 * mebibyte - 1, 100 * mebibyte, false});
   CHECK(watch.state() == State::full);
 }
@@ -133,7 +133,7 @@ TEST_CASE("space that is lent from the reserve does not make the disk full") {
   measure(12, 7);
   watch.lend_reserve(6 * mebibyte);
   measure(6, 8);
-  CHECK(watch.state() == State::tight);
+  CHECK(watch.state() == State::low);
   CHECK_FALSE(watch.can_lend_reserve());
   SUBCASE("but other data does") { measure(1, 8); }
   SUBCASE("unless it does not come back") {

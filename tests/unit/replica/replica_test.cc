@@ -401,7 +401,7 @@ TEST_CASE(
     for (const bool is_marked : {false, true}) {
       Bare low{{0}};
       low.replica.storage.disk.on_measured({.free_bytes = 100 << 20, .total_bytes = 1 << 30});
-      REQUIRE(low.replica.storage.disk.state() == DiskWatch::State::tight);
+      REQUIRE(low.replica.storage.disk.state() == DiskWatch::State::low);
       low.set_aside(is_marked ? stranger : core::NodeId{2}, horizon);
       CHECK(low.store.records.empty());
       CHECK(low.store.rescued.size() == (is_marked ? 1 : 0));

@@ -117,7 +117,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
         }) == "refused");
   CHECK(changed_by([](M& m) { m.node.members[2].offset_ms = -400; }) == "clock");
   CHECK(changed_by([](M& m) { m.node.members[2].clock_gap = {.ms = 3'600'000}; }) == "clock");
-  CHECK(changed_by([](M& m) { m.node.is_disk_tight = true; }) == "disk");
+  CHECK(changed_by([](M& m) { m.node.is_disk_low = true; }) == "disk");
   CHECK(changed_by([](M& m) { m.node.is_disk_full = true; }) == "disk");
   CHECK(changed_by([](M& m) { m.daemon.resident_bytes = 300 << 20; }) == "memory");
   CHECK(changed_by([](M& m) { m.node.held_by = {{3}, "edge-c", recent, 9min}; }).empty());
@@ -319,11 +319,11 @@ TEST_CASE("each cause that holds the purge back has its own remedy") {
         }).contains("start or reconnect"));
   CHECK(advice([](M& m) { m.node.members[2].is_tcp_blocked = true; }).contains("TCP"));
   CHECK(advice([](M& m) { m.node.members[2].differs = true; }).contains("starling diff edge-c"));
-  const auto own = [&](bool is_frozen, bool is_tight) {
+  const auto own = [&](bool is_frozen, bool is_low_on_space) {
     return advice([&](M& m) {
       m.node.held_by->id = {1};
       m.node.is_frozen = is_frozen;
-      m.node.is_disk_tight = is_tight;
+      m.node.is_disk_low = is_low_on_space;
     });
   };
   CHECK(own(true, true) == "starling node thaw");
@@ -360,7 +360,7 @@ TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
 
 TEST_CASE("a disk that dead records have filled needs room for their purge, not more deletes") {
   auto from = healthy();
-  from.node.is_disk_tight = from.node.is_disk_full = true;
+  from.node.is_disk_low = from.node.is_disk_full = true;
   from.node.live_records[0] = 1000;
   const auto fix = [&] {
     const auto findings = findings_of(from, {}, now);
@@ -472,10 +472,10 @@ TEST_CASE("findings name the worst disk condition, the data directory and this n
   namespace condition = membership::condition;
   auto from = healthy();
   from.daemon.data_dir = "/srv/starling";
-  from.node.is_frozen = from.node.is_disk_tight = from.node.members[1].differs = true;
-  from.node.members[1].condition = condition::disk_tight;
+  from.node.is_frozen = from.node.is_disk_low = from.node.members[1].differs = true;
+  from.node.members[1].condition = condition::disk_low;
   from.node.members[2].condition =
-      condition::disk_tight | condition::disk_full | condition::refuses_writes;
+      condition::disk_low | condition::disk_full | condition::refuses_writes;
   std::string text;
   for (const auto& finding : findings_of(from, {}, now)) text += finding.text + "\n";
   CHECK(text.contains("edge-b reported a problem: low on disk space"));

@@ -59,9 +59,9 @@ TEST_CASE("a length above the limit is refused before anything is stored") {
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == core::Errc::over_limit);
 
-  FrameReader tight{1000};
+  FrameReader strict{1000};
   CHECK_FALSE(
-      tight.read(make_frame(std::string(1001, 'x')).substr(0, 4), [](auto) { return true; }));
+      strict.read(make_frame(std::string(1001, 'x')).substr(0, 4), [](auto) { return true; }));
 }
 
 TEST_CASE("reading stops when the callback returns false") {
