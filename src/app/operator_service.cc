@@ -48,7 +48,7 @@ std::string OperatorService::monitor(reports::KeyNames names) {
 }
 
 bool OperatorService::intercept(const node::Event& event) {
-  if (lacks_permit(event)) return true;
+  if (is_missing_permit(event)) return true;
   if (const auto* const cancel = std::get_if<node::LocalCancel>(&event)) {
     if (cancel->client == backup_client_) backup_client_ = {};
     remove_unclaimed_backup();
@@ -82,7 +82,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
   // The invited host would wait for ever for a member that is ready.
   if (auto fine = parts_.secure_peers.check_in_cluster(); !fine)
     return done(std::unexpected(fine.error()));
-  if (lacks_permit("invite", answer)) return;
+  if (is_missing_permit("invite", answer)) return;
   invitations.make(request.uses, request.valid_for, parts_.address.all(), done);
 }
 
@@ -130,7 +130,8 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::KeyRotation&
   });
 }
 
-bool OperatorService::lacks_permit(const std::string& command, const node::OnReply& answer) const {
+bool OperatorService::is_missing_permit(const std::string& command,
+                                        const node::OnReply& answer) const {
   // A restored node has no link over which a permit could come.
   if (parts_.secure_peers.credentials().restored_from) return false;
   const auto why =
@@ -139,17 +140,17 @@ bool OperatorService::lacks_permit(const std::string& command, const node::OnRep
   return why.has_value();
 }
 
-bool OperatorService::lacks_permit(const node::Event& event) const {
+bool OperatorService::is_missing_permit(const node::Event& event) const {
   if (const auto* forget = std::get_if<node::LocalForget>(&event))
-    return lacks_permit("forget " + forget->member, forget->reply_to.answer);
+    return is_missing_permit("forget " + forget->member, forget->reply_to.answer);
   if (const auto* meet = std::get_if<node::LocalMeet>(&event))
-    return lacks_permit("meet " + meet->address, meet->reply_to.answer);
+    return is_missing_permit("meet " + meet->address, meet->reply_to.answer);
   if (const auto* token = std::get_if<node::LocalToken>(&event))
     return token->act != node::LocalToken::Act::revoke &&
-           lacks_permit("invite", token->reply_to.answer);
+           is_missing_permit("invite", token->reply_to.answer);
   const auto* order = std::get_if<node::LocalAdmin>(&event);
   return order != nullptr && order->act == node::LocalAdmin::Act::adopt &&
-         lacks_permit("adopt", order->reply_to.answer);
+         is_missing_permit("adopt", order->reply_to.answer);
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupRequest& request) {

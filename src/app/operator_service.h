@@ -72,8 +72,8 @@ class OperatorService final : public resp::Administration {
   std::string monitor(reports::KeyNames names);
   void end_restore(node::LocalAdmin request);
   // If the command is guarded and has no permit, these reply with an error and return true.
-  bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
-  bool lacks_permit(const node::Event& event) const;
+  bool is_missing_permit(const std::string& command, const node::OnReply& answer) const;
+  bool is_missing_permit(const node::Event& event) const;
   // `is_busy` is true until the job has ended.
   void answer_from_worker(bool& is_busy, const node::OnReply& answer,
                           std::move_only_function<node::AdminResult()> job);

@@ -68,7 +68,7 @@ Matched match_chunk(const merkle::DigestKey& digest_key, const Match& match, Chu
   std::erase_if(chunk.records, [&](const Excerpt& record) {
     return keys.erase(sketched_key(digest_key, record.key)) == 0;
   });
-  return {.records = std::move(chunk.records), .lacking = {keys.begin(), keys.end()}};
+  return {.records = std::move(chunk.records), .missing = {keys.begin(), keys.end()}};
 }
 
 }

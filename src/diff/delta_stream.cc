@@ -151,7 +151,7 @@ bool DeltaStream::on_matched(Matched matched, std::size_t cells) {
   if (!pieces_.empty()) pieces_.front().range.begin = std::max(pieces_.front().range.begin, end);
   std::erase_if(ours_, [&](const Excerpt& record) { return record.key >= end; });
   conversation_.records += std::max(ours_.size(), matched.records.size());
-  expected_ = matched.all_up_to.empty() ? matched.records.size() + matched.lacking.size() : 0;
+  expected_ = matched.all_up_to.empty() ? matched.records.size() + matched.missing.size() : 0;
   pair_up(std::move(matched));
   arrivals_.emplace(conversation_, deltas_, read_at_);
   is_waiting_ = false;
@@ -171,7 +171,7 @@ bool DeltaStream::fits(const Matched& matched) const {
       return false;
     }
   }
-  return bytes <= 4 * limits::chunk_bytes_max && std::ranges::is_sorted(matched.lacking);
+  return bytes <= 4 * limits::chunk_bytes_max && std::ranges::is_sorted(matched.missing);
 }
 
 void DeltaStream::pair_up(Matched matched) {
@@ -188,7 +188,7 @@ void DeltaStream::pair_up(Matched matched) {
       }
       ++theirs;
     } else if (!matched.all_up_to.empty() ||
-               std::ranges::binary_search(matched.lacking, sketched_key(digest_key, ours.key))) {
+               std::ranges::binary_search(matched.missing, sketched_key(digest_key, ours.key))) {
       deltas_.push_back({std::move(ours)});
     }
   }

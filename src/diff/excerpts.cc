@@ -134,7 +134,7 @@ std::size_t size_of(const Body& body) {
     bytes += match->cells.size() * sizeof(merkle::SketchCell) + match->tallies.size();
   } else if (const auto* matched = std::get_if<Matched>(&body)) {
     for (const auto& record : matched->records) bytes += size_of(record);
-    bytes += 8 * matched->lacking.size();
+    bytes += 8 * matched->missing.size();
   } else if (const auto* look = std::get_if<Look>(&body)) {
     for (const auto& one : look->keys) bytes += 16 + padded(one.key.size());
   } else if (const auto* looked = std::get_if<Looked>(&body)) {

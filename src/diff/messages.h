@@ -58,7 +58,7 @@ struct Matched {
   std::uint32_t cells_needed = 0;  // Not 0: the sketch was too small, and nothing else is set.
   core::Bytes all_up_to{};         // Not empty: `records` are all records before this key.
   std::vector<Excerpt> records{};  // Otherwise those that differ. In key order.
-  std::vector<std::uint64_t> lacking{};  // Then also the keys that only A has, as in a sketch.
+  std::vector<std::uint64_t> missing{};  // Then also the keys that only A has, as in a sketch.
   friend bool operator==(const Matched&, const Matched&) = default;
 };
 

@@ -65,7 +65,7 @@ std::vector<const core::Record*> concurrent_values(const Item& item, const Momen
                                                    const Circumstances& node,
                                                    ItemReading& reading) {
   std::vector<const core::Record*> values, surviving, replaced;
-  bool lacks_context = false;
+  bool is_missing_context = false;
   for (const auto* one : writes_at(item, moment) | std::views::values) {
     const bool survives = core::survives(*one, surviving);
     if (one->has_context()) (survives ? surviving : replaced).push_back(one);
@@ -76,9 +76,9 @@ std::vector<const core::Record*> concurrent_values(const Item& item, const Momen
     // A write on a copied disk, or over a corrupt record, replaces a write without knowing what
     // that one had replaced. The result then depends on the order of arrival.
     const bool is_disputed = !core::survives(*one, replaced) ||
-                             (lacks_context && std::ranges::none_of(item.siblings, holds_it));
+                             (is_missing_context && std::ranges::none_of(item.siblings, holds_it));
     reading.is_unknown |= !moment.has(*one) || (is_disputed && one->head.is_live(moment.time_ms));
-    lacks_context |= !one->has_context();
+    is_missing_context |= !one->has_context();
     check_value(*one, moment, node, reading);
     if (one->has_value() && moment.has(*one)) values.push_back(one);
   }

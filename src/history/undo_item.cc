@@ -139,7 +139,7 @@ class ItemPlanner {
     // The outcomes of other elements must not hide a field that is left alone.
     if (reason_to_leave_ == Outcome::expired && !item_.is_string()) return Outcome::not_kept;
     if (reason_to_leave_ != Outcome::unchanged) return reason_to_leave_;
-    if (lacks_write() || (terms_.is_incomplete && (!item_.shares.empty() || !wanted)))
+    if (is_missing_write() || (terms_.is_incomplete && (!item_.shares.empty() || !wanted)))
       return Outcome::not_kept;
     if (!wanted && !present_.value) return has_expired_ ? Outcome::expired : Outcome::unchanged;
     if (!wanted || !present_.value || !has_same_content(*wanted, *present_.value))
@@ -394,7 +394,7 @@ class ItemPlanner {
   }
 
   // Whether the write to restore may be another one than `write_`, or its value is gone.
-  bool lacks_write() const {
+  bool is_missing_write() const {
     const auto stays = [this](const core::Stamp& write) {
       return write > written_ && !selection_.has(write);
     };

@@ -36,7 +36,7 @@ SeedReport::Stage stage_of_member(bool is_ready, std::size_t ids, std::size_t fo
 }
 
 bool takes_over_founding(const SeedReport& self, std::span<const SeedAnswer> answers) {
-  if (!self.lacks_source || !self.founders.contains(self.name) ||
+  if (!self.needs_source || !self.founders.contains(self.name) ||
       self.name == *self.founders.begin())
     return false;
   auto missing = self.founders;
@@ -45,7 +45,7 @@ bool takes_over_founding(const SeedReport& self, std::span<const SeedAnswer> ans
     if (kind == SeedAnswer::Kind::unreachable) continue;
     if (kind != SeedAnswer::Kind::reported) return false;
     const bool yields =
-        report.lacks_source && (report.name > self.name || !self.founders.contains(report.name));
+        report.needs_source && (report.name > self.name || !self.founders.contains(report.name));
     if (report.is_member() && !yields) return false;
     if (report.stage != SeedReport::Stage::busy) missing.erase(report.name);
   }

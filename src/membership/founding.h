@@ -48,7 +48,7 @@ struct SeedReport {
   bool counts_asker = false;
   std::optional<stability::RemovalReason> removal{};
   // It has joined a cluster that may be new, and no ready member serves its first sync.
-  bool lacks_source = false;
+  bool needs_source = false;
   WayBack way_back = WayBack::by_token;  // For the node that has asked, if it was removed.
 
   bool is_member() const { return stage >= Stage::unready; }

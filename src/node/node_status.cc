@@ -390,7 +390,7 @@ void Node::watch_horizon() {
   HorizonWatch::Observation observation{.self = options_.id,
                                         .is_waited_for = tracker_.is_purge_overdue(),
                                         .is_frozen = shared_.is_frozen(),
-                                        .lacks_space = sessions_.lacks_space(),
+                                        .is_short_of_space = sessions_.is_short_of_space(),
                                         .newest = storage_.index.newest_cut(),
                                         .step_seconds = stability.step_seconds(),
                                         .members = {}};

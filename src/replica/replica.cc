@@ -208,7 +208,7 @@ bool Replica::is_overloaded() const {
   return storage.index.is_low_on_memory() || storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
          storage.records.batch_bytes() >= bytes_max || sweeper.is_busy() || sweeper.is_in_debt() ||
-         storage.max_ttl.lacks_history() ||
+         storage.max_ttl.is_missing_history() ||
          storage.records.changed_elements() >= core::limits::call_records_max / 8;
 }
 

@@ -220,7 +220,7 @@ void Connection::execute_all(core::BytesView& bytes) {
       case RespParser::Outcome::hungry:
         if (bytes.empty()) return;
         update_account();
-        if (lacks_reservation()) return;
+        if (needs_reservation()) return;
         break;
       case RespParser::Outcome::command:
         behind_ = bytes;
@@ -588,13 +588,13 @@ bool Connection::must_wait_for_memory(ports::Want want) const {
   };
   const auto before_waiting = [&, hits = service_.clients.keyspace_hits,
                                misses = service_.clients.keyspace_misses](node::LocalCall& waiting,
-                                                                          bool lacks_records) {
+                                                                          bool has_cache_misses) {
     reply.cut_back(0);
     if (is_next) output_ = reply.take();
     service_.clients.keyspace_hits = hits;
     service_.clients.keyspace_misses = misses;
     waiting = make_call(service_, session_, std::move(request));
-    if (lacks_records) waiting.keys_ahead = keys_ahead();
+    if (has_cache_misses) waiting.keys_ahead = keys_ahead();
     block_for(waiting, caller);
   };
   call.body = std::cref(body);
@@ -887,7 +887,7 @@ void Connection::release_if_done() {
 
 void Connection::on_tick() {
   // A client that is not read does not count as stalled.
-  if (lacks_reservation()) session_.active_at = service_.world.now().instant;
+  if (needs_reservation()) session_.active_at = service_.world.now().instant;
   reservation_.on_tick(blocked_by_ != 0);
 }
 
@@ -901,9 +901,9 @@ void Connection::update_account(bool is_last_resort) {
   if (waiter_) held += waiter_->held_bytes;
   if (operation_ && has_asked_) held += operation_->held_bytes();
   if (reservation_.may_read()) release_if_done();
-  if (lacks_reservation()) reserve(held);
+  if (needs_reservation()) reserve(held);
   held = std::max(held, reservation_.bytes());
-  if (needs_memory_for_argument() && !lacks_reservation()) {
+  if (needs_memory_for_argument() && !needs_reservation()) {
     const auto to_come = parser_.bytes_to_come();
     const auto of_others = service_.buffered_bytes - session_.held_bytes;
     const auto budget = service_.settings.budget();

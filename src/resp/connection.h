@@ -39,7 +39,7 @@ class Connection {
   // Processes the input that receive() buffered. can_resume() says whether there is work to do.
   void resume();
   bool can_resume() const {
-    return may_ask() || (!backlog_.empty() && can_execute() && !lacks_reservation());
+    return may_ask() || (!backlog_.empty() && can_execute() && !needs_reservation());
   }
 
   // While this is false, do not read from the socket, because the input would only be buffered. A
@@ -132,11 +132,11 @@ class Connection {
   bool needs_memory_to_ask() const;
   void ask();
   // There was no memory to reserve for a large argument or a long command, so nothing more is read.
-  bool is_short_of_memory() const { return needs_memory_for_argument() || lacks_reservation(); }
+  bool is_short_of_memory() const { return needs_memory_for_argument() || needs_reservation(); }
   bool needs_memory_for_argument() const {
     return awaits_argument() && !parser_.has_reserved_argument();
   }
-  bool lacks_reservation() const { return !reservation_.may_read() && parser_.is_long(); }
+  bool needs_reservation() const { return !reservation_.may_read() && parser_.is_long(); }
   // `held`: what this connection holds now.
   void reserve(std::size_t held);
   void release_if_done();

@@ -59,7 +59,7 @@ void fields(auto& pass, Is<diff::Matched> auto& matched) {
   pass(FIELD(CellsNeeded), matched.cells_needed);
   pass(FIELD(AllUpTo), matched.all_up_to, Blob{limits::range_end_bytes_max, "range end"});
   pass(FIELD(Records), matched.records, AtMost{2 * diff::limits::chunk_records_max, "records"});
-  pass(FIELD(Lacking), matched.lacking, AtMost{diff::limits::cells_max, "keys"});
+  pass(FIELD(Lacking), matched.missing, AtMost{diff::limits::cells_max, "keys"});
 }
 
 void fields(auto& pass, Is<diff::Look::Key> auto& key) {

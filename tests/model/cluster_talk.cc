@@ -213,13 +213,13 @@ std::optional<Message> Cluster::left_by(const Host& behind, const Host& current)
   const int offered = in_tree(behind);
   if (!may_meet_in_session(behind, current) || offered == no_version) return std::nullopt;
   if (behind.stability.is_current() || !current.stability.is_current()) return std::nullopt;
-  const bool is_lacking = is_newer(offered, in_tree(current));
+  const bool is_missing = is_newer(offered, in_tree(current));
   // Instead, the current member takes the new TTL of a value that it has.
   if (amends(offered, in_tree(current))) return std::nullopt;
   if (may_return(current, offered)) return std::nullopt;
   const auto stamped = head_of(offered).stamp.hlc;
   const auto fence = fence_of(behind, behind.stability.since(), offered);
-  if (stamped > fence || !is_lacking) return std::nullopt;
+  if (stamped > fence || !is_missing) return std::nullopt;
   Message message;
   message.kind = Message::Kind::left;
   message.from = current.id;

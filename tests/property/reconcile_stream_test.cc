@@ -70,11 +70,11 @@ TEST_CASE("after a break, the stream continues where it was") {
   for (int i = 0; i < 1000 && pair.a.store.size() < many / 3; ++i) pair.run_for(10ms);
   pair.cut_line();
   pair.run_for(20s);
-  const auto lacking = many - pair.a.store.size();
-  REQUIRE(lacking > many / 4);
+  const auto missing = many - pair.a.store.size();
+  REQUIRE(missing > many / 4);
   repair(pair, pair.a);
   CHECK(pair.a.store == numbered());
-  CHECK(pair.a.ended.back().stats.records_received < lacking + 200);
+  CHECK(pair.a.ended.back().stats.records_received < missing + 200);
   CHECK(pair.bytes_beside_records < 4 * many);
 }
 

@@ -541,7 +541,7 @@ Holdings::Versions Holdings::durable_of(core::NodeId id) const {
   return nodes_.contains(id) ? nodes_.at(id).durable : Versions{};
 }
 
-std::optional<core::Bytes> Holdings::first_lacking(core::NodeId id, const Versions& held,
+std::optional<core::Bytes> Holdings::first_missing(core::NodeId id, const Versions& held,
                                                    core::NodeId member) const {
   if (!nodes_.contains(member)) return std::nullopt;
   const auto& source = nodes_.at(member);

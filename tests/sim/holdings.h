@@ -87,7 +87,7 @@ class Holdings {
   Versions durable_of(core::NodeId node) const;
   // A key of which `node` has neither the version that `member` once `held`, nor a later one.
   // Versions that the member has since purged, swept or dropped do not count.
-  std::optional<core::Bytes> first_lacking(core::NodeId node, const Versions& held,
+  std::optional<core::Bytes> first_missing(core::NodeId node, const Versions& held,
                                            core::NodeId member) const;
   bool is_rescued(const core::Bytes& key, const Rank& rank) const;
   // The largest version of each key on any rescue list.

@@ -34,7 +34,7 @@ struct Shop {
     bool has_run = false;
     fleet.call(host, key, [&](node::RecordAccess& records) {
       body(records);
-      has_run = !records.lacks_records();
+      has_run = !records.has_cache_misses();
     });
     REQUIRE(fleet.run_until([&] { return has_run; }, 5s));
   }

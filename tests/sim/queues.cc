@@ -159,7 +159,8 @@ class QueueRun {
     call.body = [=, this, dice = prng_.next()](node::RecordAccess& records) {
       if (key != keys) write(records, key, tag, core::Prng{dice});
       *seen = read(records, host);
-      if (!records.lacks_records()) maybe_popped_.insert(seen->popped.begin(), seen->popped.end());
+      if (!records.has_cache_misses())
+        maybe_popped_.insert(seen->popped.begin(), seen->popped.end());
       return core::Bytes{};
     };
     call.reply_to.answer = [=, this](const node::LocalReply& reply) {

@@ -113,7 +113,7 @@ void TypeBook::ran(std::size_t host, std::span<const CommandResult> results) {
 }
 
 void TypeBook::dropped(std::size_t host) {
-  lacking_value_[host] = std::ranges::any_of(calls_[host], [&](const Entry* command) {
+  missing_value_[host] = std::ranges::any_of(calls_[host], [&](const Entry* command) {
     auto& key = keys_.at(command->key);
     const auto is_missing = [&](const Entry& write) {
       return write.act == Act::put && write.item == command->item &&

@@ -100,7 +100,7 @@ class TypeBook {
   // The body has run, but that run is dropped.
   void dropped(std::size_t host);
   // Whether the last dropped run changed the TTL of a value that had not reached the host.
-  bool has_lacked_value(std::size_t host) const { return lacking_value_[host]; }
+  bool was_missing_value(std::size_t host) const { return missing_value_[host]; }
   void acknowledged(std::size_t host, node::Ack level);
   void refused(std::size_t host);
   void on_read(std::size_t host, const core::Bytes& key, const KeyView& view, std::uint64_t now_ms);
@@ -254,7 +254,7 @@ class TypeBook {
   std::uint64_t reads_judged_ = 0;
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
   Hosts behind_;
-  Hosts lacking_value_;
+  Hosts missing_value_;
   std::set<core::NodeId> absent_;
   Hosts returned_;
   std::function<bool(Exemption)> is_allowed_ = [](Exemption) { return true; };

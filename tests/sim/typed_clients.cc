@@ -215,7 +215,7 @@ void TypedClients::run(std::size_t host, node::RecordAccess& records,
     result.has_run = perform(records, command, result.before, ttl_ms ? result.end_ms : 0);
     result.after = view_of(host, records, command.key);
   }
-  records.lacks_records() ? book_.dropped(host) : book_.ran(host, results);
+  records.has_cache_misses() ? book_.dropped(host) : book_.ran(host, results);
 }
 
 // Reads the key in all ways that there are.
@@ -252,7 +252,7 @@ KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
     }
     is_sound &= listed == by_score;
   }
-  if (!is_sound && !records.lacks_records()) {
+  if (!is_sound && !records.has_cache_misses()) {
     violations_.push_back(
         {"the directory follows the records",
          std::format(
@@ -269,7 +269,7 @@ void TypedClients::read_all(std::size_t host) {
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     Snapshot snapshot{.views = {}, .now_ms = records.now_ms()};
     for (const auto& key : book_.keys()) snapshot.views[key] = view_of(host, records, key);
-    if (records.lacks_records()) return {};
+    if (records.has_cache_misses()) return {};
     for (const auto& [key, view] : snapshot.views) book_.on_read(host, key, view, snapshot.now_ms);
     snapshots_[host] = std::move(snapshot);
     return {};

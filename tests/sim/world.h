@@ -259,9 +259,10 @@ class World final : private Receiver, private Surroundings {
   void check_end_of_first_sync(std::size_t host);
   // world_steady.cc
   void run_steady();
-  // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
+  // Runs until `what_is_missing` finds nothing. After `limit` the invariant is violated.
   bool await(const char* invariant, core::Duration limit,
-             const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse = {});
+             const std::function<std::optional<std::string>()>& what_is_missing,
+             Excuse excuse = {});
   std::optional<std::string> what_is_unsettled();
   std::optional<std::string> what_is_unproven(core::Cut cut);
   core::Duration time_to_send();

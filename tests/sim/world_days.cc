@@ -80,10 +80,10 @@ void World::store_setting() {
 
 // Runs the application of a new host, provided that every member has the setting by now.
 void World::start_application(std::size_t host) {
-  const auto lacks_setting = [this](const auto& member) {
+  const auto is_missing_setting = [this](const auto& member) {
     return member->index() < plan_.hosts && !contents_of(member->index()).contains(setting_key);
   };
-  if (std::ranges::none_of(hosts_, lacks_setting)) store_default(host);
+  if (std::ranges::none_of(hosts_, is_missing_setting)) store_default(host);
 }
 
 // Repeats the lookup for the rest of the faults, so it also follows each restart.

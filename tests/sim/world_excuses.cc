@@ -120,7 +120,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case corrupt:
       return refused_if(!rotten_.empty());
     case value_in_transit:
-      return excuse_if(typed_.book().has_lacked_value(host), Exemption::value_in_transit);
+      return excuse_if(typed_.book().was_missing_value(host), Exemption::value_in_transit);
     case disk_full:
       if (plan_.small_disks.contains(host)) return Exemption::small_disk;
       return refused_if(plan_.has(FaultKind::full_disks));

@@ -42,7 +42,7 @@ void World::check_end_of_first_sync(std::size_t host) {
   if (sync.is_adopted) return;
   auto detail = std::format("host {} serves clients", host);
   for (const auto& [member, held] : sync.held_by) {
-    const auto key = holdings_.first_lacking(book_of(host), held, book_of(member));
+    const auto key = holdings_.first_missing(book_of(host), held, book_of(member));
     if (!key) return;
     detail += std::format(", without {} of host {}", text_of_key(*key), member);
   }

@@ -20,7 +20,7 @@ constexpr std::size_t cuts_per_look = 3;
 constexpr std::size_t draws_max = 40;  // To find a cut that the node accepts.
 
 // The answer lacks only values that have expired by now.
-bool lacks_only_expired(const KeyView& answer, const KeyView& wanted, std::uint64_t now_ms) {
+bool is_missing_only_expired(const KeyView& answer, const KeyView& wanted, std::uint64_t now_ms) {
   return answer.values != wanted.values && std::ranges::all_of(wanted.values, [&](const auto& one) {
            return answer.values.contains(one.first) ||
                   std::min(wanted.end_ms, wanted.end_of(one.first)) <= now_ms;
@@ -113,7 +113,8 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
     // The values beside a missing one must be right, unless that one decides the type.
     const bool is_part = std::ranges::includes(wanted.values, view.values) ||
                          (is_uncertain && view.type < wanted.type);
-    if (!is_whole && !is_uncertain && is_part && lacks_only_expired(view, wanted, node.now.ms())) {
+    if (!is_whole && !is_uncertain && is_part &&
+        is_missing_only_expired(view, wanted, node.now.ms())) {
       outcome_.tally.add(Basis::expired_keys, 1);
       continue;
     }

@@ -33,12 +33,13 @@ bool is_equal_to_all(const node::Status& status, core::Cut cut) {
 }
 
 bool World::await(const char* invariant, core::Duration limit,
-                  const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse) {
+                  const std::function<std::optional<std::string>()>& what_is_missing,
+                  Excuse excuse) {
   auto timeout = timeline_.time() + limit;
   bool is_in_time = true;
-  while (const auto lacking = what_lacks()) {
+  while (const auto missing = what_is_missing()) {
     if (timeline_.time() >= timeout) {
-      add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *lacking),
+      add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *missing),
             excuse}});
       if (!std::exchange(excuse, std::nullopt)) return false;
       is_in_time = false;

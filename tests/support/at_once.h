@@ -21,8 +21,8 @@ inline std::expected<node::Ran, Waits> run_at_once(
     return core::Bytes{};
   };
   auto waits = Waits::for_its_turn;
-  call.before_waiting = [&](node::LocalCall& waiting, bool lacks_records) {
-    if (lacks_records) waits = Waits::for_records;
+  call.before_waiting = [&](node::LocalCall& waiting, bool has_cache_misses) {
+    if (has_cache_misses) waits = Waits::for_records;
     waiting = {};
     waiting.reply_to.answer = [](const node::LocalReply&) {};
     waiting.body = [](node::RecordAccess&) { return core::Bytes{}; };

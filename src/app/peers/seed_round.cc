@@ -22,7 +22,7 @@ enum ReportField : std::size_t {
   cluster_field,
   counts_asker_field,
   removal_field,  // The reason plus one; zero: none.
-  lacks_source_field,
+  needs_source_field,
   name_field,
 };
 
@@ -44,7 +44,7 @@ core::Bytes encode_report(const SeedReport& report) {
       core::little_endian(report.counts_asker),
       core::little_endian(report.removal ? std::to_underlying(*report.removal) + 1U : 0U) +
           static_cast<char>(report.way_back),  // Release 0.4 reads only the first eight bytes.
-      core::little_endian(report.lacks_source),
+      core::little_endian(report.needs_source),
       report.name};
   fields.insert(fields.end(), report.founders.begin(), report.founders.end());
   return node::encode_meta_list(fields);
@@ -66,7 +66,7 @@ core::Result<SeedReport> decode_report(core::BytesView bytes) {
                     .id = {number(id_field)},
                     .cluster = {number(cluster_field)},
                     .counts_asker = number(counts_asker_field) != 0,
-                    .lacks_source = number(lacks_source_field) != 0};
+                    .needs_source = number(needs_source_field) != 0};
   if (fields[removal_field].size() > sizeof(std::uint64_t))
     report.way_back = static_cast<SeedReport::WayBack>(fields[removal_field].back());
   if (const auto removal = number(removal_field); removal != 0)

@@ -106,12 +106,12 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
     return Need::none;
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
-  if (!is_in_contact(status) || lacks_source(status)) return Need::contact;
+  if (!is_in_contact(status) || needs_source(status)) return Need::contact;
   if (absentees_ > 0) return Need::absentees;
   return parts_.peers.is_confirmed() ? Need::none : Need::confirmation;
 }
 
-bool SeedService::lacks_source(const node::Status& status) const {
+bool SeedService::needs_source(const node::Status& status) const {
   const auto& roster = parts_.node.roster();
   return status.first_sync && !status.first_sync->expected && roster.size() > 1 &&
          roster.forgotten_count() == 0;
@@ -136,7 +136,7 @@ SeedReport SeedService::report_for(core::NodeId asker) const {
           .cluster = parts_.peers.cluster_of_data(),
           .counts_asker = roster.contains(asker),
           .removal = roster.membership_history().removal_reason(asker),
-          .lacks_source = lacks_source(status),
+          .needs_source = needs_source(status),
           .way_back = way_back_of(parts_.node.readmission_of(asker))};
 }
 
@@ -223,7 +223,7 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
     most = std::clamp((status.uptime - absence_began_) / 10, seed_pause_unanswered,
                       seed_pause_answered);
   if (awaits_dns_) most = seed_pause_stale_dns;
-  const bool is_founding = need_ == Need::cluster || lacks_source(status);
+  const bool is_founding = need_ == Need::cluster || needs_source(status);
   pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
   if (need_ == Need::confirmation) pause_ = confirmation_pause(status);
   if (need_ != Need::cluster && !parts_.peers.is_confirmed()) seek_confirmation(answers, status);

@@ -190,15 +190,15 @@ using PartBodyMaker = core::FunctionRef<PartBody(core::BytesView description)>;
 // A body's access to records. Keys are encoded. The body sees its own changes. They take effect
 // atomically after the body has ended; each record gets its last change.
 //
-// A body may use any key. If a record is not in memory, it reads as absent and lacks_records()
+// A body may use any key. If a record is not in memory, it reads as absent and has_cache_misses()
 // turns true. The body then runs again when the record has been read, and only its last run counts.
 class RecordAccess {
  public:
   virtual ~RecordAccess() = default;
 
-  // Declares that the body will use this key. After false, lacks_records() is true.
+  // Declares that the body will use this key. After false, has_cache_misses() is true.
   virtual bool add_key(core::BytesView key) = 0;
-  virtual bool lacks_records() const = 0;
+  virtual bool has_cache_misses() const = 0;
   // The body will not run again, if it uses only the keys that the call has named, and these only
   // as strings. So it may consume its input.
   virtual bool runs_once() const = 0;
@@ -240,7 +240,7 @@ class RecordAccess {
   virtual Collection& collection(core::BytesView key) = 0;
 
   // ---- ranges of keys
-  // None, and lacks_records() is true: the keys must be listed first.
+  // None, and has_cache_misses() is true: the keys must be listed first.
   virtual std::optional<KeyPage> list_keys(const KeyQuery& query) = 0;
 
   // ---- the call as a whole
@@ -307,8 +307,8 @@ struct LocalCall : CallTerms {
   // Set this function to avoid allocations for calls that run at once, as most do. The body may
   // then refer to the caller's memory, and Node::run() returns the answer. The node calls the
   // function only if the call must wait. It must make the call own its body, and set `reply_to`.
-  // `lacks_records`: the call waits for records from disk.
-  std::move_only_function<void(LocalCall&, bool lacks_records)> before_waiting{};
+  // `has_cache_misses`: the call waits for records from disk.
+  std::move_only_function<void(LocalCall&, bool has_cache_misses)> before_waiting{};
   bool must_wait = false;  // The caller has a reason of its own not to run it at once.
   // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
   // next calls need not wait for the disk, too.

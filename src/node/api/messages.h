@@ -124,11 +124,11 @@ struct HandoverRequest {
 // Only `ready` with `holds_all` confirms a handover.
 struct HandoverReply {
   enum class Availability : std::uint8_t { not_ready, ready, blocked, stopping, leaving };
-  enum class Result : std::uint8_t { lacks_records, holds_all, removed };  // Each is durable.
+  enum class Result : std::uint8_t { missing_records, holds_all, removed };  // Each is durable.
 
   std::uint64_t number = 0;
   Availability availability = Availability::not_ready;
-  Result result = Result::lacks_records;
+  Result result = Result::missing_records;
   friend bool operator==(const HandoverReply&, const HandoverReply&) = default;
 };
 

@@ -32,7 +32,7 @@ KeyState state_with_siblings(replica::Collection& collection) {
 void CallAccess::begin(const LocalCall& call, const RunTerms& terms) {
   call_ = &call;
   terms_ = terms;
-  keeps_answer_ = is_dropped_ = is_postponed_ = is_locked_out_ = lacks_key_count_ = false;
+  keeps_answer_ = is_dropped_ = is_postponed_ = is_locked_out_ = needs_key_count_ = false;
   runs_once_.reset();
   unlisted_.reset();
   added_.clear();
@@ -44,7 +44,7 @@ void CallAccess::begin(const LocalCall& call, const RunTerms& terms) {
 
 void CallAccess::split(core::FunctionRef<SplitPlan()> make_plan) {
   STARLING_ASSERT(call_->is_write && !is_part());
-  if (lacks_records() && transaction_.refusal() != Refusal::too_many_elements) return;
+  if (has_cache_misses() && transaction_.refusal() != Refusal::too_many_elements) return;
   if (terms_.waiting == nullptr) {
     postpone();
   } else if (split_call_.is_idle()) {
@@ -71,7 +71,7 @@ bool CallAccess::add_key(core::BytesView key) {
   added_bytes_ += stored->record.value.size();
   if (added_bytes_ <= terms_.bytes_free) return true;
   // Large values count as missing, even if they are in memory: then the call waits for its turn.
-  for (const auto& added : std::exchange(added_, {})) transaction_.lack(added);
+  for (const auto& added : std::exchange(added_, {})) transaction_.note_miss(added);
   return false;
 }
 
@@ -81,9 +81,9 @@ std::optional<KeyPage> CallAccess::list_keys(const KeyQuery& query) {
   const auto listings = terms_.waiting != nullptr ? terms_.waiting->listings.lock() : nullptr;
   auto page = listings ? listings->page(query) : std::nullopt;
   if (!page) {
-    // A run that lacks records may have gone astray, and ask for anything.
-    if (!lacks_records()) unlisted_ = query;
-    transaction_.lack_listing();
+    // A run with cache misses may have gone astray, and ask for anything.
+    if (!has_cache_misses()) unlisted_ = query;
+    transaction_.note_listing_miss();
     return std::nullopt;
   }
   auto& keys = page->keys;
@@ -98,7 +98,7 @@ const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
   const auto* const stored = transaction_.read(key, want);
   if (stored == nullptr) return nullptr;
   // A read must not answer "absent": the next run is refused.
-  if (stored->presence == ports::Presence::corrupt && !call_->is_write) transaction_.lack(key);
+  if (stored->presence == ports::Presence::corrupt && !call_->is_write) transaction_.note_miss(key);
   return stored->presence == ports::Presence::found ? &stored->record : nullptr;
 }
 
@@ -257,8 +257,8 @@ std::optional<Refused> CallAccess::refusal(bool needs_space) const {
 }
 
 std::uint64_t CallAccess::live_records(core::Space database) const {
-  lacks_key_count_ = replica_.is_recounting_expired();
-  if (lacks_key_count_) transaction_.lack_listing();
+  needs_key_count_ = replica_.is_recounting_expired();
+  if (needs_key_count_) transaction_.note_listing_miss();
   return storage_.keys()[database] + transaction_.keys_added(database);
 }
 

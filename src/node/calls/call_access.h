@@ -49,7 +49,7 @@ class CallAccess final : public RecordAccess {
   // The call must wait for the end of the split call.
   bool is_locked_out() const { return is_locked_out_; }
   // The last run has asked for the number of keys, which is not known yet.
-  bool lacks_key_count() const { return lacks_key_count_; }
+  bool needs_key_count() const { return needs_key_count_; }
   bool has_plan() const { return plan_.has_value(); }
   SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
   // The listing that the last run needed but did not have.
@@ -58,7 +58,7 @@ class CallAccess final : public RecordAccess {
   void on_rules_changed() { ++rule_changes_; }
 
   bool add_key(core::BytesView key) override;
-  bool lacks_records() const override { return transaction_.lacks_records(); }
+  bool has_cache_misses() const override { return transaction_.has_cache_misses(); }
   bool runs_once() const override;
   void postpone() override { is_postponed_ = true; }
   void split(core::FunctionRef<SplitPlan()> make_plan) override;
@@ -102,7 +102,7 @@ class CallAccess final : public RecordAccess {
   void check_lock(core::BytesView key) {
     if (!split_call_.locks(key) || is_part()) return;
     is_locked_out_ = true;
-    transaction_.lack(key);
+    transaction_.note_miss(key);
   }
   const core::Record* base_of(core::BytesView key, ports::Want want);
   // The string without its shares.
@@ -126,7 +126,7 @@ class CallAccess final : public RecordAccess {
   bool is_dropped_ = false;
   bool is_postponed_ = false;
   bool is_locked_out_ = false;
-  mutable bool lacks_key_count_ = false;
+  mutable bool needs_key_count_ = false;
   std::optional<SplitPlan> plan_;
   std::optional<KeyQuery> unlisted_;
   mutable std::optional<bool> runs_once_;

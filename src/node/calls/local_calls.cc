@@ -67,7 +67,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
     std::optional<Ran> ran{std::in_place};
     const auto outcome = run_at_once(call, *ran);
     if (outcome == Outcome::has_run) return ran;
-    std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::lacks_records);
+    std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::cache_miss);
     if (outcome == Outcome::too_large) {  // The body may have consumed its input.
       shared_.refuse(call.reply_to, Refusal::too_many_elements);
       return std::nullopt;
@@ -88,7 +88,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
   transaction.begin(replica::Transaction::Role::newcomer);
   if (!call.keys.empty() && !hold_keys(call)) {
     transaction.drop();
-    return Outcome::lacks_records;
+    return Outcome::cache_miss;
   }
   const auto outcome = run_body(call, {}, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
@@ -123,7 +123,7 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
 }
 
 LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms, Answer& answer,
-                                         replica::Lacks* lacks) {
+                                         replica::CacheMisses* misses) {
   auto& transaction = replica_.transaction;
   access_.begin(call, terms);
   if (!access_.is_locked_out()) {
@@ -137,8 +137,8 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms,
   if (!transaction.finish()) {
     const bool is_too_large =
         transaction.refusal() == Refusal::too_many_elements && !access_.is_postponed();
-    transaction.drop(lacks);
-    return is_too_large ? Outcome::too_large : Outcome::lacks_records;
+    transaction.drop(misses);
+    return is_too_large ? Outcome::too_large : Outcome::cache_miss;
   }
   if (needs_grace(call) && transaction.bytes_to_write() > pop_grace_.bytes_left()) {
     transaction.drop();
@@ -213,25 +213,25 @@ void LocalCalls::wait_for_memory(WaitingCall& call, std::size_t bytes) {
   calls_.park(call, WaitReason::memory);
 }
 
-// Lets the call run again when it will find what its last run has lacked.
-void LocalCalls::supply(WaitingCall& call, replica::Lacks lacks) {
-  if (lacks.refusal) return refuse(call, *lacks.refusal);
+// Lets the call run again when it will find what its last run has missed.
+void LocalCalls::supply(WaitingCall& call, replica::CacheMisses misses) {
+  if (misses.refusal) return refuse(call, *misses.refusal);
   call.work_dropped += std::max(replica_.transaction.work(), limits::work_of_rerun);
   if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
     return refuse(call, Refusal::too_many_runs);
   }
-  if (access_.lacks_key_count()) return calls_.park(call, WaitReason::key_count);
+  if (access_.needs_key_count()) return calls_.park(call, WaitReason::key_count);
   if (!call.reads_ahead) {
-    std::erase_if(lacks.keys, [&](const auto& key) {
-      return key != lacks.first_key && may_be_read_ahead(key);
+    std::erase_if(misses.keys, [&](const auto& key) {
+      return key != misses.first_key && may_be_read_ahead(key);
     });
   }
   // A key that the call has waited for lacks its value.
-  const auto is_lacking = [&](const core::Bytes& key) { return lacks.keys.erase(key) > 0; };
-  if (std::ranges::count_if(call.keys, is_lacking) > 0) call.want = ports::Want::values;
+  const auto was_missed = [&](const core::Bytes& key) { return misses.keys.erase(key) > 0; };
+  if (std::ranges::count_if(call.keys, was_missed) > 0) call.want = ports::Want::values;
   const auto known_keys = call.keys.size();
   std::size_t found_bytes = 0;  // A script may find thousands of keys in one run.
-  for (const auto& key : lacks.keys) {
+  for (const auto& key : misses.keys) {
     if (found_bytes > replica_.transaction.memory_max() / 2) break;
     if (!is_added(key)) found_bytes += core::limits::read_key_bytes + 3 * key.size();
     call.keys.push_back(key);
@@ -240,30 +240,30 @@ void LocalCalls::supply(WaitingCall& call, replica::Lacks lacks) {
   auto& loader = replica_.range_loader;
   std::size_t added_bytes = 0;
   for (const auto& key : call.keys) added_bytes += is_added(key) ? replica::memory_for(key) : 0;
-  const bool holds_too_much = !lacks.ranges.empty() && call.held->bytes > loader.held_bytes_max();
+  const bool holds_too_much = !misses.ranges.empty() && call.held->bytes > loader.held_bytes_max();
   if (holds_too_much || added_bytes > replica_.transaction.memory_max()) {
     return refuse(call, Refusal::too_many_elements);
   }
-  const bool is_small = added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max;
+  const bool is_small = added_bytes + found_bytes + misses.ranges_bytes <= unasked_bytes_max;
   auto unlisted = access_.take_unlisted();
   const bool has_memory = (is_small && !unlisted) || loader.try_become_large(call.held);
   if (has_memory && unlisted) {
     begin_listing(call, *std::move(unlisted));
     return list_keys(call);
   }
-  if (!has_memory || lacks.count) {
+  if (!has_memory || misses.count) {
     call.keys.resize(known_keys);
     drop_added_keys(call);
   }
-  calls_.park(call, lacks.count ? WaitReason::element_count : WaitReason::ranges);
+  calls_.park(call, misses.count ? WaitReason::element_count : WaitReason::ranges);
   auto again = [this, id = call.id] {
     if (auto* const parked = calls_.find(id)) run_when_readable(calls_.wake(*parked));
   };
-  if (!has_memory && !lacks.count) return loader.wait_to_become_large(call.held, again);
-  if (lacks.count) lacks.ranges.clear();
+  if (!has_memory && !misses.count) return loader.wait_to_become_large(call.held, again);
+  if (misses.count) misses.ranges.clear();
   // The call reads its keys itself, because large values need memory of its client.
   replica_.sweeper.when_available(
-      {.ranges = std::move(lacks.ranges), .count = std::move(lacks.count), .held = call.held},
+      {.ranges = std::move(misses.ranges), .count = std::move(misses.count), .held = call.held},
       again);
 }
 
@@ -413,12 +413,12 @@ bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>
 void LocalCalls::run_admitted(WaitingCall& call, const RunTerms& terms) {
   replica_.transaction.begin(replica::Transaction::Role::admitted);
   Answer answer;
-  replica::Lacks lacks;
-  const auto outcome = run_body(call, terms, answer, &lacks);
+  replica::CacheMisses misses;
+  const auto outcome = run_body(call, terms, answer, &misses);
   turn_time_ += access_.take_time();
   switch (outcome) {
-    case Outcome::lacks_records:
-      return supply(call, std::move(lacks));
+    case Outcome::cache_miss:
+      return supply(call, std::move(misses));
     case Outcome::too_large:
       return refuse(call, Refusal::too_many_elements);
     case Outcome::no_space:

@@ -72,7 +72,7 @@ class LocalCalls {
   };
   enum class Outcome : std::uint8_t {
     has_run,
-    lacks_records,
+    cache_miss,
     postponed,
     no_space,
     locked_out,
@@ -96,9 +96,10 @@ class LocalCalls {
   std::uint64_t notify_when_due(const LocalCall& call, const Answer& answer);
   core::Hlc commit(const LocalCall& call, const RunTerms& terms);
   bool hold_keys(const LocalCall& call);
-  // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
+  // Requires that the transaction has begun, and ends it. If the run does not count, `misses` says
   // why.
-  Outcome run_body(LocalCall& call, const RunTerms& terms, Answer& answer, replica::Lacks* lacks);
+  Outcome run_body(LocalCall& call, const RunTerms& terms, Answer& answer,
+                   replica::CacheMisses* misses);
   // `being_cleared`: see replica::Transaction.
   void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                     std::vector<core::Bytes> being_cleared);
@@ -107,7 +108,7 @@ class LocalCalls {
   // Refuses the call instead if too many calls wait for this reason.
   void park_or_refuse(WaitingCall& call, WaitReason reason);
   void wait_for_memory(WaitingCall& call, std::size_t bytes);
-  void supply(WaitingCall& call, replica::Lacks lacks);
+  void supply(WaitingCall& call, replica::CacheMisses misses);
   void prepare(WaitingCall& call);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
   // values are read, which shows how much the call needs.

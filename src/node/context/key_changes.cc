@@ -167,7 +167,7 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
       ((entry.has_string && generation == entry.floor) || collection.is_of_sibling(generation));
   if (key.kind == core::Kind::field) {
     const bool is_news =
-        !key.is_ttl || collection.has_data_under(encoded) || transaction.lacks_records();
+        !key.is_ttl || collection.has_data_under(encoded) || transaction.has_cache_misses();
     if (entry.has_expired && entry.is_empty() && entry.last_ended != core::Stamp{}) {
       // The field ended with its key, unless that expiry was of an earlier generation.
       if (is_news) shrunk_.emplace(key.base);
@@ -281,7 +281,7 @@ void KeyChanges::plan_check(const ports::Change& change) {
 }
 
 // The event that describes the key as it is: `deleted` if it is absent, and otherwise a write.
-// Requires an open transaction, and is valid only if that lacks no records afterwards.
+// Requires an open transaction, and is valid only if that has no cache misses afterwards.
 KeysChanged::Change KeyChanges::event_for(const core::Bytes& base) {
   auto& collection = replica_.transaction.collection(base);
   const auto type = collection.state().type;
@@ -295,7 +295,7 @@ std::optional<KeysChanged::Change> KeyChanges::event_from_memory(const core::Byt
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::newcomer);
   auto event = event_for(base);
-  const bool is_known = !transaction.lacks_records();
+  const bool is_known = !transaction.has_cache_misses();
   transaction.drop();
   return is_known ? std::optional{std::move(event)} : std::nullopt;
 }
@@ -308,21 +308,21 @@ void KeyChanges::look_up(const core::Bytes& base, replica::WorkingSet working_se
   transaction.begin(replica::Transaction::Role::admitted);
   check.found = event_for(base);
   const auto& entry = transaction.collection(base).entry();
-  const bool is_known = !transaction.lacks_records();
+  const bool is_known = !transaction.has_cache_misses();
   // The key has expired only just now, and ExpiryWatch has yet to report it.
   const bool awaits_report = is_known && check.found.how == How::deleted && entry.has_expired &&
                              entry.hidden_since_ms > replica_.written_since_ms();
   // A change that is not stored yet will have its own event, which this one must not anticipate.
   const bool is_early = transaction.has_read_unwritten() && check.needs(check.found);
-  replica::Lacks lacks;
-  transaction.drop(&lacks);
-  if (awaits_report || lacks.refusal) check.seems = Seems::as_it_is;
-  if (is_known || lacks.refusal) {
+  replica::CacheMisses misses;
+  transaction.drop(&misses);
+  if (awaits_report || misses.refusal) check.seems = Seems::as_it_is;
+  if (is_known || misses.refusal) {
     check.stage = is_early ? Check::Stage::due : Check::Stage::found;
     return;
   }
   check.stage = Check::Stage::waiting;
-  auto needs = working_set.extend(std::move(lacks));
+  auto needs = working_set.extend(std::move(misses));
   replica_.sweeper.when_available(std::move(needs),
                                   [this, base, working_set] { look_up(base, working_set); });
 }

@@ -45,13 +45,13 @@ HorizonWatch::Held holder_of(const HorizonWatch::Observation& observation, core:
   const auto least_known = least_frontier(observation);
   const auto slowest = least_acknowledged(observation);
   // While a member is away, the acknowledgements of all others stop just below its frontier.
-  const bool lacks_data =
+  const bool is_missing_data =
       lag_between(least_known.frontier, observation.newest) > usual_wait(observation) ||
       lag_between(slowest.acknowledged, least_known.frontier) < usual_wait(observation) / 2;
-  if (!lacks_data) return {slowest.id, slowest.acknowledged, since};
+  if (!is_missing_data) return {slowest.id, slowest.acknowledged, since};
   // A member that is present is not to blame if this node cannot store its records.
   const bool is_own_fault =
-      observation.is_frozen || (observation.lacks_space && !least_known.is_away);
+      observation.is_frozen || (observation.is_short_of_space && !least_known.is_away);
   return {is_own_fault ? observation.self : least_known.id, least_known.frontier, since};
 }
 

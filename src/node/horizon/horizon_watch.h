@@ -31,10 +31,10 @@ class HorizonWatch {
   };
   struct Observation {
     core::NodeId self;
-    bool is_waited_for = false;  // Records wait to be purged.
-    bool is_frozen = false;      // This node is frozen, so it is the one that lacks data.
-    bool lacks_space = false;    // Its disk is too full for the records of a peer.
-    core::Cut newest;            // Our newest cut.
+    bool is_waited_for = false;      // Records wait to be purged.
+    bool is_frozen = false;          // This node is frozen, so it is the one that lacks data.
+    bool is_short_of_space = false;  // Its disk is too full for the records of a peer.
+    core::Cut newest;                // Our newest cut.
     std::uint64_t step_seconds = core::limits::horizon_step_seconds;
     std::vector<Member> members;  // The roster, this node included.
   };

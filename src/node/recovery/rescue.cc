@@ -178,9 +178,9 @@ void Rescue::perform(Job job) {
   if (is_outdated) return begin(std::move(job.call));
   if (why) return refuse(job.call, *why);
   while (entries.size() < records.size()) {
-    replica::Lacks lacks;
-    auto entry = act_on(act, records[entries.size()], job.erased_to, lacks);
-    if (!entry) return wait_for(std::move(lacks), std::move(job));
+    replica::CacheMisses misses;
+    auto entry = act_on(act, records[entries.size()], job.erased_to, misses);
+    if (!entry) return wait_for(std::move(misses), std::move(job));
     job.working_set = {};
     if (!job.erased_to.empty()) {
       return storage_.outbox.after_written(
@@ -195,8 +195,8 @@ void Rescue::perform(Job job) {
   answer(std::move(job));
 }
 
-void Rescue::wait_for(replica::Lacks lacks, Job job) {
-  auto needs = job.working_set.extend(std::move(lacks));
+void Rescue::wait_for(replica::CacheMisses misses, Job job) {
+  auto needs = job.working_set.extend(std::move(misses));
   replica_.sweeper.when_available(
       std::move(needs), [this, job = std::move(job)]() mutable { perform(std::move(job)); });
 }
@@ -227,7 +227,7 @@ void Rescue::answer(Job job) {
 }
 
 std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kept& listed,
-                                          core::Bytes& erased_to, replica::Lacks& lacks) {
+                                          core::Bytes& erased_to, replica::CacheMisses& misses) {
   RescueEntry entry{.key = listed.key,
                     .rescued = listed.record.head,
                     .bytes = listed.value_bytes,
@@ -274,11 +274,11 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
   if (is_complete && entry.outcome == RescueOutcome::written) {
     transaction.commit();
   } else {
-    transaction.drop(&lacks);
+    transaction.drop(&misses);
   }
-  if (lacks.refusal) {
+  if (misses.refusal) {
     entry.outcome =
-        lacks.refusal == Refusal::record_ahead ? RescueOutcome::ahead : RescueOutcome::misfit;
+        misses.refusal == Refusal::record_ahead ? RescueOutcome::ahead : RescueOutcome::misfit;
   } else if (!is_complete) {
     return std::nullopt;
   }
@@ -349,7 +349,7 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   const bool is_noted = head.tombstone ? has_capacity
                                        : head.is_expired(transaction.now_ms()) &&
                                              applied_deletes_.size() < applied_deletes_max / 2;
-  if (is_noted && !transaction.lacks_records()) {
+  if (is_noted && !transaction.has_cache_misses()) {
     const auto floor = collection.entry().floor;
     note_applied(floor, {head.stamp, floor.hlc});
   }
@@ -363,7 +363,7 @@ RescueOutcome Rescue::erase_older_elements(const ports::Kept& listed, core::Byte
   const auto& former = listed.record.head.stamp;
   const auto first = transaction.stamp_above({}).hlc;
   erased_to = transaction.collection(listed.key).erase_up_to(former, erased_to);
-  if (transaction.bytes_to_write() > 0 && !transaction.lacks_records())
+  if (transaction.bytes_to_write() > 0 && !transaction.has_cache_misses())
     note_applied(transaction.stamp_above({}), {former, first});
   return RescueOutcome::written;
 }
@@ -428,10 +428,10 @@ void Rescue::drop(const core::Bytes& place) {
         {ports::Table::audit, key_of_applied_delete(last, applied.former), std::nullopt});
 }
 
-void Rescue::watch_disk(bool lacks_space) {
+void Rescue::watch_disk(bool is_short_of_space) {
   // The last pass may have left entries that cannot be evicted.
   const bool has_work = storage_.records.rescued().unmarked > 0 && version() != evicted_version_;
-  if (lacks_space && has_work && !eviction_)
+  if (is_short_of_space && has_work && !eviction_)
     eviction_ = Eviction{.set_aside_before = storage_.records.set_aside_ever()};
   if (eviction_ && !eviction_->is_listing) continue_eviction();
 }

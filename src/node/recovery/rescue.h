@@ -9,7 +9,7 @@
 // is changed. Applying an element adds it to its key, and applying a share adds its increments to
 // the counter. Applying a collection's delete keeps any elements newer than that delete.
 //
-// A node that lacks disk space evicts unmarked entries, which the members have probably deleted.
+// A node short of disk space evicts unmarked entries, which the members have probably deleted.
 // It adds no new ones either (LocalWriter::set_aside).
 
 #include <cstdint>
@@ -48,9 +48,9 @@ class Rescue {
   void look_for(const core::Bytes& key, std::move_only_function<void(bool)> done);
   // Runs paused calls if the disk has caught up.
   void resume();
-  // Call it regularly. `lacks_space`: the disk is almost full, or too full for what the node has
-  // missed.
-  void watch_disk(bool lacks_space);
+  // Call it regularly. `is_short_of_space`: the disk is almost full, or too full for what the node
+  // has missed.
+  void watch_disk(bool is_short_of_space);
 
  private:
   struct Job {
@@ -80,12 +80,12 @@ class Rescue {
   void on_listed(Job job);
   static void select_records(Job& job);
   void perform(Job job);
-  void wait_for(replica::Lacks lacks, Job job);
+  void wait_for(replica::CacheMisses misses, Job job);
   void answer(Job job);
   // Returns nullopt on a cache miss, and reports what to load in the last argument. If `erased_to`
   // is not empty on return, the record was only partly applied.
   std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Kept& listed,
-                                    core::Bytes& erased_to, replica::Lacks& lacks);
+                                    core::Bytes& erased_to, replica::CacheMisses& misses);
   RescueOutcome judge(const RescueEntry& entry);
   RescueOutcome write(const ports::Kept& listed);
   RescueOutcome erase_older_elements(const ports::Kept& listed, core::Bytes& erased_to);

@@ -333,7 +333,7 @@ bool Handover::is_shutdown_worth_delaying() const {
     if (reply->availability == Availability::ready) return true;
     // The others cannot confirm, but a second copy of a write is better than none.
     return has_unsent && reply->availability != Availability::blocked &&
-           reply->result == HandoverResult::lacks_records;
+           reply->result == HandoverResult::missing_records;
   });
 }
 
@@ -417,7 +417,7 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
                          (is_equal || has_caught_up_with(peer, request));
   if (holds_all && state_ == State::serving) inherit_from(peer);
   reply(peer, request.number,
-        holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
+        holds_all ? HandoverResult::holds_all : HandoverResult::missing_records);
 }
 
 bool Handover::has_caught_up_with(core::NodeId peer, const HandoverRequest& request) const {
@@ -446,12 +446,12 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
     const HandoverReply message{number, availability(result == HandoverResult::holds_all), result};
     out_.at_once(SendFrame{peer, {clock_.hlc(), message}});
   };
-  if (result == HandoverResult::lacks_records) return send();
+  if (result == HandoverResult::missing_records) return send();
   // One at a time, so that a slow disk cannot make them pile up.
   if (!syncing_for_.insert(peer).second && result != HandoverResult::removed) {
     // A peer that is shutting down does not wait long for a silent member.
     if (availability(true) != Availability::ready) return;
-    const HandoverReply not_yet{number, Availability::ready, HandoverResult::lacks_records};
+    const HandoverReply not_yet{number, Availability::ready, HandoverResult::missing_records};
     return out_.at_once(SendFrame{peer, {clock_.hlc(), not_yet}});
   }
   out_.after_synced([this, peer, send] {
@@ -475,7 +475,7 @@ Availability Handover::availability(bool holds_all) const {
 void Handover::remove(core::NodeId peer, std::uint64_t number) {
   if (availability(true) != Availability::ready ||
       !parts_.joining.remove_members({&peer, 1}, stability::RemovalReason::left))
-    return reply(peer, number, HandoverResult::lacks_records);
+    return reply(peer, number, HandoverResult::missing_records);
   closing_.emplace(peer, clock_.instant() + limits::removed_link_timeout);
   reply(peer, number, HandoverResult::removed);
 }

@@ -130,7 +130,7 @@ class HeartbeatExchange {
   void send_metered_heartbeats();
   // In cuts: how often this node wants to compare roots on all metered links, and on one.
   std::uint64_t common_interval();
-  std::uint64_t interval_for(core::NodeId peer, bool lacks_its_writes) const;
+  std::uint64_t interval_for(core::NodeId peer, bool is_missing_its_writes) const;
   // Null unless the link is metered.
   gossip::QuietSchedule* schedule_of(core::NodeId peer);
 

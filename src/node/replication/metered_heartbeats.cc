@@ -31,8 +31,9 @@ void HeartbeatExchange::send_metered_heartbeats() {
   const auto ours = recent_heartbeat();
   const auto gaps = shared_.replica.writer.heard().gaps(gossip::bounds_asked_max);
   std::erase_if(peers, [&](core::NodeId peer) {
-    const bool lacks_its_writes = std::ranges::contains(gaps, peer, &core::Stamp::origin);
-    return !schedule_of(peer)->is_due(ours, std::min(common, interval_for(peer, lacks_its_writes)));
+    const bool is_missing_its_writes = std::ranges::contains(gaps, peer, &core::Stamp::origin);
+    return !schedule_of(peer)->is_due(ours,
+                                      std::min(common, interval_for(peer, is_missing_its_writes)));
   });
   if (peers.empty() || ours.cut < storage_.first_sendable()) return;
   with_full_heartbeat(ours.cut, [this, peers = std::move(peers)](gossip::FullHeartbeat full) {
@@ -62,13 +63,13 @@ std::uint64_t HeartbeatExchange::common_interval() {
                                          : gossip::limits::idle_heartbeat_cuts;
 }
 
-std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool lacks_its_writes) const {
+std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool is_missing_its_writes) const {
   if (shared_.links.is_apart(peer)) return gossip::limits::quiet_heartbeat_cuts;
   const auto* const known = heartbeats_.peer(peer);
   if (known == nullptr) return 1;
   const bool was_equal =
       known->heard && (known->early == known->heard || known->equal_at >= known->heard->cut);
-  const bool is_in_step = was_equal && !lacks_its_writes && !shared_.rumours.has_gap(peer);
+  const bool is_in_step = was_equal && !is_missing_its_writes && !shared_.rumours.has_gap(peer);
   if (is_in_step || known->is_frozen || shared_.is_frozen())
     return gossip::limits::quiet_heartbeat_cuts;
   return sessions_.is_stalled(peer) ? core::limits::cuts_kept : 1;

@@ -35,14 +35,15 @@ std::uint64_t Sessions::space_for_backlog() const {
   return replica::space_for_backlog(storage_.disk_usage());
 }
 
-bool Sessions::lacks_space() const {
+bool Sessions::is_short_of_space() const {
   return std::ranges::any_of(std::views::values(peers_), [](const PeerRepair& state) {
     return state.backoff.obstacle() == Obstacle::no_space;
   });
 }
 
 bool Sessions::needs_space() const {
-  return lacks_space() || (!storage_.stability.is_current() && storage_.disk.is_low_on_space());
+  return is_short_of_space() ||
+         (!storage_.stability.is_current() && storage_.disk.is_low_on_space());
 }
 
 std::optional<Sessions::Stall> Sessions::stall() const {
@@ -206,7 +207,7 @@ void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
   state.backoff.on_obstacle(state.causes.space ? Obstacle::no_space : obstacle, clock_.instant());
 }
 
-void Sessions::note_lack_of_space(core::NodeId peer) {
+void Sessions::note_space_shortage(core::NodeId peer) {
   peers_[peer].causes.space = space_for_backlog();
   note_obstacle(peer, Obstacle::no_space);
 }

@@ -408,10 +408,10 @@ void Sessions::perform(reconcile::Effects effects) {
 void Sessions::perform(reconcile::Send&& send) {
   charge(send.peer, send.message);
   const auto* const pull = std::get_if<reconcile::Pull>(&send.message);
-  if (pull != nullptr && pull->deletes_only) note_lack_of_space(send.peer);
+  if (pull != nullptr && pull->deletes_only) note_space_shortage(send.peer);
   auto* const reply = std::get_if<reconcile::ProbeReply>(&send.message);
   if (reply != nullptr && reply->verdict == reconcile::Verdict::differ) {
-    if (reply->takes_deletes_only) note_lack_of_space(send.peer);
+    if (reply->takes_deletes_only) note_space_shortage(send.peer);
     // At the end of its repair, the peer learns why some of its records were refused.
     if (storage_.disk.is_low_on_space() && state_of(send.peer).causes.space)
       reply->takes_deletes_only = true;
@@ -534,7 +534,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
         constexpr std::uint64_t few = 32;
         constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
         const bool are_few_and_large =
-            merged.lacks_space && bytes_of_each > delete_bytes_max && causes.refused <= few;
+            merged.is_short_of_space && bytes_of_each > delete_bytes_max && causes.refused <= few;
         auto& backoff = peers_[peer].backoff;
         if (are_few_and_large && in_vain > 0) {
           backoff.on_large_values_refused(in_vain * bytes_of_each);
@@ -543,7 +543,8 @@ void Sessions::perform(reconcile::Merge&& merge) {
         }
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
         // Space that is freed after the last refusal must count as a gain: see has_one_ended().
-        if (merged.lacks_space || space_for_backlog() < causes.space) note_lack_of_space(peer);
+        if (merged.is_short_of_space || space_for_backlog() < causes.space)
+          note_space_shortage(peer);
         causes.has_freed_space |= merged.has_freed_space;
         causes.too_early = std::max(causes.too_early, merged.too_early);
         causes.is_locked_out |= merged.is_locked_out;
@@ -621,7 +622,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.has_fetched_all) on_fetched_all(ended.peer);
-  if (ended.lacks_current_member) {
+  if (ended.needs_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
     seek_current_peer();
   }

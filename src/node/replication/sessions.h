@@ -74,8 +74,8 @@ class Sessions {
   void on_equal(core::NodeId peer) { reset_backoff(peer); }
   Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
   // This node cannot store all records of some peer.
-  bool lacks_space() const;
-  // It lacks space, or may soon, because it is behind and its disk is low on space.
+  bool is_short_of_space() const;
+  // It is short of space, or may be soon, because it is behind and its disk is low on space.
   bool needs_space() const;
   // A lasting reason why this node does not get the records of a linked peer.
   struct Stall {
@@ -112,7 +112,7 @@ class Sessions {
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
   // This node cannot store some records of the peer.
-  void note_lack_of_space(core::NodeId peer);
+  void note_space_shortage(core::NodeId peer);
   std::uint64_t space_for_backlog() const;
   void seek_current_peer();
   void mark_caught_up_from_peer(const reconcile::Ended& ended);

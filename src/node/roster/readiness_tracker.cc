@@ -36,7 +36,7 @@ ReadinessTracker::ReadinessTracker(Shared& shared, const membership::Membership&
       forgotten_by_{persisted.forgotten_by},
       forgotten_in_{persisted.forgotten_in},
       removed_id_{persisted.identity.removed_id} {
-  if (persisted.roster && !lacks_keys() && !shared.options.serves_while_loading)
+  if (persisted.roster && !is_missing_keys() && !shared.options.serves_while_loading)
     catch_up_ = CatchUp{};
 }
 
@@ -58,7 +58,7 @@ void ReadinessTracker::on_join() {
   const bool is_empty =
       storage_.is_loaded() && std::reduce(keys.begin(), keys.begin() + core::databases) == 0;
   // The keys of an unfinished first sync are not the node's own.
-  const bool blocks = is_empty || lacks_keys();
+  const bool blocks = is_empty || is_missing_keys();
   write_first_sync(blocks ? FirstSync::blocking : FirstSync::background);
 }
 

@@ -57,7 +57,7 @@ class ReadinessTracker {
 
   Readiness readiness() const;
   // Whether clients must be refused access to the data. This can also be true while `starting`.
-  bool is_loading() const { return lacks_keys() && !shared_.options.serves_while_loading; }
+  bool is_loading() const { return is_missing_keys() && !shared_.options.serves_while_loading; }
   bool is_forgotten() const { return forgotten_by() && !is_with_majority(); }
   // The member that says that it has forgotten this node; zero: none.
   core::NodeId forgotten_by() const {
@@ -102,7 +102,7 @@ class ReadinessTracker {
     core::Instant awaits_currency_until;
   };
 
-  bool lacks_keys() const {
+  bool is_missing_keys() const {
     return first_sync_ == FirstSync::blocking || first_sync_ == FirstSync::after_loss;
   }
   bool is_with_majority() const;

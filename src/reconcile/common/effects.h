@@ -132,7 +132,7 @@ struct Ended {
   // elements are left to the node: see replica::Merger::Merged::passed_winners.
   bool has_compared_all = false;
   bool has_fetched_all = false;  // The peer is current, and has sent all that was missing here.
-  bool lacks_current_member = false;  // Records may not move, because both sides are behind.
+  bool needs_current_member = false;  // Records may not move, because both sides are behind.
   bool is_peer_current = false;       // By its last answer.
 };
 

@@ -70,7 +70,7 @@ bool Session::is_bulk() const {
   const auto found = stats_.records_received + pulls_.keys_waiting() +
                      (key_lookup_ ? key_lookup_->keys_waiting() : 0);
   const auto estimated = heard_at_ < started_at_ + estimate_counts_for ? estimated_ : 0;
-  return std::max({found, lacking_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
+  return std::max({found, missing_records_, estimated, decoding_ ? coming_ : 0}) > bulk_records;
 }
 
 // ---- the probes -------------------------------------------------------------------------------
@@ -253,7 +253,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
     for (const auto& key : std::exchange(options_.passed_winners, {})) pushes_.offer({key});
   }
   const auto ours = context_.index.root(basis_.cut).count;
-  lacking_ = reply.count - std::min(ours, reply.count);
+  missing_records_ = reply.count - std::min(ours, reply.count);
   download_bytes_max_ = stats_.exchange_received + context_.local_state.space_for_backlog;
   estimated_ = records_to_get(ours, reply.count, reply.differences);
   gives_bulk_ = context_.local_state.is_large && !fetches_only_ &&
@@ -387,7 +387,7 @@ void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, co
                           .has_moved_all = is_complete(outcome),
                           .has_compared_all = has_compared_all(outcome),
                           .has_fetched_all = has_fetched_all(outcome),
-                          .lacks_current_member = kept_back_ > 0 && method_ != Method::none &&
+                          .needs_current_member = kept_back_ > 0 && method_ != Method::none &&
                                                   !terms_.are_we_current && !terms_.is_peer_current,
                           .is_peer_current = terms_.is_peer_current});
 }

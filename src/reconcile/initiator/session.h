@@ -225,7 +225,7 @@ class Session {
   bool fetches_first_ = false;       // See LocalState::must_fetch_first.
   bool fetches_only_ = false;        // For that reason, or because the peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;             // The peer has this many more records than this node.
+  std::uint64_t missing_records_ = 0;     // The peer has this many more records than this node.
   std::uint64_t estimated_ = 0;           // Records that will come, according to the tallies.
   std::uint64_t download_bytes_max_ = 0;  // What fits on a disk that is low on space.
   std::uint64_t outdated_bytes_ = 0;      // Of the values here that the peer's records may replace.

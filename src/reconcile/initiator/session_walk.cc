@@ -147,7 +147,7 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   // Only a new session can ask the peer again whether it takes records. The peer admits it only if
   // this node still lacks many, and held replacements would have to be fetched again.
   const bool can_resume =
-      lacking_ > stats_.records_received + bulk_records && replacements_.is_empty();
+      missing_records_ > stats_.records_received + bulk_records && replacements_.is_empty();
   if (fetches_only_ && !fetches_first_ && can_resume && now >= started_at_ + limits::session_turn)
     leave_to_others(now, effects);
   pump(now, effects);
@@ -345,7 +345,7 @@ bool Session::must_fetch_deletes_only() const {
   };
   // Smaller values free space, even if the rest of the backlog is hopeless.
   if (download_least(pulls_.keys_waiting()) <= outdated_bytes_) return false;
-  const auto still_missing = lacking_ - std::min(lacking_, stats_.records_received);
+  const auto still_missing = missing_records_ - std::min(missing_records_, stats_.records_received);
   return download_least(std::max<std::uint64_t>(pulls_.keys_waiting(), still_missing)) >
          download_bytes_max_ + outdated_bytes_;
 }

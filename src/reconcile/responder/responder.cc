@@ -105,7 +105,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
       // This node can give during a bulk repair, but a peer that lacks little would find nothing.
       reply.gives_only =
           objection == Objection::busy || (objection == Objection::if_bulk && !brings_few);
-      const bool is_useful = !reply.gives_only || lacks_many(probe);
+      const bool is_useful = !reply.gives_only || is_missing_many(probe);
       const bool is_admitted = is_useful && ensure_capacity(from, is_small, now, effects) &&
                                admit(from, probe, reply, is_small, now);
       if (!is_admitted) reply.verdict = Verdict::busy;
@@ -139,7 +139,7 @@ bool Responder::must_take_deletes_only(const Probe& probe) const {
 }
 
 // Whether the peer lacks many records that this node may give.
-bool Responder::lacks_many(const Probe& probe) const {
+bool Responder::is_missing_many(const Probe& probe) const {
   const bool may_give_old = local_state_.is_current || local_state_.horizon == core::Hlc{};
   return may_give_old && index_.root(probe.basis.cut).count > probe.root.count + bulk_records;
 }

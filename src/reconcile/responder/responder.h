@@ -113,7 +113,7 @@ class Responder {
 
   Verdict judge(const Probe& probe) const;
   bool must_take_deletes_only(const Probe& probe) const;
-  bool lacks_many(const Probe& probe) const;
+  bool is_missing_many(const Probe& probe) const;
   bool ensure_capacity(core::NodeId from, bool is_small, core::Instant now, Effects& effects);
   bool admit(core::NodeId from, const Probe& probe, const ProbeReply& reply, bool is_small,
              core::Instant now);

@@ -174,7 +174,7 @@ void StubJob::stub_string(const core::Bytes& key, std::uint64_t expired_by_ms) {
 void StubJob::stub_elements(std::vector<core::Bytes> keys, std::uint64_t expired_by_ms,
                             WorkingSet working_set) {
   if (storage_.is_renewing()) keys.clear();
-  Lacks lacks;
+  CacheMisses misses;
   std::vector<core::Bytes> left;
   for (auto& key : keys) {
     transaction_.begin(Transaction::Role::upkeep);
@@ -183,12 +183,12 @@ void StubJob::stub_elements(std::vector<core::Bytes> keys, std::uint64_t expired
       transaction_.commit();
       continue;
     }
-    transaction_.drop(&lacks);
+    transaction_.drop(&misses);
     left.push_back(std::move(key));
   }
   is_busy_ = !left.empty();
   if (!is_busy_) return;
-  auto needs = working_set.extend(std::move(lacks));
+  auto needs = working_set.extend(std::move(misses));
   needs.keys.insert(needs.keys.end(), left.begin(), left.end());
   sweeper_.when_available(std::move(needs), [this, left, expired_by_ms, working_set] {
     stub_elements(left, expired_by_ms, working_set);

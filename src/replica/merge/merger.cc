@@ -63,8 +63,8 @@ bool keeps_stored_value(const DiskWatch& disk, const ports::KeyedRecord& incomin
 
 // Storing this element would leave a field without a value. Repair brings it with its value, or
 // brings the sender the TTL that it has missed.
-bool lacks_needed_value(Collection& collection, const ports::KeyedRecord& incoming,
-                        const ports::ReadResult& stored, std::uint64_t now_ms) {
+bool is_missing_needed_value(Collection& collection, const ports::KeyedRecord& incoming,
+                             const ports::ReadResult& stored, std::uint64_t now_ms) {
   const auto& [key, record] = incoming;
   if (record.is_bare) return amends(record.head, stored) && crdt::is_stub(key, stored.record);
   if (!crdt::is_stub(key, record) || record.head.is_expired(now_ms)) return false;
@@ -292,7 +292,7 @@ Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
 
 void Merger::merge_when_readable(Work work, ports::Want want) {
   const auto& records = storage_.records;
-  auto needs = work.working_set.extend(std::exchange(work.lacks, {}));
+  auto needs = work.working_set.extend(std::exchange(work.misses, {}));
   auto& keys = needs.keys;
   keys.reserve(keys.size() + work.records.size());
   std::size_t bytes = 0;
@@ -371,7 +371,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     transaction_.begin(Transaction::Role::upkeep);
     // A delete of this node must not take increments that arrive after it.
     if (transaction_.collection(of_users).entry().sweep.is_clearing()) {
-      work.lacks.count = of_users;
+      work.misses.count = of_users;
       return take_again(work, std::move(incoming));
     }
     core::is_element(incoming.key) ? take_element(work, std::move(incoming))
@@ -382,7 +382,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
 // ---- keys with elements: each of these ends the transaction -------------------------------------
 
 void Merger::take_again(Work& work, ports::KeyedRecord&& incoming) {
-  transaction_.drop(&work.lacks);
+  transaction_.drop(&work.misses);
   work.records.push_back(std::move(incoming));
 }
 
@@ -404,13 +404,13 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const auto split = core::split_element(key);
   auto& collection = transaction.collection(split.base);
   const auto* const stored = transaction.hold(key, ports::Want::values);
-  if (transaction.lacks_records()) return take_again(work, std::move(incoming));
+  if (transaction.has_cache_misses()) return take_again(work, std::move(incoming));
   if (const auto ender = collection.ended_by(key, record)) {
     return refuse_dead(work, incoming, collection, *ender);
   }
   if (keeps_stored_value(storage_.disk, incoming, *stored)) record.value = stored->record.value;
-  if (lacks_needed_value(collection, incoming, *stored, transaction.now_ms())) {
-    if (transaction.lacks_records()) return take_again(work, std::move(incoming));
+  if (is_missing_needed_value(collection, incoming, *stored, transaction.now_ms())) {
+    if (transaction.has_cache_misses()) return take_again(work, std::move(incoming));
     ++work.merged.refused;
     return transaction.drop();
   }
@@ -486,7 +486,8 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       collection.entry().floor.hlc <= storage_.stability.horizon())
     work.merged.passed_winners.insert(ender);
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
-  if (is_peer_authoritative(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
+  if (is_peer_authoritative(work) && !storage_.records.is_pinned(ender))
+    transaction.note_miss(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
   // element is late, a repair may have restored their tombstones, so this node keeps its own.
   const auto& ours = storage_.records.pinned(incoming.key);
@@ -518,7 +519,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   work.merged.passed_winners.erase(ender);
   work.merged.has_outdated_winner = true;
   if (stored.bytes_left_out > 0) {
-    work.lacks.keys.insert(ender);
+    work.misses.keys.insert(ender);
     return work.records.push_back(incoming);
   }
   writer_.set_aside(ender, core::RecordHead{stored.record.head}, storage_.stability.horizon());
@@ -591,7 +592,7 @@ bool Merger::is_admitted(Work& work, PeerChange change) {
   const auto admission = admit(storage_.disk_usage(), change);
   if (admission == Admission::refuse) {
     ++work.merged.refused;  // Repair brings it when there is space again.
-    work.merged.lacks_space = true;
+    work.merged.is_short_of_space = true;
     return false;
   }
   if (admission == Admission::accept_into_reserve)
@@ -761,7 +762,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share || amends_stub(record, stored))) return false;
-  // For the stubs of elements, see lacks_needed_value().
+  // For the stubs of elements, see is_missing_needed_value().
   const bool is_string_stub =
       !core::is_element(incoming.key) && crdt::is_stub(incoming.key, record);
   if (is_string_stub && head.is_live(clock_.hlc().ms()) && core::holds(core::Guard::stub_has_ended))

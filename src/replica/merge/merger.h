@@ -50,7 +50,7 @@ class Merger {
     bool has_outdated_winner = false;  // Another such winner must be set aside instead.
     core::Hlc too_early{};             // Some refused records are acceptable from this time on.
     bool is_locked_out = false;        // Some records belong to Storage::isolated_keys.
-    bool lacks_space = false;          // Some records did not fit on the disk.
+    bool is_short_of_space = false;    // Some records did not fit on the disk.
     bool has_freed_space = false;  // A full disk has taken a smaller value or an earlier expiry.
 
     bool has_passed_winners() const { return has_outdated_winner || !passed_winners.empty(); }
@@ -82,7 +82,7 @@ class Merger {
     OnMerged done;
     Merged merged{};
     std::uint64_t gained = 0;  // Taken from below the horizon by a current node.
-    Lacks lacks{};             // Needed by the records that must be retried.
+    CacheMisses misses{};      // Needed by the records that must be retried.
     WorkingSet working_set{};  // For the present slice.
   };
 

@@ -81,7 +81,7 @@ MaxTtl::MaxTtl(const core::BySpace& walked, bool has_documents)
   for (core::Space space = 0; space < core::databases; ++space) {
     const auto seconds = static_cast<std::uint32_t>(walked[space]);
     if (seconds > 0) databases_[space].schedule.add({{seconds}}, {});
-    lacks_history_ |= seconds != walked[space];
+    is_missing_history_ |= seconds != walked[space];
   }
 }
 
@@ -155,7 +155,7 @@ void MaxTtl::on_document(core::BytesView key, const core::RecordHead& head) {
 
 void MaxTtl::load(const ports::Listing& documents) {
   databases_.clear();
-  lacks_history_ = false;
+  is_missing_history_ = false;
   for (const auto& listed : documents.records) add(listed.key, listed.record.head);
   // The key holds the whole limit, so a corrupt document counts.
   for (const auto& key : documents.corrupt) add(key, {});

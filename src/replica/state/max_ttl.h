@@ -61,7 +61,7 @@ class MaxTtl {
   // The same in the lower 32 bits, and above them a hash of the limits that it had before.
   core::BySpace versions() const;
   // A limit was raised before the start, and the documents are not read yet. Writes must wait.
-  bool lacks_history() const { return lacks_history_; }
+  bool is_missing_history() const { return is_missing_history_; }
   // The caller may advance `bound` and `removed`.
   Databases& databases() { return databases_; }
 
@@ -85,7 +85,7 @@ class MaxTtl {
   Databases databases_;
   Approved approved_;
   bool is_stale_;
-  bool lacks_history_ = false;
+  bool is_missing_history_ = false;
 };
 
 }

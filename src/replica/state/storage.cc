@@ -167,12 +167,12 @@ void Storage::note_corrupt(const core::Bytes& key, const core::RecordHead& head)
              " is corrupt; treating the key as missing until a peer sends its copy");
 }
 
-void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
-  if (!may_lack_entry && !records.metadata_filter().may_have(base)) return;
+void Storage::request_recount(core::BytesView base, bool may_need_entry) {
+  if (!may_need_entry && !records.metadata_filter().may_have(base)) return;
   const auto key = core::metadata_key(base);
-  auto invalidate = [this, key, may_lack_entry] {
+  auto invalidate = [this, key, may_need_entry] {
     const auto pin = records.pin_of(key);
-    if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
+    if (!may_need_entry && pin.stored().presence == ports::Presence::absent) return;
     const auto entry = crdt::KeyMetadata::in_doubt(pin.stored().record.value);
     records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));

@@ -110,8 +110,8 @@ class Storage {
   // Schedules a recount of the key: its elements changed, but its metadata did not.
   // If the metadata is pinned, it is invalidated immediately, in the open batch. Otherwise it may
   // have to be read first, so a caller that removes records must pin it.
-  // `may_lack_entry`: the key has elements, so it gets metadata if it has none.
-  void request_recount(core::BytesView base, bool may_lack_entry = false);
+  // `may_need_entry`: the key has elements, so it gets metadata if it has none.
+  void request_recount(core::BytesView base, bool may_need_entry = false);
 
   // ---- disk and memory --------------------------------------------------------------------------
   // Returns whether the state of `disk` has changed.

@@ -67,11 +67,12 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     transaction.note_unused(
         crdt::begin_of_index(key_, entry_.indexes.epoch, crdt::StreamIndex::writers));
   }
-  lacks_name_index_ = !entry_.indexes.has_names && entry_.is_cluttered();
+  needs_name_index_ = !entry_.indexes.has_names && entry_.is_cluttered();
   if (entry_.counts.expiring > 0) {
     field_weight_ = entry_.counts.weight / std::max(entry_.counts.expiring, entry_.elements());
   }
-  if (entry_.sweep.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
+  if (entry_.sweep.blocks_calls() && !transaction.has_cache_misses())
+    transaction.wait_for_count(key_);
 }
 
 void Collection::hand_over(Buffers& spare) {
@@ -273,7 +274,7 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
 
 void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit visit) {
   if (entry_.of(type).count == 0) return;
-  if (lacks_name_index_ || has_many_expired()) return transaction_.wait_for_count(key_);
+  if (needs_name_index_ || has_many_expired()) return transaction_.wait_for_count(key_);
   const auto kind = crdt::kind_of(type);
   auto range = core::range_beginning(core::begin_of_elements(key_, kind));
   if (!from.empty()) range.begin = core::encode_element(key_, kind, from);
@@ -306,7 +307,7 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
 
 // Visits an element that an index has named; the caller owns the name. False: the walk ends.
 bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit) {
-  if (transaction_.lacks_records()) return --ahead.left > 0;
+  if (transaction_.has_cache_misses()) return --ahead.left > 0;
   ahead.left += ahead.growth;
   // The visit may read other records into the same memory.
   return !found || visit({found->name, core::Bytes{found->value}, found->score, found->expiry_ms});
@@ -644,7 +645,7 @@ core::Stamp Collection::new_stamp(const core::Generation& generation) {
 // The key depends on a stamp of this attempt, so the store need not be asked for it. It must not:
 // the next attempt would have another key. Returns false if this attempt will be dropped.
 bool Collection::pin_unused(core::BytesView key) {
-  return !transaction_.lacks_records() &&
+  return !transaction_.has_cache_misses() &&
          transaction_.pin(key, ports::Want::values, Transaction::Known::absent) != nullptr;
 }
 
@@ -722,7 +723,7 @@ const ports::ReadResult* Collection::hold_own_share(core::Bytes& key,
     if (stored != nullptr && can_continue(Row::of(key, stored->record.value, stored->record.head)))
       return stored;
     // The series may be that of another generation.
-    if (transaction_.lacks_records() || !entry_.has(generation)) return nullptr;
+    if (transaction_.has_cache_misses() || !entry_.has(generation)) return nullptr;
   }
   const ports::ReadResult* stored = nullptr;
   const auto own = core::range_beginning(key.substr(0, key.size() - sizeof entry_.own_series));
@@ -788,7 +789,7 @@ double Collection::add_to_score(core::BytesView name, double amount) {
   };
   // Sums of doubles depend on their order. The second step mostly gives what one server would have.
   const auto score = add(amount);
-  return score == wanted || transaction_.lacks_records() ? score : add(wanted - score);
+  return score == wanted || transaction_.has_cache_misses() ? score : add(wanted - score);
 }
 
 void Collection::write_beside_increments(const core::Record& base) {

@@ -334,7 +334,7 @@ class Collection {
   bool has_lost_last_expiry_ = false;
   bool is_revived_ = false;  // An ended generation runs again, and may consist of stubs.
   // These two are of the stored entry, because a sweep does not see the changes of this run.
-  bool lacks_name_index_ = false;
+  bool needs_name_index_ = false;
   std::uint64_t field_weight_ = 0;  // On average.
   std::size_t names_written_ = 0;
   std::uint64_t entries_dropped_ = 0;         // See Counters::stream_entries_dropped.

@@ -78,7 +78,7 @@ bool KeySweep::step() {
     count_some();
   } else if (progress_.is_awaited && collection_.has_many_expired()) {
     if (!reap(now_ms_)) entry_.begin_count();
-  } else if (progress_.is_awaited && collection_.lacks_name_index_) {
+  } else if (progress_.is_awaited && collection_.needs_name_index_) {
     entry_.begin_count();
   } else if (entry_.sweep.is_removing()) {
     remove_some();

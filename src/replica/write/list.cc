@@ -40,7 +40,7 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
       return collection_.visit_indexed(item, ahead, visit) && --left > 0;
     }
     const auto value = listed_value(position, from);
-    if (transaction.lacks_records()) return false;
+    if (transaction.has_cache_misses()) return false;
     return (!value || visit({position, *value})) && --left > 0;
   });
 }

@@ -212,7 +212,7 @@ std::optional<ConsumerGroup> Stream::group(core::BytesView name) {
 
 std::optional<ConsumerGroup> Stream::put_group(core::BytesView element, core::BytesView payload) {
   collection_.put(Type::stream, {element, payload});
-  auto written = transaction_.lacks_records() ? std::nullopt : group_at(element);
+  auto written = transaction_.has_cache_misses() ? std::nullopt : group_at(element);
   if (written) transaction_.note_unused(written->begin_);
   return written;
 }
@@ -386,7 +386,7 @@ void Stream::release_some(SweepProgress& progress) {
     });
     const auto entry = crdt::entry_of_name(name);
     progress.has_released = !entry;
-    if (!entry || transaction_.lacks_records()) return from.clear();
+    if (!entry || transaction_.has_cache_misses()) return from.clear();
     const auto reading = awaited(*entry, wait);
     if (reading && !transaction_.sweeper_.writer_waits().is_over({*reading, entry->origin})) {
       if (progress.awaited.size() < core::limits::roster_members_max)

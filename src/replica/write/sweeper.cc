@@ -183,15 +183,15 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   progress.may_withdraw = conflict && may_write() && withdrawal_waits_.is_over(*conflict);
   progress.has_timed_out = conflict && withdrawal_waits_.has_timed_out(conflict->hlc);
   KeySweep sweep{collection, progress};
-  const bool is_done = !is_refused && !transaction.lacks_records() && sweep.step();
+  const bool is_done = !is_refused && !transaction.has_cache_misses() && sweep.step();
   const bool keeps_waiting = progress.is_awaited && !is_done && sweep.keeps_calls_waiting();
   const auto rows = transaction.rows_used();
   if (!transaction.finish()) {
-    Lacks lacks;
-    transaction.drop(&lacks);
+    CacheMisses misses;
+    transaction.drop(&misses);
     // Records from the future cannot be replaced. The next sweep of the key tries again.
-    job.progress.has_withdrawn |= lacks.refusal.has_value();
-    auto needs = job.working_set.extend(std::move(lacks));
+    job.progress.has_withdrawn |= misses.refusal.has_value();
+    auto needs = job.working_set.extend(std::move(misses));
     if (wants_short_listing && !needs.ranges.empty()) {
       job.has_listed = needs.held->wants_short_listing = true;
       include_ttl_records(base, needs.ranges);

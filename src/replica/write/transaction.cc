@@ -61,7 +61,7 @@ core::Hlc made_of(const ports::ReadResult& stored) {
 
 }
 
-void Lacks::add(RangeWanted wanted) {
+void CacheMisses::add(RangeWanted wanted) {
   if (ranges_bytes > ranges_wanted_bytes_max || (!ranges.empty() && ranges.back() == wanted))
     return;
   ranges_bytes += sizeof wanted + wanted.range.begin.size() + wanted.range.end.size();
@@ -110,10 +110,10 @@ const Transaction::Slots& Transaction::slots_by_key() {
   return nullptr;
 }
 
-void Transaction::lack(core::BytesView key) {
-  has_lacks_ = true;
-  if (lacks_.keys.empty()) lacks_.first_key = key;
-  if (lacks_.keys.size() < core::limits::call_records_max) lacks_.keys.emplace(key);
+void Transaction::note_miss(core::BytesView key) {
+  has_misses_ = true;
+  if (misses_.keys.empty()) misses_.first_key = key;
+  if (misses_.keys.size() < core::limits::call_records_max) misses_.keys.emplace(key);
 }
 
 std::size_t Transaction::memory_max() const {
@@ -121,8 +121,8 @@ std::size_t Transaction::memory_max() const {
 }
 
 void Transaction::refuse(Refusal why) {
-  // A run that lacks records may have gone astray.
-  if (!std::exchange(has_lacks_, true)) lacks_.refusal = why;
+  // A run with cache misses may have gone astray.
+  if (!std::exchange(has_misses_, true)) misses_.refusal = why;
 }
 
 void Transaction::refuse_as_too_large() {
@@ -132,12 +132,13 @@ void Transaction::refuse_as_too_large() {
 
 void Transaction::wait_for_count(core::BytesView base) {
   if (role_ == Role::upkeep) return;
-  has_lacks_ = true;
-  lacks_.count = base;
+  has_misses_ = true;
+  misses_.count = base;
 }
 
 void Transaction::answer_after_sweep(core::BytesView base) {
-  if (role_ == Role::newcomer) lack(base);  // Only a call that has waited can be answered later.
+  if (role_ == Role::newcomer)
+    note_miss(base);  // Only a call that has waited can be answered later.
   being_cleared_.emplace_back(base);
 }
 
@@ -176,7 +177,7 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   const bool is_usable = pinned && (has_waited || pinned->stored().presence != Presence::corrupt);
   if (pinned && (!is_usable || slot != nullptr)) records_.unpin(*pinned);
   if (!is_usable) {
-    lack(key);
+    note_miss(key);
     return nullptr;
   }
   if (slot != nullptr) return slot;
@@ -208,7 +209,7 @@ const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
   // The record may be in use without its value, or be known to be absent.
   if (records_.is_pinned(key) || records_.is_unwritten(key) || core::is_ttl_record(key))
     return hold(key, want);
-  lack(key);
+  note_miss(key);
   return nullptr;
 }
 
@@ -258,7 +259,7 @@ void Transaction::add_used_keys(const core::Range& range, std::vector<core::Byte
 
 // ---- ranges -------------------------------------------------------------------------------------
 
-// The run with the first rows of `rest`. Null: it is lacking.
+// The run with the first rows of `rest`. Null: it is not in memory.
 RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
   if (!spend(work_to_find(rest.begin))) return nullptr;
   auto& ranges = records_.ranges();
@@ -279,8 +280,8 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
     for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
     if (!runs.empty()) return ranges.find(place, direction);
   }
-  has_lacks_ = true;
-  lacks_.add({std::move(gap), direction, needs_rows});
+  has_misses_ = true;
+  misses_.add({std::move(gap), direction, needs_rows});
   return nullptr;
 }
 
@@ -597,8 +598,8 @@ void Transaction::replace_by_stub(core::BytesView key, core::Bytes stub) {
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
-  // A run that lacks records may be wrong about what is stored, and the cache would keep that.
-  if (has_lacks_ && known != Known::nothing) return;
+  // A run with cache misses may be wrong about what is stored, and the cache would keep that.
+  if (has_misses_ && known != Known::nothing) return;
   auto* const slot = pin(key, Want::values, known);
   if (slot == nullptr) return;
   const auto presence = value ? Presence::found : Presence::absent;
@@ -619,7 +620,7 @@ std::uint64_t Transaction::keys_added(core::Space database) {
 
 void Transaction::flush_collections() {
   for (auto& [base, collection] : collections_) collection->flush();
-  if (own_.size() > 1 && !has_lacks_) mark_replacements();
+  if (own_.size() > 1 && !has_misses_) mark_replacements();
 }
 
 // See stability/replacement.h.
@@ -658,7 +659,7 @@ void Transaction::note_call() {
 }
 
 core::Hlc Transaction::apply() {
-  STARLING_ASSERT(!has_lacks_);
+  STARLING_ASSERT(!has_misses_);
   // Rumours leave in the order of their stamps.
   const auto made = [](const Slot* slot) { return slot->after.record.head.made().hlc; };
   if (own_.size() > 1) {
@@ -712,15 +713,15 @@ core::Hlc Transaction::apply() {
   return written;
 }
 
-void Transaction::drop(Lacks* lacks) {
-  if (has_lacks_ && lacks != nullptr) {
-    lacks->keys.merge(lacks_.keys);
-    lacks->first_key = std::move(lacks_.first_key);
-    for (auto& range : lacks_.ranges) lacks->add(std::move(range));
-    if (lacks_.count) lacks->count = std::move(lacks_.count);
-    if (lacks_.refusal) lacks->refusal = lacks_.refusal;
+void Transaction::drop(CacheMisses* misses) {
+  if (has_misses_ && misses != nullptr) {
+    misses->keys.merge(misses_.keys);
+    misses->first_key = std::move(misses_.first_key);
+    for (auto& range : misses_.ranges) misses->add(std::move(range));
+    if (misses_.count) misses->count = std::move(misses_.count);
+    if (misses_.refusal) misses->refusal = misses_.refusal;
   }
-  if (std::exchange(has_lacks_, false)) lacks_ = {};
+  if (std::exchange(has_misses_, false)) misses_ = {};
   close();
 }
 

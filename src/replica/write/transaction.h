@@ -34,7 +34,7 @@ class Sweeper;
 constexpr std::size_t memory_for(core::BytesView key) { return 600 + 6 * key.size(); }
 
 // The reasons why a run was dropped.
-struct Lacks {
+struct CacheMisses {
   std::set<core::Bytes, std::less<>> keys;  // To be read.
   std::vector<RangeWanted> ranges;          // To be listed.
   std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
@@ -67,14 +67,14 @@ class Transaction {
   // Finishes making changes. Returns false if the run cannot commit; see drop().
   bool finish() {
     if (!collections_.empty()) flush_collections();
-    return !has_lacks_;
+    return !has_misses_;
   }
   // Requires that finish() was true. Returns the newest stamp; zero: no record was written.
   core::Hlc commit() { return last_ == nullptr && collections_.empty() ? close() : apply(); }
-  // Discards all changes, and adds the run's cache misses to `lacks`.
-  void drop(Lacks* lacks = nullptr);
+  // Discards all changes, and adds the run's cache misses to `misses`.
+  void drop(CacheMisses* misses = nullptr);
 
-  bool lacks_records() const { return has_lacks_; }
+  bool has_cache_misses() const { return has_misses_; }
   // The newest version of a record that the run has read is not in the store yet.
   bool has_read_unwritten() const { return has_read_unwritten_; }
   std::uint64_t now_ms() const { return now_ms_; }
@@ -95,7 +95,7 @@ class Transaction {
   }
   std::uint64_t work() const { return work_; }
   // Why no run of this operation can succeed.
-  std::optional<Refusal> refusal() const { return lacks_.refusal; }
+  std::optional<Refusal> refusal() const { return misses_.refusal; }
   // The net change in the key count, modulo 2^64.
   std::uint64_t keys_added(core::Space database);
 
@@ -123,9 +123,9 @@ class Transaction {
     return !collections_.empty() && collections_.contains(base);
   }
   // Records a cache miss. This run will be dropped, and the next one waits for the key.
-  void lack(core::BytesView key);
+  void note_miss(core::BytesView key);
   // The same for a listing of keys, which the caller makes.
-  void lack_listing() { has_lacks_ = true; }
+  void note_listing_miss() { has_misses_ = true; }
   // Appends the base records in `range` whose keys the run may have changed.
   void add_used_keys(const core::Range& range, std::vector<core::Bytes>& keys);
 
@@ -230,12 +230,12 @@ class Transaction {
   RecordTable& records_;
   Role role_ = Role::newcomer;
   bool is_open_ = false;
-  bool has_lacks_ = false;
+  bool has_misses_ = false;
   bool is_too_large_ = false;
   bool has_read_unwritten_ = false;
   std::uint64_t now_ms_ = 0;
   std::int64_t date_ms_ = 0;
-  Lacks lacks_;
+  CacheMisses misses_;
   ports::ReadResult read_;  // The result buffer of read().
   std::deque<Slot> slots_;
   Slot* last_ = nullptr;  // The last of `slots_`; null if there is none.

@@ -4,14 +4,14 @@
 
 namespace starling::replica {
 
-Needs WorkingSet::extend(Lacks lacks) {
-  keys_.insert(keys_.end(), lacks.keys.begin(), lacks.keys.end());
-  if (lacks.count) {
+Needs WorkingSet::extend(CacheMisses misses) {
+  keys_.insert(keys_.end(), misses.keys.begin(), misses.keys.end());
+  if (misses.count) {
     held_.reset();  // The sweep may need that memory.
-    return {.keys = keys_, .count = std::move(lacks.count)};
+    return {.keys = keys_, .count = std::move(misses.count)};
   }
-  if (!lacks.ranges.empty() && !held_) held_ = std::make_shared<HeldRuns>();
-  return {.keys = keys_, .ranges = std::move(lacks.ranges), .held = held_};
+  if (!misses.ranges.empty() && !held_) held_ = std::make_shared<HeldRuns>();
+  return {.keys = keys_, .ranges = std::move(misses.ranges), .held = held_};
 }
 
 }

@@ -13,7 +13,7 @@ namespace starling::replica {
 struct Needs {
   std::vector<core::Bytes> keys{};
   std::vector<RangeWanted> ranges{};
-  std::optional<core::Bytes> count{};  // As in Lacks. Then there are no ranges.
+  std::optional<core::Bytes> count{};  // As in CacheMisses. Then there are no ranges.
   std::shared_ptr<HeldRuns> held{};    // Keeps the ranges in the cache.
 };
 
@@ -22,7 +22,7 @@ struct Needs {
 class WorkingSet {
  public:
   // Adds the misses of another run.
-  Needs extend(Lacks lacks);
+  Needs extend(CacheMisses misses);
 
  private:
   std::vector<core::Bytes> keys_;

@@ -104,7 +104,7 @@ void scan_elements(DataCall& call, Type type) {
   const auto from = rest && rest->begin.starts_with(key) ? rest->begin.substr(key.size()) : "";
   const auto begin = call.reply.size();
   const auto next = scan_step(call, *collection, type, *options, from);
-  if (call.is_stopped || call.records.lacks_records()) return;
+  if (call.is_stopped || call.records.has_cache_misses()) return;
   Reply head{call.reply.protocol()};
   head.array(2);
   head.bulk(std::to_string(next ? cursors.remember({key + *next, {}}) : 0));

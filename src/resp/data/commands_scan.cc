@@ -332,7 +332,7 @@ bool take_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes
   return true;
 }
 
-// A run that lacks records takes each match for a key, so that the script finds what else it needs.
+// A run with cache misses takes each match for a key, so that the script finds what else it needs.
 void reply_existing(DataCall& call, const ScanOptions& options,
                     const std::vector<core::Bytes>& found) {
   std::vector<core::Bytes> names;
@@ -345,7 +345,7 @@ void reply_existing(DataCall& call, const ScanOptions& options,
     if (!matches || (call.request.user && !call.request.user->readable.matches(name))) continue;
     const auto type = call.records.describe(key).type;
     const bool is_wanted = type != crdt::Type::none && type == options.type.value_or(type);
-    if (is_wanted || call.records.lacks_records()) names.push_back(std::move(name));
+    if (is_wanted || call.records.has_cache_misses()) names.push_back(std::move(name));
   }
   call.reply.array(names.size());
   for (const auto& name : names) call.reply.bulk(name);

@@ -127,7 +127,7 @@ bool run_trim(DataCall& call, Stream& stream, Trim& trim) {
     bytes += entry.payload.size();
     return !has_more && names.size() < trim.left && bytes < trim.bytes_max;
   });
-  if (call.records.lacks_records()) return true;
+  if (call.records.has_cache_misses()) return true;
   // Peers may remove entries between two parts. Then the count alone would take too many.
   if (has_more && call.budget->is_split && trim.removed == 0) {
     trim.last = std::min(trim.last, stream.id_at(trim.left - 1));

@@ -143,7 +143,7 @@ class StreamsReply {
       head.protocol() == Protocol::resp2 ? head.array(streams_) : head.map(streams_);
     }
     call_.reply.insert(begin_, head.view());
-    if (streams_ > 0 || !read_.timeout_ms || call_.records.lacks_records()) return false;
+    if (streams_ > 0 || !read_.timeout_ms || call_.records.has_cache_misses()) return false;
     call_.block(*read_.timeout_ms);
     return true;
   }

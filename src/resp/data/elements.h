@@ -65,7 +65,7 @@ class Gathered {
   bool add(const Element& element);
   void add_all(node::Collection& collection, Type type);
   // False: the handler must return, because the call is stopped or will run again.
-  bool is_complete() const { return !call_.is_stopped && !call_.records.lacks_records(); }
+  bool is_complete() const { return !call_.is_stopped && !call_.records.has_cache_misses(); }
 
   std::vector<ElementCopy> elements;
 

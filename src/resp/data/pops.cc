@@ -22,7 +22,7 @@ constexpr std::string_view no_pops_without_space =
     "reserved space runs out";
 
 void refuse_pop(DataCall& call, core::BytesView error) {
-  if (!call.records.lacks_records()) ++call.service.clients.rejected["pops"];
+  if (!call.records.has_cache_misses()) ++call.service.clients.rejected["pops"];
   stop_call(call, error);
 }
 
@@ -30,7 +30,7 @@ void refuse_pop_from(DataCall& call, core::BytesView key) {
   auto& service = call.service;
   const std::string shown{key.substr(0, policy::pop_prefix_bytes_max)};
   const auto database = call.request.database;
-  if (!call.records.lacks_records()) {
+  if (!call.records.has_cache_misses()) {
     service.clients.queues.refused = {std::string{call.request.command->name}, database, shown,
                                       service.world.now().instant};
   }

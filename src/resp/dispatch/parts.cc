@@ -70,7 +70,7 @@ class CommandsInParts {
     }
     const auto messages = service_.subscriptions.held();
     auto part = run_part(records, at);
-    if (!part || records.lacks_records()) service_.subscriptions.drop(messages);
+    if (!part || records.has_cache_misses()) service_.subscriptions.drop(messages);
     return part ? *std::move(part) : after_failure(std::move(at), std::move(part.error()));
   }
 

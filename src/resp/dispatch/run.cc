@@ -177,7 +177,7 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
     reply.error(texts::wrong_type);
   }
   const bool has_succeeded = !reply.is_cut() && !call.is_stopped;
-  if (!has_succeeded || records.lacks_records()) service.subscriptions.drop(messages);
+  if (!has_succeeded || records.has_cache_misses()) service.subscriptions.drop(messages);
   if (has_succeeded) return true;
   if (reply.is_cut()) {
     reply.cut_back(before);
@@ -237,7 +237,7 @@ node::LocalCall make_call(Service& service, const Session& session, Request requ
       reply.cut_back(0);
       reply.error(texts::out_of_memory);
     }
-    if (!records.lacks_records()) count_answer(service, *request.command, reply.view());
+    if (!records.has_cache_misses()) count_answer(service, *request.command, reply.view());
     return reply.take();
   };
   return call;
@@ -258,7 +258,7 @@ node::LocalCall make_call(Service& service, const Session& session,
     Reply reply{request.protocol, service.settings.reply_bytes_max()};
     request.timeout_ms.reset();
     run(request, records, service, reply);
-    if (records.lacks_records()) return core::Bytes{};
+    if (records.has_cache_misses()) return core::Bytes{};
     count_answer(service, *request.command, reply.view());
     if (!request.timeout_ms || reply.view().starts_with('-')) return reply.take();
     if (waiter->last_reply.empty()) waiter->last_reply = reply.take();

@@ -27,7 +27,7 @@ namespace {
 constexpr std::uint64_t steps_of_command = 100;
 constexpr std::uint64_t steps_of_row = 8;  // For each element that a command uses.
 constexpr std::uint64_t steps_per_work = 3;
-// A run that lacks records goes on to find more of them, up to this many times its steps so far.
+// A run with cache misses goes on to find more of them, up to this many times its steps so far.
 // So a script over n keys on disk runs about log n times, and one that has gone astray ends soon.
 constexpr std::uint64_t looking_ahead_factor = 16;
 
@@ -54,7 +54,7 @@ class CommandsOfScript final : public ScriptCommands {
                     seeds_.next() | 1,
                     call_.request.tracked_for};
     if (const auto complaint = complaint_about_call(request, has_arity); !complaint.empty()) {
-      if (command == nullptr && !call_.records.lacks_records())
+      if (command == nullptr && !call_.records.has_cache_misses())
         call_.service.note_unsupported(request.arguments);
       reply.error(complaint);
       return std::nullopt;
@@ -79,7 +79,7 @@ class CommandsOfScript final : public ScriptCommands {
     const auto rows = call_.records.rows_used();
     const bool fits = resp::run(request, call_.records, call_.service, reply);
     steps += steps_of_row * (call_.records.rows_used() - rows);
-    if (call_.records.lacks_records()) return look_ahead(reply, steps);
+    if (call_.records.has_cache_misses()) return look_ahead(reply, steps);
     if (!fits) return why_stopped(reply.view());
     const auto bytes_max = call_.service.settings.call_bytes_max();
     if (call_.records.bytes_to_write() <= bytes_max) return std::nullopt;
@@ -89,13 +89,13 @@ class CommandsOfScript final : public ScriptCommands {
   // False: some must be read first.
   bool add_all(std::span<const core::Bytes> keys) {
     for (const auto& key : keys) call_.records.add_key(key);
-    return !call_.records.lacks_records();
+    return !call_.records.has_cache_misses();
   }
 
  private:
-  // A run that lacks records may have gone astray, and will be repeated.
+  // A run with cache misses may have gone astray, and will be repeated.
   std::string deny(const Denial& denial) {
-    if (call_.records.lacks_records()) return {};
+    if (call_.records.has_cache_misses()) return {};
     const auto& user = *call_.request.user;
     call_.service.denials.note({denial, user.name, "lua"}, call_.service.world.now().wall);
     return "NOPERM " + denial.text(user);
@@ -106,7 +106,7 @@ class CommandsOfScript final : public ScriptCommands {
     DataCall call{call_.records, request, reply, call_.service};
     scan_in_script(call);
     steps += reply.size();
-    if (call_.records.lacks_records()) {
+    if (call_.records.has_cache_misses()) {
       const bool is_usable = reply.view().starts_with('*') && !reply.is_cut();
       return is_usable && may_look_ahead(steps) ? std::nullopt : std::optional<std::string>{""};
     }
@@ -123,7 +123,7 @@ class CommandsOfScript final : public ScriptCommands {
   // Lets the script go on with a reply that may be wrong, or ends it. Its run is dropped anyway.
   std::optional<std::string> look_ahead(Reply& reply, std::uint64_t steps) {
     if (!may_look_ahead(steps)) return "";
-    // A handler that lacks records may leave its reply unfinished.
+    // A handler with cache misses may leave its reply unfinished.
     if (reply.view().find_first_of("+-:$_,") != 0) {
       reply.cut_back(0);
       reply.array(0);
@@ -176,7 +176,7 @@ class CommandsOfScript final : public ScriptCommands {
   bool may_write_;
   core::Prng seeds_;  // For the commands.
   Session session_;
-  std::uint64_t last_step_ = 0;  // Of a run that lacks records.
+  std::uint64_t last_step_ = 0;  // Of a run with cache misses.
 };
 
 // The number of keys in a call; none: an error has been written.
@@ -212,8 +212,8 @@ void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {
   const auto end =
       engine.run(name, keys, behind.subspan(keys.size()), call.seed(), commands, call.reply);
   call.service.script_steps += engine.steps();
-  if (call.records.lacks_records()) call.records.spend(engine.steps() / steps_per_work);
-  call.is_stopped = end == ScriptEngine::End::stopped && !call.records.lacks_records();
+  if (call.records.has_cache_misses()) call.records.spend(engine.steps() / steps_per_work);
+  call.is_stopped = end == ScriptEngine::End::stopped && !call.records.has_cache_misses();
 }
 
 }

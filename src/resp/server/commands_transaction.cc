@@ -47,7 +47,7 @@ core::Bytes make_reply_buffer(const std::vector<QueuedCommand>& steps) {
 }
 
 // The reply. A command that fails does not keep the others from taking effect. But if all together
-// exceed a limit, nothing must: the error says which. Empty if records are lacking.
+// exceed a limit, nothing must: the error says which. Empty after a cache miss.
 std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
                                                 Protocol protocol, node::RecordAccess& records,
                                                 Service& service, PartBudget& budget) {
@@ -67,8 +67,8 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
         timer.taken() > service.settings.transaction_time_max()) {
       return std::unexpected(std::string{texts::exec_takes_too_long});
     }
-    // The other commands go on, so that one run finds most of what they lack.
-    if (records.lacks_records()) {
+    // The other commands go on, so that one run finds most of their cache misses.
+    if (records.has_cache_misses()) {
       if (service.script_steps > script_steps_max || records.bytes_to_write() > call_bytes_max)
         break;
       reply.cut_back(before);
@@ -200,7 +200,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       aborted.null_array();
       return aborted.take();
     }
-    // If one command lacks records, all of them run again.
+    // If one command has a cache miss, all of them run again.
     const auto messages = service.subscriptions.held();
     PartBudget budget{.bytes_max = service.settings.unsplit_bytes_max()};
     auto answers = run_all(steps, chosen.protocol, records, service, budget);
@@ -212,8 +212,8 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       });
       return core::Bytes{};
     }
-    if (!answers || records.lacks_records()) service.subscriptions.drop(messages);
-    if (records.lacks_records()) return core::Bytes{};
+    if (!answers || records.has_cache_misses()) service.subscriptions.drop(messages);
+    if (records.has_cache_misses()) return core::Bytes{};
     if (!answers) {
       records.drop();
       aborted.error(answers.error());
@@ -255,7 +255,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   }
   call.body = [watched = session.watched, keys = call.keys](node::RecordAccess& records) {
     for (const auto& key : keys) records.last_change(key);
-    if (records.lacks_records()) return core::Bytes{};
+    if (records.has_cache_misses()) return core::Bytes{};
     for (const auto& key : keys) {
       const auto [at, is_new] = watched->stamps.try_emplace(key);
       if (!is_new) continue;

@@ -218,7 +218,7 @@ TEST_CASE("founding: it completes although a founder loses its disk") {
 TEST_CASE("founding: one founder takes over, and only if no node can have more data") {
   const auto syncing = [](const std::string& name) {
     auto answer = from(name, Stage::unready);
-    answer.report.lacks_source = true;
+    answer.report.needs_source = true;
     return answer;
   };
   const auto b = syncing("b").report;

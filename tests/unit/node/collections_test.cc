@@ -247,7 +247,7 @@ TEST_CASE("a call reads a key that two hosts have created after it has changed i
   hdel(hosts.a, "longest");
   change(hosts.a, [](RecordAccess& records) {
     records.amend(k, records.now_ms() + 5'000);
-    CHECK((records.describe(k).size == 1 || records.lacks_records()));
+    CHECK((records.describe(k).size == 1 || records.has_cache_misses()));
   });
 }
 
@@ -750,7 +750,7 @@ TEST_CASE("a write of a field replaces all its expired increments, which a peer 
     other.add_to_field("f", Decimal::from_integer(1));
     for (std::size_t i = 0; i < cleared_before; ++i) other.replace({{.tombstone = true}});
     records.collection(k).put(Type::hash, {"f", "10"});
-    if (!records.lacks_records())
+    if (!records.has_cache_misses())
       CHECK(records.collection(k).entry().sweep.clears_marked == (cleared_before > 0));
   });
   hosts.b.pass(hosts.a.now.instant - hosts.b.now.instant);

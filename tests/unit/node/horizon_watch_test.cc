@@ -55,7 +55,7 @@ struct Watched {
 }
 
 TEST_CASE_FIXTURE(Watched, "a node without space blames itself, unless a member is away") {
-  seen.lacks_space = true;
+  seen.is_short_of_space = true;
   away = {3};  // Its frontier stands still.
   pass(11min);
   CHECK(named == std::set<std::uint64_t>{1});

@@ -170,7 +170,7 @@ void write_randomly(Mirror& writer, const core::Bytes& key, std::uint64_t seed,
     auto text = "\n" + name + ":";
     for (auto left = dice.chance(1, 2) ? 1 : 2 + dice.below(2); left > 0; --left)
       text += " " + run_random_command(records, key, dice) + ";";
-    if (!records.lacks_records()) history += text;
+    if (!records.has_cache_misses()) history += text;
   });
 }
 

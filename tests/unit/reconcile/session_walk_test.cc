@@ -281,9 +281,9 @@ TEST_CASE("a node that is low on space asks for deletes only if the heads cannot
   one.local_state.space_for_backlog = 10'000;
   one.start();
   one.answer_probe(Verdict::differ);
-  std::vector<Item> lacking{one.ours.item(numbered_key(0))};
-  for (std::uint32_t i = 0; i < records; ++i) lacking.push_back({i, {i + 10}, 0});
-  one.answer_list(lacking);
+  std::vector<Item> missing{one.ours.item(numbered_key(0))};
+  for (std::uint32_t i = 0; i < records; ++i) missing.push_back({i, {i + 10}, 0});
+  one.answer_list(missing);
   const auto pull = sent<Pull>(one.effects).at(0);
   CHECK(pull.deletes_only);
 
@@ -292,8 +292,8 @@ TEST_CASE("a node that is low on space asks for deletes only if the heads cannot
   few.local_state.space_for_backlog = 10'000;
   few.start();
   few.answer_probe(Verdict::differ);
-  lacking.resize(10);
-  few.answer_list(lacking);
+  missing.resize(10);
+  few.answer_list(missing);
   CHECK_FALSE(sent<Pull>(few.effects).at(0).deletes_only);
 }
 

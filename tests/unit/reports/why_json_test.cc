@@ -83,17 +83,17 @@ TEST_CASE("members are equal if all hold the same record, or none of them any") 
 }
 
 TEST_CASE("a member without the record differs, unless the record may have been purged") {
-  const auto lacking = [](const core::RecordHead& held, std::uint64_t horizon_ms) {
+  const auto missing = [](const core::RecordHead& held, std::uint64_t horizon_ms) {
     return verdicts(
         json_of({found(1, held), row(2, Holding::absent)}, core::Hlc::from_ms(horizon_ms)));
   };
-  CHECK(lacking(head(5, 1), 9) == "wins missing");
-  CHECK(lacking(grave(5, 1), 4) == "wins missing");
-  CHECK(lacking(grave(5, 1), 5) == "wins agrees");
+  CHECK(missing(head(5, 1), 9) == "wins missing");
+  CHECK(missing(grave(5, 1), 4) == "wins missing");
+  CHECK(missing(grave(5, 1), 5) == "wins agrees");
   auto expiring = head(5, 1);
   expiring.expiry_ms = 8;
-  CHECK(lacking(expiring, 7) == "wins missing");
-  CHECK(lacking(expiring, 8) == "wins agrees");
+  CHECK(missing(expiring, 7) == "wins missing");
+  CHECK(missing(expiring, 8) == "wins agrees");
 }
 
 TEST_CASE("members that could not answer are shown as unknown, and the result is not equal") {

@@ -63,7 +63,7 @@ std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_c
   const auto before = stamps_;
   core::Bytes bytes;
   run_whole(call, bytes);
-  is_cold = has_met_cold_ || lacks_records();
+  is_cold = has_met_cold_ || has_cache_misses();
   if (is_cold || is_postponed_) return {};
   return node::Ran{{std::move(bytes), core::Hlc{stamps_ == before ? 0 : stamps_}},
                    is_free ? 0 : turn};
@@ -94,7 +94,7 @@ std::optional<std::string> FakeNode::value_of(core::BytesView key) {
 }
 
 bool FakeNode::add_key(core::BytesView key) {
-  if (cold.contains(core::Bytes{key})) lacking_.emplace(key);
+  if (cold.contains(core::Bytes{key})) missed_keys_.emplace(key);
   return !cold.contains(core::Bytes{key});
 }
 
@@ -127,9 +127,9 @@ void FakeNode::run_whole(node::LocalCall& call, core::Bytes& bytes) {
   before_.clear();
   is_dropped_ = false;
   bytes_ = 0;
-  lacking_.clear();
+  missed_keys_.clear();
   bytes = call.body(*this);
-  if (!is_dropped_ && !lacks_records()) return;
+  if (!is_dropped_ && !has_cache_misses()) return;
   for (auto& [key, record] : std::views::reverse(before_)) {
     records_.erase(key);
     if (record) records_.emplace(key, std::move(*record));
@@ -259,8 +259,8 @@ void FakeNode::run(node::LocalCall call) {
   const auto before = stamps_;
   core::Bytes bytes;
   run_whole(call, bytes);
-  if (lacks_records()) {
-    call.keys.insert(call.keys.end(), lacking_.begin(), lacking_.end());
+  if (has_cache_misses()) {
+    call.keys.insert(call.keys.end(), missed_keys_.begin(), missed_keys_.end());
     return blocked_by_.push_back(std::move(call));
   }
   const core::Hlc written{stamps_ == before ? 0 : stamps_};

@@ -80,7 +80,7 @@ class FakeNode final : public node::RecordAccess {
 
   // ---- node::RecordAccess
   bool add_key(core::BytesView key) override;
-  bool lacks_records() const override { return !lacking_.empty(); }
+  bool has_cache_misses() const override { return !missed_keys_.empty(); }
   std::optional<node::Refused> refusal(bool needs_space) const override;
   const core::Record* get(core::BytesView key) override;
   replica::KeyWatch watch(core::BytesView) override { return {}; }
@@ -136,8 +136,8 @@ class FakeNode final : public node::RecordAccess {
   bool is_dropped_ = false;
   bool is_postponed_ = false;
   bool runs_once_ = true;
-  std::set<core::Bytes> lacking_;  // Cold keys that the running body wanted to add.
-  std::size_t bytes_ = 0;          // Written by the running body.
+  std::set<core::Bytes> missed_keys_;  // Cold keys that the running body wanted to add.
+  std::size_t bytes_ = 0;              // Written by the running body.
 };
 
 // Connects a service to a fake node.

@@ -278,7 +278,7 @@ class Watcher {
     auto present = look(data);
     const auto node = id_of(data);
     bool is_filled = true;
-    if (present && may_lack_keys(*present)) {
+    if (present && may_be_missing_keys(*present)) {
       is_filled = wait_for_filling(data, !watched_.node.empty() && watched_.node != node);
       present = look(data);
     }
@@ -293,7 +293,7 @@ class Watcher {
     return {};
   }
 
-  bool may_lack_keys(const std::set<std::string>& present) const {
+  bool may_be_missing_keys(const std::set<std::string>& present) const {
     return (command_.is_initial && is_first_look_ && present.empty()) ||
            !watched_.missing(present).empty();
   }

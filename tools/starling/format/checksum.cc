@@ -10,7 +10,7 @@ namespace {
 
 EVP_MD_CTX* digest_of(void* context) { return static_cast<EVP_MD_CTX*>(context); }
 
-// These calls fail only if memory is lacking.
+// These calls fail only if memory runs out.
 void demand_success(int result) {
   if (result != 1) std::abort();
 }
