@@ -7,7 +7,7 @@
 #include "anchors/limits.h"
 #include "anchors/table.h"
 #include "core/hex.h"
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "identity/signed_text.h"
 
 namespace starling::anchors {
@@ -130,11 +130,11 @@ std::vector<core::Range> ranges_of(const Anchor& anchor) {
 
 core::Result<void> check_ledger(const history::Circumstances& node, const core::Range& range,
                                 core::Cut hour) {
-  using enum history::Obstacle::Kind;
-  const auto obstacle = history::obstacle_to({history::Query::Kind::state, range, {hour}}, node,
-                                             node.ledger.reach({}, core::cut_of(node.now)));
-  if (!obstacle) return {};
-  return core::fail(core::Errc::refused, obstacle->kind == gap
+  using enum history::QueryError::Kind;
+  const auto query_error = history::check_query({history::Query::Kind::state, range, {hour}}, node,
+                                                node.ledger.reach({}, core::cut_of(node.now)));
+  if (!query_error) return {};
+  return core::fail(core::Errc::refused, query_error->kind == gap
                                              ? "it did not receive every write from that period"
                                              : "its history does not include that point in time");
 }

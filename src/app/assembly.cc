@@ -543,7 +543,7 @@ void Assembly::Impl::write_audit() {
 
 node::Status Assembly::Impl::status() const {
   auto status = node->status(loop.now());
-  status.join_obstacle = seeds->obstacle();
+  status.join_problem = seeds->problem();
   status.denying_seed = seeds->denying_seed();
   return status;
 }

@@ -5,7 +5,7 @@
 
 #include "history/item.h"
 #include "history/limits.h"
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "history/scanner.h"
 
 namespace starling::history {
@@ -87,7 +87,7 @@ core::Result<bool> read_lasting(const ports::Snapshot& store, const core::Range&
   const bool is_whole = LastingReader{scanner, moment, node, visitor}.read(range);
   if (scanner.error()) return std::unexpected(*scanner.error());
   const auto reach = node.ledger.reach(scanner.dropped(), core::cut_of(node.now));
-  return is_whole && !(cut && obstacle_to(query, node, reach));
+  return is_whole && !(cut && check_query(query, node, reach));
 }
 
 }

@@ -6,7 +6,7 @@
 
 #include "history/changes.h"
 #include "history/limits.h"
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "history/scanner.h"
 #include "history/undo_key.h"
 
@@ -222,7 +222,7 @@ core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
   const auto now = core::cut_of(node.now);
   Page page;
   const UndoTerms terms{node, query,
-                        obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value()};
+                        check_query(query, node, node.ledger.reach(dropped, now)).has_value()};
   Scanner scanner{store, query, node};
   PageReader reader{scanner, query, terms, page};
   cursor.progress.base_bytes == 0 ? reader.read_keys(cursor.position) : reader.read_part(cursor);
@@ -230,11 +230,11 @@ core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
 
   // Only now is it known which rows the store has dropped.
   page.reach = node.ledger.reach(scanner.dropped(), now);
-  page.obstacle = obstacle_to(query, node, page.reach);
-  if (!page.obstacle) return page;
+  page.query_error = check_query(query, node, page.reach);
+  if (!page.query_error) return page;
   if (!query.is_partial || query.kind != Query::Kind::undo ||
-      page.obstacle->kind <= Obstacle::Kind::future) {
-    return Page{.reach = page.reach, .obstacle = page.obstacle, .is_refused = true};
+      page.query_error->kind <= QueryError::Kind::future) {
+    return Page{.reach = page.reach, .query_error = page.query_error, .is_refused = true};
   }
   if (terms.is_incomplete) return page;
   return read_page(store, query, node, cursor, scanner.dropped());
@@ -253,10 +253,11 @@ core::Hlc erased_at(const std::vector<Erasure>& erasures, core::BytesView base) 
 core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
                              const Circumstances& node) {
   const auto cursor = Cursor::decode(query);
-  if (!cursor) return Page{.obstacle = Obstacle{Obstacle::Kind::bad_cursor}, .is_refused = true};
+  if (!cursor)
+    return Page{.query_error = QueryError{QueryError::Kind::bad_cursor}, .is_refused = true};
   if (query.kind != Query::Kind::activity) return read_page(store, query, node, *cursor, {});
-  if (const auto obstacle = obstacle_to(query, node, {}))
-    return Page{.obstacle = obstacle, .is_refused = true};
+  if (const auto query_error = check_query(query, node, {}))
+    return Page{.query_error = query_error, .is_refused = true};
   return read_activity(store, query, node, cursor->position);
 }
 

@@ -191,7 +191,7 @@ struct KeyPlan {
 };
 
 // Why the history cannot answer exactly.
-struct Obstacle {
+struct QueryError {
   enum class Kind : std::uint8_t {
     bad_cursor,
     excluded,  // The database has a max_ttl.
@@ -218,8 +218,8 @@ struct Page {
   core::Bytes cursor{};  // Empty: this is the last page.
   std::uint64_t keys_read = 0;
   Reach reach{};
-  std::optional<Obstacle> obstacle{};
-  bool is_refused = false;  // Because of `obstacle`. Only a partial undo can continue.
+  std::optional<QueryError> query_error{};
+  bool is_refused = false;  // Because of `query_error`. Only a partial undo can continue.
 };
 
 // Blocks, for some milliseconds. Fails only if the store does.

@@ -12,7 +12,7 @@ namespace starling::history {
 struct UndoTerms {
   const Circumstances& node;
   const Query& query;
-  bool is_incomplete;  // An obstacle concerns all keys: see Query::is_partial.
+  bool is_incomplete;  // A query error concerns all keys: see Query::is_partial.
   Selection selection = query.widened();
 
   core::Hlc since() const { return core::end_of(selection.since); }

@@ -182,7 +182,7 @@ void Node::watch() {
   perform(std::move(effects));
   stuck_watch_.poll();
   send_condition();
-  sessions_.watch_obstacles(members_);
+  sessions_.watch_sync_problems(members_);
   rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.needs_space());
   metered_links_.poll();
   mark_quiet_members();

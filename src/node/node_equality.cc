@@ -102,22 +102,23 @@ void Node::add_age(MemberStatus& row, const membership::Member& member, bool tru
         clock_.instant() - std::max(member.unequal_since, member.present_since) + delay;
   } else if (!row.is_equal()) {
     row.unproven_for = unproven_for(member);
-    row.obstacle = obstacle_of(row);
+    row.sync_problem = sync_problem_of(row);
   }
 }
 
-Obstacle Node::obstacle_of(const MemberStatus& row) const {
-  if (row.state != membership::MemberState::alive) return Obstacle::none;
-  if (row.clock_gap) return Obstacle::other_clock;
-  const auto of_repairs = sessions_.obstacle_of(row.id);
+SyncProblem Node::sync_problem_of(const MemberStatus& row) const {
+  if (row.state != membership::MemberState::alive) return SyncProblem::none;
+  if (row.clock_gap) return SyncProblem::other_clock;
+  const auto of_repairs = sessions_.sync_problem_of(row.id);
   // Rosters and horizons differ for a moment at each change.
   if (row.unproven_for <= limits::equality_counts_for)
-    return row.differs ? of_repairs : Obstacle::none;
+    return row.differs ? of_repairs : SyncProblem::none;
   if (const auto* const peer = heartbeats_.peer(row.id); peer != nullptr && peer->heard) {
-    if (peer->heard->roster_hash != storage_.stability.roster_hash()) return Obstacle::other_roster;
-    if (peer->heard->horizon != storage_.stability.horizon()) return Obstacle::other_horizon;
+    if (peer->heard->roster_hash != storage_.stability.roster_hash())
+      return SyncProblem::other_roster;
+    if (peer->heard->horizon != storage_.stability.horizon()) return SyncProblem::other_horizon;
   }
-  return row.differs ? of_repairs : Obstacle::no_roots;
+  return row.differs ? of_repairs : SyncProblem::no_roots;
 }
 
 }

@@ -427,7 +427,7 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
   // Repairs may show low disk space before the member announces it.
   if ((member.condition & (membership::condition::disk_low | membership::condition::disk_full)) !=
           0 ||
-      sessions_.obstacle_of(member.id) == Obstacle::no_space_there) {
+      sessions_.sync_problem_of(member.id) == SyncProblem::no_space_there) {
     return PairHindrance::no_space;
   }
   const auto gap = clock_guard_.gap_to(member.id);

@@ -21,8 +21,8 @@ bool is_in_order(const node::MemberStatus& member, const node::Status& status) {
     return status.refuses_writes.empty() && !status.is_disk_low && status.is_current;
   constexpr std::chrono::milliseconds tolerance{60'000};
   const std::chrono::milliseconds offset{member.offset_ms.value_or(0)};
-  return member.obstacle != node::Obstacle::no_space_there && member.unproven_for <= tolerance &&
-         std::max(offset, -offset) <= tolerance;
+  return member.sync_problem != node::SyncProblem::no_space_there &&
+         member.unproven_for <= tolerance && std::max(offset, -offset) <= tolerance;
 }
 
 std::uint64_t earned_weight(const Candidate& candidate) {

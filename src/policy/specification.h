@@ -25,7 +25,7 @@ enum class Check : std::uint8_t {
   conflicts,   // Writes that were lost to concurrent writes in the last hour.
   history,     // How far back the history of this node reaches.
   pairs,       // The share of this node's writes that a second host has held in time.
-  voters,      // Obstacles to decisions by vote.
+  voters,      // Problems that block decisions by vote.
   anchors,     // Hours in a row in which this node has not had a confirmed root.
 };
 

@@ -68,9 +68,9 @@ HealthFinding writes(const Status& status) {
     return {"node", Level::failure, status.name + " " + impostor_text(status.denying_seed),
             impostor_advice};
   }
-  if (!status.join_obstacle.empty()) {
+  if (!status.join_problem.empty()) {
     return {"node", Level::failure,
-            status.name + " cannot join automatically: " + status.join_obstacle,
+            status.name + " cannot join automatically: " + status.join_problem,
             "check token and seeds under [peers]; or run starling invite on a member, and starling "
             "join --keep-data INVITATION here"};
   }
@@ -402,11 +402,11 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   if (status.is_frozen) return "starling node thaw; to list the keys: " + diff;
   if (member.is_frozen)
     return there + "starling node thaw; on " + status.name + ", to list the keys: " + diff;
-  if (member.obstacle == node::Obstacle::no_space)
+  if (member.sync_problem == node::SyncProblem::no_space)
     return "free up space on the disk that holds data_dir";
-  if (member.obstacle == node::Obstacle::no_space_there)
+  if (member.sync_problem == node::SyncProblem::no_space_there)
     return there + "free up space on the disk that holds data_dir (starling doctor shows the path)";
-  if (member.obstacle == node::Obstacle::other_clock) return "see the clock check";
+  if (member.sync_problem == node::SyncProblem::other_clock) return "see the clock check";
   return member.differs ? diff : there + "starling doctor";
 }
 
@@ -428,8 +428,8 @@ HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sigh
     text += member.is_frozen ? "; it is frozen, and so is this node" : "; this node is frozen";
   } else if (member.is_frozen) {
     text += "; it is frozen";
-  } else if (member.obstacle != node::Obstacle::none) {
-    text += ": " + std::string{node::text_of(member.obstacle)};
+  } else if (member.sync_problem != node::SyncProblem::none) {
+    text += ": " + std::string{node::text_of(member.sync_problem)};
   }
   return {"data",
           member.unproven_for >= node::limits::unproven_max ? Level::failure : Level::warning, text,
@@ -711,11 +711,11 @@ HealthFinding horizon(const Measurements& from) {
 }
 
 HealthFinding sync_state(const Status& status) {
-  if (status.stall && status.stall->reason == node::Obstacle::no_space) {
+  if (status.stall && status.stall->reason == node::SyncProblem::no_space) {
     return {"sync", Level::failure, "this node " + status.stall_text(),
             "delete other files from the disk that holds data_dir, or enlarge it"};
   }
-  if (status.stall && status.stall->reason == node::Obstacle::refused)
+  if (status.stall && status.stall->reason == node::SyncProblem::refused)
     return {"sync", Level::warning, "this node " + status.stall_text(), "see the data check"};
   // The advice below would found a second cluster.
   if (status.awaits_cluster())
@@ -916,7 +916,7 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_low || (status.stall && status.stall->reason == node::Obstacle::no_space))
+    if (status.is_disk_low || (status.stall && status.stall->reason == node::SyncProblem::no_space))
       return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";
@@ -926,8 +926,8 @@ std::string advice_about_holder(const Status& status) {
     return advice_about_absent(member, status) + outlook_for_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling node thaw";
   if (member.is_tcp_blocked) return "allow TCP traffic between the two hosts";
-  if (member.obstacle == node::Obstacle::no_space ||
-      member.obstacle == node::Obstacle::no_space_there)
+  if (member.sync_problem == node::SyncProblem::no_space ||
+      member.sync_problem == node::SyncProblem::no_space_there)
     return advice_about_unequal(member, status) + outlook_for_stuck(status);
   if (member.differs)
     return "on " + status.name + ": starling diff " + name + "; on " + name + ": starling doctor";
@@ -936,8 +936,8 @@ std::string advice_about_holder(const Status& status) {
 
 std::vector<core::Cut> lost_points(const node::HistoryStatus& status) {
   std::vector<core::Cut> lost;
-  for (const auto& [cut, is_late, obstacle] : status.points) {
-    if (!is_late && obstacle && obstacle->kind == history::Obstacle::Kind::beyond_reach)
+  for (const auto& [cut, is_late, query_error] : status.points) {
+    if (!is_late && query_error && query_error->kind == history::QueryError::Kind::beyond_reach)
       lost.push_back(cut);
   }
   return lost;

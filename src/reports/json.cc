@@ -108,7 +108,7 @@ Json member_json(const node::MemberStatus& member) {
             {"frozen", member.is_frozen},
             {"differs", member.differs},
             {"outdated", member.is_outdated},
-            {"sync_problem", node::text_of(member.obstacle)},
+            {"sync_problem", node::text_of(member.sync_problem)},
             {"role", membership::name_of(member.role)}};
   json["invited_by"] = member.inviter ? Json(core::to_text(member.inviter)) : Json();
   json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();

@@ -21,12 +21,12 @@ constexpr std::array undo_outcome_names{
     "unchanged",        "spared",      "popped",  "changed_since", "expired",
     "popped_elsewhere", "ttl_changed", "counted", "overwritten",   "recreated",
     "deleted",          "created",     "not_kept"};
-constexpr std::array obstacle_names{"bad_cursor",   "excluded",    "future",
-                                    "beyond_reach", "downsampled", "gap"};
+constexpr std::array query_error_names{"bad_cursor",   "excluded",    "future",
+                                       "beyond_reach", "downsampled", "gap"};
 constexpr std::array hindrance_names{"none", "history_off", "was_offline", "behind", "frozen"};
 static_assert(change_names.size() == std::to_underlying(history::Change::Kind::ttl_changed) + 1);
 static_assert(undo_outcome_names.size() == std::to_underlying(history::Outcome::not_kept) + 1);
-static_assert(obstacle_names.size() == std::to_underlying(history::Obstacle::Kind::gap) + 1);
+static_assert(query_error_names.size() == std::to_underlying(history::QueryError::Kind::gap) + 1);
 static_assert(hindrance_names.size() == std::to_underlying(node::PastPage::Hindrance::frozen) + 1);
 
 void put_cut(Json& json, const char* name, std::optional<core::Cut> cut) {
@@ -136,13 +136,13 @@ void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
   json["surplus"] = surplus.text();
 }
 
-void put_obstacle(Json& json, const history::Obstacle& obstacle) {
-  json["kind"] = obstacle_names[std::to_underlying(obstacle.kind)];
-  if (obstacle.kind == history::Obstacle::Kind::excluded) return;
-  put_cut(json, "at_ms", obstacle.cut);
-  put_cut(json, "earlier_ms", obstacle.earlier);
-  put_cut(json, "later_ms", obstacle.later);
-  if (obstacle.writer) json["origin_id"] = core::to_text(obstacle.writer);
+void put_query_error(Json& json, const history::QueryError& query_error) {
+  json["kind"] = query_error_names[std::to_underlying(query_error.kind)];
+  if (query_error.kind == history::QueryError::Kind::excluded) return;
+  put_cut(json, "at_ms", query_error.cut);
+  put_cut(json, "earlier_ms", query_error.earlier);
+  put_cut(json, "later_ms", query_error.later);
+  if (query_error.writer) json["origin_id"] = core::to_text(query_error.writer);
 }
 
 Json page_summary(const node::PastPage& past, core::Hlc now) {
@@ -160,7 +160,7 @@ Json page_summary(const node::PastPage& past, core::Hlc now) {
   put_cut(json["reach"], "seconds_ms", page.reach[0]);
   put_cut(json["reach"], "hours_ms", page.reach[1]);
   put_cut(json["reach"], "days_ms", page.reach[2]);
-  if (page.obstacle) put_obstacle(json["reason"], *page.obstacle);
+  if (page.query_error) put_query_error(json["reason"], *page.query_error);
   if (!page.plans.empty()) put_undo_counts(json["counts"], page.plans);
   return json;
 }

@@ -11,16 +11,18 @@ namespace starling::reports {
 namespace {
 
 std::string_view state_of_point(const node::HistoryStatus::Point& point) {
-  using enum history::Obstacle::Kind;
+  using enum history::QueryError::Kind;
   if (point.is_late) return "late";
-  if (!point.obstacle) return "exact";
-  return point.obstacle->kind == future ? "pending" : point.obstacle->kind == gap ? "gap" : "lost";
+  if (!point.query_error) return "exact";
+  return point.query_error->kind == future ? "pending"
+         : point.query_error->kind == gap  ? "gap"
+                                           : "lost";
 }
 
-// The kept cut that is nearest to the one that the obstacle concerns.
-std::optional<core::Cut> nearest_cut(const history::Obstacle& obstacle) {
-  const auto& [kind, cut, writer, earlier, later] = obstacle;
-  if (kind == history::Obstacle::Kind::future) return std::nullopt;
+// The kept cut that is nearest to the one that the error concerns.
+std::optional<core::Cut> nearest_cut(const history::QueryError& query_error) {
+  const auto& [kind, cut, writer, earlier, later] = query_error;
+  if (kind == history::QueryError::Kind::future) return std::nullopt;
   return earlier && (!later || cut.second - earlier->second <= later->second - cut.second) ? earlier
                                                                                            : later;
 }
@@ -236,7 +238,7 @@ std::string points_json(const policy::Documents& documents, const node::Status& 
         std::ranges::find(status.history.points, cut, &node::HistoryStatus::Point::cut);
     if (here == status.history.points.end()) continue;
     rows.back()["here"] = state_of_point(*here);
-    if (const auto nearest = here->obstacle.and_then(nearest_cut))
+    if (const auto nearest = here->query_error.and_then(nearest_cut))
       rows.back()["nearest_ms"] = nearest->second * 1000;
   }
   return dump({{"type", "points"}, {"now_ms", status.hlc.ms()}, {"points", std::move(rows)}});

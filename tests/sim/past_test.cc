@@ -144,8 +144,8 @@ TEST_CASE("in a large cluster, missed writes leave the earlier past readable") {
   fleet.deliver(0, node::HistoryRules{{point, away}, {}});
   fleet.run_for(1s);
   const auto points = host.status().value().history.points;
-  CHECK_FALSE(points.at(0).obstacle);
-  CHECK(points.at(1).obstacle);
+  CHECK_FALSE(points.at(0).query_error);
+  CHECK(points.at(1).query_error);
 }
 
 TEST_CASE("the promises of anchors are checked") {

@@ -447,13 +447,13 @@ TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs whe
   auto& fleet = star.fleet;
   const auto healthy = star.traffic_in(10min);
   fleet.split(11);
-  auto obstacle = node::Obstacle::no_space;
+  auto sync_problem = node::SyncProblem::no_space;
   SUBCASE("a full disk") {
     fleet.host(11).set_disk_size(50'000);
     star.fill(0, 1, 5'000, 50);
   }
   SUBCASE("refused records") {
-    obstacle = node::Obstacle::refused;
+    sync_problem = node::SyncProblem::refused;
     star.fill(0, 1, 10, 50);
     fleet.alter_frame = [](std::size_t to, node::Frame& frame) {
       const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
@@ -470,8 +470,8 @@ TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs whe
   const auto stalled = star.traffic_in(10min);
   MESSAGE("bytes in ten minutes: ", healthy, " healthy, ", stalled, " stalled");
   CHECK(stalled <= 3 * healthy);
-  CHECK(star.view(11, 0).obstacle == obstacle);
-  CHECK(star.view(0, 11).obstacle != node::Obstacle::none);
+  CHECK(star.view(11, 0).sync_problem == sync_problem);
+  CHECK(star.view(0, 11).sync_problem != node::SyncProblem::none);
   fleet.host(11).set_disk_size({});
   fleet.alter_frame = {};
   CHECK(fleet.run_until([&] { return star.holds(11, 1); }, 30s));
@@ -493,7 +493,7 @@ TEST_CASE("a node with a tight disk repairs soon if its peer has missed one of i
   measure(1, 190'000);
   fleet.start(0);
   fleet.run_for(1min);
-  REQUIRE(pair.view(1, 0).obstacle == node::Obstacle::no_space);
+  REQUIRE(pair.view(1, 0).sync_problem == node::SyncProblem::no_space);
   SUBCASE("the peer was full") { measure(0, 10'000); }
   SUBCASE("the peer has refused it") {
     fleet.alter_frame = [](std::size_t, node::Frame& frame) {

@@ -5,7 +5,7 @@
 #include <format>
 #include <ranges>
 
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "sim/past_laws.h"
 #include "sim/world.h"
 
@@ -77,7 +77,7 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
     const auto cut = some_cut(received, node.ledger, past_);
     const Query query{Query::Kind::state, core::range_of_prefix({}, past_.chance(1, 16)), {cut}};
     if (cut.second + 2 > core::cut_of(node.now).second ||
-        history::obstacle_to(query, node, reach) || !cuts.insert(cut).second)
+        history::check_query(query, node, reach) || !cuts.insert(cut).second)
       continue;
     judge_cut(host, {query, node}, store, hosts_[host]->versions().received(core::end_of(cut)));
     outcome_.stats.cuts_under_load += node.ledger.step_at(cut) > 1;

@@ -5,7 +5,7 @@
 #include <format>
 #include <ranges>
 
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "sim/past_laws.h"
 #include "sim/undo_laws.h"
 #include "sim/world.h"
@@ -37,8 +37,8 @@ bool is_plain_counter(core::BytesView key) {
 
 bool is_refused_for_gap(const node::PastPage* answer) {
   return answer != nullptr && answer->page && answer->page->is_refused &&
-         answer->page->obstacle->kind == history::Obstacle::Kind::gap &&
-         answer->page->obstacle->writer != core::NodeId{};
+         answer->page->query_error->kind == history::QueryError::Kind::gap &&
+         answer->page->query_error->writer != core::NodeId{};
 }
 
 // False: the counter lacks it.
@@ -106,7 +106,7 @@ void World::choose_selection(Undo& undo) {
     const bool takes_any_second = past_.chance(1, 8);
     for (const auto& [each, past] : past_of_) {
       if (!takes_any_second && !past.first.ledger.has_rows_of(since, {})) continue;
-      if (since < until && !history::obstacle_to(undo.query, past.first, past.second))
+      if (since < until && !history::check_query(undo.query, past.first, past.second))
         undo.hosts.push_back(each);
     }
   }
@@ -130,7 +130,7 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
           answer == nullptr
               ? std::format("refusal {}", std::to_underlying(std::get<node::Refused>(reply).why))
           : answer->page
-              ? std::format("obstacle {}", std::to_underlying(answer->page->obstacle->kind))
+              ? std::format("obstacle {}", std::to_underlying(answer->page->query_error->kind))
               : std::format("hindrance {}", std::to_underlying(answer->hindrance));
       return timeline_.after(500ms, [=, this, &undo] { run_undo(undo, host, cursor); });
     }

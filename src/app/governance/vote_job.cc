@@ -117,11 +117,11 @@ VoteJob::Page VoteJob::list(const std::string& prefix, const std::string& from) 
 policy::Keys VoteJob::alive() const { return reports::alive_keys(around_.status); }
 
 std::string VoteJob::objection_to(const policy::DocumentChanges& changes) const {
-  const auto obstacle = obstacle_to(changes);
-  return obstacle.empty() ? around_.objection(changes) : obstacle;
+  const auto veto = veto_reason(changes);
+  return veto.empty() ? around_.objection(changes) : veto;
 }
 
-std::string VoteJob::obstacle_to(const policy::DocumentChanges& changes) const {
+std::string VoteJob::veto_reason(const policy::DocumentChanges& changes) const {
   for (const auto& [key, document] : changes) {
     if (!document || !is_max_ttl(key)) continue;
     // A limit that is new binds the present values even if it retires at once.
@@ -298,8 +298,8 @@ VoteJob::Text VoteJob::approve(const policy::VoteOrder& order) {
   const auto& followed = voting_.followed();
   const auto found = voting_.find(*this, order.hash);
   if (found && followed && !found->is_first() && found->basis == followed->hash) {
-    auto obstacle = obstacle_to(policy::changes_between(followed->documents, found->documents));
-    if (!obstacle.empty()) return order_refused(std::move(obstacle));
+    auto veto = veto_reason(policy::changes_between(followed->documents, found->documents));
+    if (!veto.empty()) return order_refused(std::move(veto));
   }
   const auto proposal = voting_.approve(*this, order.hash, order.is_forced);
   if (!proposal) return std::unexpected(proposal.error());

@@ -53,7 +53,7 @@ class VoteJob final : public policy::VotingPort {
   Text approve(const policy::VoteOrder& order);
   Text trust(const policy::VoteOrder& order);
   // Returns why these changes cannot be signed even manually, or an empty string if they can.
-  std::string obstacle_to(const policy::DocumentChanges& changes) const;
+  std::string veto_reason(const policy::DocumentChanges& changes) const;
   core::Result<void> check_trust(const policy::SignedDecision& next, bool is_forced) const;
   core::Result<policy::Decision> draft_for(const policy::VoteOrder& order) const;
   core::Result<policy::VoterList> voters_for(const policy::VoteOrder& order) const;

@@ -162,7 +162,7 @@ void SeedService::on_status(const node::Status& status) {
   if (may_find_members && status.readiness == node::Readiness::searching)
     parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
   if (std::exchange(need_, need) == need) return;
-  obstacle_ = need == Need::cluster ? "it is contacting its seeds" : "";
+  problem_ = need == Need::cluster ? "it is contacting its seeds" : "";
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
   pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
   if (phase_ != Phase::resting) return;
@@ -228,7 +228,7 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (need_ == Need::confirmation) pause_ = confirmation_pause(status);
   if (need_ != Need::cluster && !parts_.peers.is_confirmed()) seek_confirmation(answers, status);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
-  if (need_ == Need::none || need_ == Need::confirmation || !can_act) return rest(obstacle_);
+  if (need_ == Need::none || need_ == Need::confirmation || !can_act) return rest(problem_);
   if (membership::takes_over_founding(report_for({}), answers)) {
     return found({core::Severity::warning, "founding",
                   "the first founder lost its disk before any other node was ready, so this node "
@@ -268,7 +268,7 @@ void SeedService::found(core::Notice notice) {
 
 void SeedService::seek_members(const SeedRound::Answers& answers) {
   std::string unlinked;
-  std::string obstacle;
+  std::string problem;
   // A seed that has never heard of this node may just be out of date.
   const bool is_counted = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.report.counts_asker && answer.report.stage != SeedReport::Stage::unready;
@@ -280,11 +280,11 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
     const auto& [address, kind, report, error, is_signed] = answer;
     if (kind == SeedAnswer::Kind::refused) {
       if (unlinked.empty()) unlinked = address;  // A member needs no valid token to link.
-      if (need_ == Need::readmission) obstacle = "seed " + address + ": " + error;
+      if (need_ == Need::readmission) problem = "seed " + address + ": " + error;
     }
     if (kind != SeedAnswer::Kind::reported || !report.is_member()) continue;
     if (report.cluster != parts_.peers.cluster()) {
-      obstacle = "the seed " + address + " belongs to another cluster";
+      problem = "the seed " + address + " belongs to another cluster";
       continue;
     }
     // The first steps of a rejoin prove that it is a member: see SecurePeers::trust_inviter().
@@ -303,8 +303,8 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
     if (contact != nullptr && parts_.node.is_linked_to(contact->key)) continue;
     if (unlinked.empty() || report.stage != SeedReport::Stage::unready) unlinked = address;
   }
-  if (is_counted) obstacle.clear();
-  unlinked.empty() ? rest(std::move(obstacle)) : dial(unlinked, std::move(obstacle));
+  if (is_counted) problem.clear();
+  unlinked.empty() ? rest(std::move(problem)) : dial(unlinked, std::move(problem));
 }
 
 // A member's refusal makes this node take a new id, and the next link admits that id. A rejoin by
@@ -370,28 +370,28 @@ void SeedService::rejoin(const SeedAnswer& member) {
   parts_.joins.join_by_token(member.address, JoinService::Purpose::rejoin, on_refused);
 }
 
-void SeedService::dial(const std::string& address, std::string obstacle) {
+void SeedService::dial(const std::string& address, std::string problem) {
   if (phase_ == Phase::stopped) return;
   parts_.driver.deliver(node::LocalMeet{{{}, [](const node::LocalReply&) {}}, address});
-  rest(std::move(obstacle));
+  rest(std::move(problem));
 }
 
-void SeedService::rest(std::string obstacle) {
+void SeedService::rest(std::string problem) {
   if (phase_ == Phase::stopped) return;
   phase_ = Phase::resting;
   has_asked_ = true;
   if (need_ == Need::none) return;
-  if (need_ == Need::absentees) obstacle.clear();  // As far as it knows, this node need not join.
-  if (!obstacle.empty() && obstacle != obstacle_) {
+  if (need_ == Need::absentees) problem.clear();  // As far as it knows, this node need not join.
+  if (!problem.empty() && problem != problem_) {
     parts_.notice(need_ == Need::cluster
                       ? core::Notice{core::Severity::info, "seeds",
-                                     "this node is waiting for a cluster: " + obstacle}
+                                     "this node is waiting for a cluster: " + problem}
                       : core::Notice{core::Severity::warning, "seeds",
-                                     "this node cannot join automatically: " + obstacle +
+                                     "this node cannot join automatically: " + problem +
                                          "; check its token and seeds, or run starling invite on a "
                                          "member and starling join --keep-data INVITATION here"});
   }
-  obstacle_ = std::move(obstacle);
+  problem_ = std::move(problem);
   // Nodes that start together must not ask together.
   const auto percent = 50 + static_cast<int>(prng_.below(50));
   next_round_.arm(parts_.loop.now().instant + pause_ * percent / 100);

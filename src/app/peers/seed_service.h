@@ -42,8 +42,8 @@ class SeedService {
   // The process is about to end: nothing new begins.
   void stop();
 
-  // See node::Status::join_obstacle.
-  const std::string& obstacle() const { return obstacle_; }
+  // See node::Status::join_problem.
+  const std::string& problem() const { return problem_; }
   // See node::Status::denying_seed.
   const std::string& denying_seed() const { return denying_seed_; }
 
@@ -71,8 +71,8 @@ class SeedService {
   void seek_confirmation(const SeedRound::Answers& answers, const node::Status& status);
   void found(core::Notice notice);
   void rejoin(const membership::SeedAnswer& member);
-  void dial(const std::string& address, std::string obstacle);
-  void rest(std::string obstacle);
+  void dial(const std::string& address, std::string problem);
+  void rest(std::string problem);
 
   Parts parts_;
   core::Prng prng_;
@@ -83,7 +83,7 @@ class SeedService {
   bool awaits_dns_ = false;  // Soon after the start, the last round may have used stale addresses.
   std::optional<core::Instant> key_return_ends_at_;
   bool has_tried_stranger_ = false;  // In the last round.
-  std::string obstacle_;
+  std::string problem_;
   std::string denying_seed_;
   core::Duration pause_{};
   // On a spoke, the seeds that have responded as hubs of its own group since the last absence

@@ -32,7 +32,7 @@ std::string span_text(std::int64_t ms) {
 }
 
 std::string Status::first_sync_text() const {
-  if (awaits_cluster()) return "waiting for a cluster: " + join_obstacle;
+  if (awaits_cluster()) return "waiting for a cluster: " + join_problem;
   const auto text = progress_text(first_sync.value());
   if (forgotten_by) return text + "; a member has forgotten this node";
   if (roster_members == 1)
@@ -41,9 +41,9 @@ std::string Status::first_sync_text() const {
   for (const auto& member : members) {
     if (!member.is_self && !member.is_linked) continue;
     if (member.is_frozen) return text + "; " + member.name + " is frozen";
-    if (member.obstacle != Obstacle::none)
+    if (member.sync_problem != SyncProblem::none)
       return text + "; no progress with " + member.name + ": " +
-             std::string{text_of(member.obstacle)};
+             std::string{text_of(member.sync_problem)};
   }
   return text;
 }
@@ -114,7 +114,7 @@ std::string Status::clock_text() const {
 std::string Status::stall_text() const {
   if (!stall) return {};
   auto text = "cannot catch up with " + stall->member + ": " + std::string{text_of(stall->reason)};
-  if (stall->reason != Obstacle::no_space) return text;
+  if (stall->reason != SyncProblem::no_space) return text;
   text += " (" + mebibytes_text(disk_free_bytes) + " free, with a reserve of " +
           mebibytes_text(disk_reserve_bytes);
   if (stall->missing_records > 1)
@@ -122,30 +122,30 @@ std::string Status::stall_text() const {
   return text + ")";
 }
 
-std::string_view text_of(Obstacle obstacle) {
-  switch (obstacle) {
-    case Obstacle::none:
+std::string_view text_of(SyncProblem sync_problem) {
+  switch (sync_problem) {
+    case SyncProblem::none:
       break;
-    case Obstacle::no_space:
+    case SyncProblem::no_space:
       return "this node's disk is too full for its records";
-    case Obstacle::no_space_there:
+    case SyncProblem::no_space_there:
       return "its disk is too full for this node's records";
-    case Obstacle::refused:
+    case SyncProblem::refused:
       return "this node rejects some of its records because they are corrupt, have future "
              "timestamps or exceed a maximum TTL";
-    case Obstacle::refused_there:
+    case SyncProblem::refused_there:
       return "it cannot accept some of this node's records";
-    case Obstacle::both_behind:
+    case SyncProblem::both_behind:
       return "both nodes are behind and need an up-to-date member";
-    case Obstacle::unknown:
+    case SyncProblem::unknown:
       return "repairs finish, but the data still differs";
-    case Obstacle::other_roster:
+    case SyncProblem::other_roster:
       return "it has a different roster";
-    case Obstacle::other_horizon:
+    case SyncProblem::other_horizon:
       return "it has a different horizon";
-    case Obstacle::other_clock:
+    case SyncProblem::other_clock:
       return "its clock differs too much from this node's";
-    case Obstacle::no_roots:
+    case SyncProblem::no_roots:
       return "its root hashes do not arrive in time, or this node has none to compare";
   }
   return {};

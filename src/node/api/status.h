@@ -90,7 +90,7 @@ struct PeerVersion {
 };
 
 // Why this node and a member are not converging, or cannot be compared.
-enum class Obstacle : std::uint8_t {
+enum class SyncProblem : std::uint8_t {
   none,
   no_space,
   no_space_there,
@@ -104,7 +104,7 @@ enum class Obstacle : std::uint8_t {
   no_roots,
 };
 // A clause that calls the member "it"; empty for `none`.
-std::string_view text_of(Obstacle obstacle);
+std::string_view text_of(SyncProblem sync_problem);
 
 // "90 s", "80 min", "2 h 40 min" or "3 days". `ms` is not negative.
 std::string span_text(std::int64_t ms);
@@ -158,7 +158,7 @@ struct MemberStatus {
   bool is_outdated = false;
   // For how long the member has been within reach without such a proof.
   core::Duration unproven_for{};
-  Obstacle obstacle = Obstacle::none;
+  SyncProblem sync_problem = SyncProblem::none;
 
   // Whether the peer is alive and its data was equal at a recent comparison: to ours, or for a
   // distant member, to that of its neighbours. A frozen distant member does not count, because it
@@ -182,7 +182,7 @@ struct HistoryStatus {
   struct Point {
     core::Cut cut;
     bool is_late = false;  // This node heard of it afterwards, so it is an ordinary second here.
-    std::optional<history::Obstacle> obstacle{};  // None: it can be read.
+    std::optional<history::QueryError> query_error{};  // None: it can be read.
   };
 
   bool is_on = false;
@@ -228,7 +228,7 @@ struct FirstSyncProgress {
 // Why this node does not get the records of a member to which it has a link.
 struct CatchUpStall {
   std::string member;
-  Obstacle reason = Obstacle::none;
+  SyncProblem reason = SyncProblem::none;
   std::uint64_t missing_records = 0;  // A lower bound.
 };
 
@@ -327,7 +327,7 @@ struct Status {
   PairStatus pairs{};
   std::vector<RefusedPeer> refused_peers;
   // Why the node cannot join or rejoin with its token, as a clause. Set by the driver.
-  std::string join_obstacle{};
+  std::string join_problem{};
   // The address of a member that proves the token and does not know this node, whose own inviter
   // did not prove it. Empty: none. Set by the driver.
   std::string denying_seed{};
@@ -345,9 +345,7 @@ struct Status {
   }
   // The node answers commands on its data.
   bool is_serving() const { return is_running() && readiness != Readiness::loading; }
-  bool awaits_cluster() const {
-    return first_sync && roster_members == 1 && !join_obstacle.empty();
-  }
+  bool awaits_cluster() const { return first_sync && roster_members == 1 && !join_problem.empty(); }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
   // Prefers a member that shows this node's own time to be wrong. Null if no member is apart.

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "history/obstacles.h"
+#include "history/query_check.h"
 #include "node/limits.h"
 #include "replica/write/key_undo.h"
 
@@ -241,7 +241,7 @@ HistoryStatus Past::status() const {
   for (const auto cut : points_) {
     const history::Query query{history::Query::Kind::state, {core::encode_key(""), {}}, {cut}};
     status.points.push_back({cut, !std::ranges::contains(node.ledger.points, cut),
-                             history::obstacle_to(query, node, status.reach)});
+                             history::check_query(query, node, status.reach)});
   }
   return status;
 }

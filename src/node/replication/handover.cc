@@ -74,7 +74,7 @@ void Handover::end_turn() {
     case State::leaving:
       if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
       if (now >= attempt_->ends_at)
-        return fail_leave("no member took over its data in time: " + obstacle());
+        return fail_leave("no member took over its data in time: " + delay_reason());
       break;
     case State::awaiting_removal:
       if (parts_.readiness.forgotten_by()) return finish_leave();
@@ -189,7 +189,7 @@ void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
   state_ == State::leaving ? commit_leave(peer) : finish_shutdown(peer);
 }
 
-std::string Handover::obstacle() const {
+std::string Handover::delay_reason() const {
   if (shared_.is_frozen()) return "this node is frozen";
   if (!storage_.is_loaded()) return "this node is still loading its store";
   auto peers = candidates();
@@ -294,7 +294,7 @@ LeaveStatus Handover::status() const {
     case LeaveState::none:
       break;
     case LeaveState::handing_over:
-      status.text = "handing over: " + obstacle();
+      status.text = "handing over: " + delay_reason();
       break;
     case LeaveState::failed:
       status.text = "this node has not left, because " + failure_;
@@ -376,20 +376,20 @@ void Handover::finish_shutdown(core::NodeId receiver) {
     log(core::Severity::info, name_of(receiver) + " holds all of this node's data");
   } else if (has_members && has_unsent_writes()) {
     log(core::Severity::warning,
-        "this node is stopping with writes that no other host has confirmed (" + obstacle() +
+        "this node is stopping with writes that no other host has confirmed (" + delay_reason() +
             "). Keep its data directory so that it can send them the next time it starts");
   } else if (has_members && has_unsent_inheritance()) {
     const auto taken = "this node took over the data of " + inheritance_->name;
     if (parts_.joining.roster().contains(inheritance_->from)) {
       // A member that was only shut down still has its disk, as on any evening.
-      log(core::Severity::info, taken + " and has not passed it on (" + obstacle() +
+      log(core::Severity::info, taken + " and has not passed it on (" + delay_reason() +
                                     "). Keep the data directory of at least one of the two nodes");
     } else {
       log(core::Severity::warning, taken + " and is stopping with what may be the only copy (" +
-                                       obstacle() + "). Keep its data directory");
+                                       delay_reason() + "). Keep its data directory");
     }
   } else if (has_members) {
-    log(core::Severity::info, "no member took over this node's data (" + obstacle() +
+    log(core::Severity::info, "no member took over this node's data (" + delay_reason() +
                                   "), but its own writes have reached another host");
   }
   enter(State::stopped);

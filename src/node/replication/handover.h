@@ -98,7 +98,7 @@ class Handover {
   // Why this node must not leave now, as a sentence; empty if it may.
   std::string objection() const;
   // Why no member has confirmed yet, as a clause.
-  std::string obstacle() const;
+  std::string delay_reason() const;
   void commit_leave(core::NodeId receiver);
   void fail_leave(std::string why);
   void finish_leave();

@@ -37,7 +37,7 @@ std::uint64_t Sessions::space_for_backlog() const {
 
 bool Sessions::is_short_of_space() const {
   return std::ranges::any_of(std::views::values(peers_), [](const PeerRepair& state) {
-    return state.backoff.obstacle() == Obstacle::no_space;
+    return state.backoff.problem() == SyncProblem::no_space;
   });
 }
 
@@ -48,20 +48,21 @@ bool Sessions::needs_space() const {
 
 std::optional<Sessions::Stall> Sessions::stall() const {
   const auto is_behind_too = [this](core::NodeId peer) {
-    return obstacle_of(peer) == Obstacle::both_behind;
+    return sync_problem_of(peer) == SyncProblem::both_behind;
   };
   std::optional<Stall> found;
   for (const auto& [peer, state] : peers_) {
     // A node that has just rejoined may have lacked space for hours under its former id.
     const bool is_still_full =
-        state.backoff.obstacle() == Obstacle::no_space && !storage_.stability.is_current();
+        state.backoff.problem() == SyncProblem::no_space && !storage_.stability.is_current();
     if (!is_still_full && !state.backoff.is_lasting(clock_.instant())) continue;
     const auto count = state.record_count;
-    const Stall one{peer, state.backoff.obstacle(),
+    const Stall one{peer, state.backoff.problem(),
                     count - std::min(count, storage_.index.newest().count)};
-    if (one.reason == Obstacle::no_space) return one;
-    if (one.reason == Obstacle::refused) found = one;
-    if (found || one.reason != Obstacle::both_behind || storage_.stability.is_current()) continue;
+    if (one.reason == SyncProblem::no_space) return one;
+    if (one.reason == SyncProblem::refused) found = one;
+    if (found || one.reason != SyncProblem::both_behind || storage_.stability.is_current())
+      continue;
     // Any other peer may still bring this node up to date.
     if (std::ranges::all_of(shared_.links.up(), is_behind_too)) found = one;
   }
@@ -73,7 +74,7 @@ bool Sessions::is_stale() const {
   if (!storage_.stability.is_current() && storage_.disk.is_low_on_space()) return true;
   const auto found = stall();
   // Refused records are their writer's fault.
-  return found && found->reason != Obstacle::refused;
+  return found && found->reason != SyncProblem::refused;
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
@@ -86,7 +87,7 @@ bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
   return space_for_backlog() > *causes.space + gain_least;
 }
 
-void Sessions::watch_obstacles(const membership::Membership& members) {
+void Sessions::watch_sync_problems(const membership::Membership& members) {
   namespace condition = membership::condition;
   constexpr auto no_space = condition::disk_low | condition::disk_full;
   constexpr auto refusing = condition::frozen | condition::behind | condition::clock_off;
@@ -139,7 +140,7 @@ RepairFacts Sessions::facts_of(core::NodeId peer) const {
   return {.is_member = may_meet(peer),
           .is_link_full = rumours_.is_link_full(peer),
           .has_proxy = proxy && shared_.links.is_up(*proxy),
-          .obstacle = state.backoff.obstacle(),
+          .sync_problem = state.backoff.problem(),
           .backoff = state.backoff.wait_for(changes(peer), clock_.instant())};
 }
 
@@ -180,7 +181,7 @@ void Sessions::log_backoff(core::NodeId peer) {
     out_.at_once(core::Notice{core::Severity::warning, "session",
                               "repairs with " + core::to_text(peer) +
                                   " are making no progress and will run less often: " +
-                                  std::string{text_of(obstacle_of(peer))}});
+                                  std::string{text_of(sync_problem_of(peer))}});
   }
 }
 
@@ -201,15 +202,16 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
                                 clock_.instant());
 }
 
-void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
+void Sessions::note_sync_problem(core::NodeId peer, SyncProblem sync_problem) {
   auto& state = peers_[peer];
   // A lack of space explains all other symptoms of the same repair.
-  state.backoff.on_obstacle(state.causes.space ? Obstacle::no_space : obstacle, clock_.instant());
+  state.backoff.on_problem(state.causes.space ? SyncProblem::no_space : sync_problem,
+                           clock_.instant());
 }
 
 void Sessions::note_space_shortage(core::NodeId peer) {
   peers_[peer].causes.space = space_for_backlog();
-  note_obstacle(peer, Obstacle::no_space);
+  note_sync_problem(peer, SyncProblem::no_space);
 }
 
 }

@@ -10,9 +10,9 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t large_waste_bytes = 32 * 1024;
 constexpr std::int64_t bytes_of_change = 50;
-// An obstacle of this age causes no wait yet.
-constexpr core::Duration passing_obstacle = 30s;
-// For an obstacle whose end the node cannot see, such as a peer that sends corrupt records.
+// A problem of this age causes no wait yet.
+constexpr core::Duration transient_problem_age = 30s;
+// For a problem whose end the node cannot see, such as a peer that sends corrupt records.
 constexpr core::Duration backoff_most = 10min;
 constexpr core::Duration backoff_without_space_most = 24h;
 
@@ -34,11 +34,11 @@ void RepairBackoff::on_spent(std::int64_t bytes, core::Instant now) {
   ended_at_ = now;
 }
 
-void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
-  if (obstacle_ == Obstacle::none) since_ = now;
-  obstacle_ = obstacle;
+void RepairBackoff::on_problem(SyncProblem problem, core::Instant now) {
+  if (problem_ == SyncProblem::none) since_ = now;
+  problem_ = problem;
   last_met_at_ = now;
-  is_stalled_ = obstacle != Obstacle::no_space_there && obstacle != Obstacle::refused_there;
+  is_stalled_ = problem != SyncProblem::no_space_there && problem != SyncProblem::refused_there;
 }
 
 core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {
@@ -48,9 +48,9 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
   const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
   const bool is_missed = has_missed(changes);
   const auto since = is_missed ? std::max(since_, missing_since_.value_or(ended_at_)) : since_;
-  const auto by_duration = (ended_at_ - since - passing_obstacle) / 4;
+  const auto by_duration = (ended_at_ - since - transient_problem_age) / 4;
   auto wait = std::min({paid_after, backoff_most, by_duration});
-  if (obstacle_ == Obstacle::no_space && !is_missed) {
+  if (problem_ == SyncProblem::no_space && !is_missed) {
     if (waste_ > large_waste_bytes) wait = paid_after;
     const core::Duration values_paid_after = 1s * (large_values_waste_ / bytes_per_second);
     wait = std::max(wait, std::min(values_paid_after, by_duration));
@@ -60,9 +60,9 @@ core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const
 }
 
 bool RepairBackoff::is_lasting(core::Instant now) const {
-  if (obstacle_ == Obstacle::none) return false;
-  // Without space, the next repair may be hours away. Other obstacles must have appeared again.
-  return (obstacle_ == Obstacle::no_space ? now : last_met_at_) - since_ >= passing_obstacle;
+  if (problem_ == SyncProblem::none) return false;
+  // Without space, the next repair may be hours away. Other problems must have appeared again.
+  return (problem_ == SyncProblem::no_space ? now : last_met_at_) - since_ >= transient_problem_age;
 }
 
 bool RepairBackoff::is_quiet(Changes changes, core::Instant now) const {

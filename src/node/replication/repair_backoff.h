@@ -1,15 +1,15 @@
 #pragma once
-// Limits repair traffic in a cluster that cannot converge. A repair that hits an obstacle has
+// Limits repair traffic in a cluster that cannot converge. A repair that hits a problem has
 // wasted bandwidth on listing or sending records, so the next one with that peer waits until the
-// waste averages out to `bytes_per_second`. The node with the obstacle backs off on behalf of both
-// sides, because only it can tell when the obstacle clears.
+// waste averages out to `bytes_per_second`. The node with the problem backs off on behalf of both
+// sides, because only it can tell when the problem clears.
 //
 //   low disk     after a large waste, waits immediately until space is freed or keys are deleted;
 //                like the others while rumours keep missing changes that a repair can move
 //                or if only a few large values were refused, but then without an upper limit
 //   all others   often clear by themselves, so the wait is a quarter of their duration so far
 //
-// When an obstacle may have cleared, one repair runs immediately. Its probe informs the peer, which
+// When a problem may have cleared, one repair runs immediately. Its probe informs the peer, which
 // may also be backing off.
 
 #include <cstdint>
@@ -38,14 +38,14 @@ class RepairBackoff {
   void on_spent(std::int64_t bytes, core::Instant now);
   // As on_spent(), for a few values that did not fit. Such values are often deleted soon.
   void on_large_values_refused(std::int64_t bytes) { large_values_waste_ += bytes; }
-  void on_obstacle(Obstacle obstacle, core::Instant now);
+  void on_problem(SyncProblem problem, core::Instant now);
   // The peer has refused a repair, because it backs off.
   void on_peer_stalled(core::Instant now) { refused_at_ = now; }
-  // The obstacle may have ended. If the next repair meets it again, the waits continue.
+  // The problem may have ended. If the next repair meets it again, the waits continue.
   void retry() { is_retrying_ = true; }
   // Only the initiator can tell whether a backlog is smaller than the data that it replaces, so a
   // node that is low on disk space opens one repair itself before backing off.
-  bool must_open() const { return obstacle_ == Obstacle::no_space && !has_opened_; }
+  bool must_open() const { return problem_ == SyncProblem::no_space && !has_opened_; }
   void set_opened(bool has_opened) { has_opened_ = has_opened; }
   bool is_retrying() const { return is_retrying_; }
   // Like retry(), but also resets the backoff.
@@ -55,15 +55,15 @@ class RepairBackoff {
   core::Duration wait_for(Changes changes, core::Instant now) const;
   // Neither side is about to begin a repair.
   bool is_quiet(Changes changes, core::Instant now) const;
-  // The last obstacle since reset().
-  Obstacle obstacle() const { return obstacle_; }
-  // Whether the obstacle has lasted too long to be a passing one.
+  // The last problem since reset().
+  SyncProblem problem() const { return problem_; }
+  // Whether the problem has lasted too long to be transient.
   bool is_lasting(core::Instant now) const;
 
  private:
   bool has_missed(Changes changes) const { return changes.newest_missed > core::end_of(cut_); }
 
-  Obstacle obstacle_ = Obstacle::none;
+  SyncProblem problem_ = SyncProblem::none;
   core::Instant since_{};
   core::Instant last_met_at_{};
   bool is_retrying_ = false;

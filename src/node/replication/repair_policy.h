@@ -56,7 +56,7 @@ struct RepairFacts {
   bool has_proxy = false;        // The peer has a proxy, and the link to that proxy is up.
   bool is_running = false;       // The peer probes again within an open repair.
   bool is_peer_current = false;  // Known only if the peer has sent a probe.
-  Obstacle obstacle = Obstacle::none;
+  SyncProblem sync_problem = SyncProblem::none;
   core::Duration backoff{};  // The remaining wait.
 };
 
@@ -84,7 +84,7 @@ constexpr RepairDecision decide_repair(const RepairFacts& facts) {
   if (!facts.is_member) return {refuse, not_a_member};
   if (facts.is_link_full && facts.has_proxy) return {delegate, proxy_is_ahead};
   if (facts.is_running) return {start, already_running};
-  if (facts.is_peer_current && facts.obstacle == Obstacle::both_behind)
+  if (facts.is_peer_current && facts.sync_problem == SyncProblem::both_behind)
     return {start, peer_caught_up};
   if (facts.backoff > core::Duration{}) return {wait, no_progress};
   return {start, due};

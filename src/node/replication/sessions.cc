@@ -180,10 +180,11 @@ void Sessions::update_local_state(bool is_ready) {
   const bool begins_anew =
       before.is_frozen || (local_state.has_free_space && !before.has_free_space);
   for (auto& state : std::views::values(peers_)) {
-    const auto obstacle = state.backoff.obstacle();
+    const auto sync_problem = state.backoff.problem();
     // New terms may allow the purge that a disk waits for, but they free no space yet.
-    if (begins_anew || (has_other_terms && obstacle != Obstacle::no_space)) state.backoff.reset();
-    if (obstacle == Obstacle::none) continue;
+    if (begins_anew || (has_other_terms && sync_problem != SyncProblem::no_space))
+      state.backoff.reset();
+    if (sync_problem == SyncProblem::none) continue;
     if (has_other_terms) state.backoff.set_opened(false);
     if (begins_anew || has_other_terms || local_state.horizon != before.horizon)
       state.backoff.retry();
@@ -309,13 +310,14 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
                       reconcile::Verdict verdict) {
   const auto& stability = storage_.stability;
   perform(reconcile::Send{
-      peer, reconcile::ProbeReply{.session = probe.session,
-                                  .verdict = verdict,
-                                  .newest_cut = storage_.index.newest_cut(),
-                                  .horizon = stability.horizon(),
-                                  .roster_hash = stability.roster_hash(),
-                                  .is_current = stability.is_current(),
-                                  .takes_deletes_only = obstacle_of(peer) == Obstacle::no_space}});
+      peer,
+      reconcile::ProbeReply{.session = probe.session,
+                            .verdict = verdict,
+                            .newest_cut = storage_.index.newest_cut(),
+                            .horizon = stability.horizon(),
+                            .roster_hash = stability.roster_hash(),
+                            .is_current = stability.is_current(),
+                            .takes_deletes_only = sync_problem_of(peer) == SyncProblem::no_space}});
 }
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
@@ -336,10 +338,10 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
       peers_[from].backoff.on_peer_stalled(clock_.instant());
     if (reply->takes_deletes_only) {
       // Only the end of a repair shows whether this node's own lack of space is over.
-      if (was_open || obstacle_of(from) != Obstacle::no_space)
-        note_obstacle(from, Obstacle::no_space_there);
+      if (was_open || sync_problem_of(from) != SyncProblem::no_space)
+        note_sync_problem(from, SyncProblem::no_space_there);
     } else if (reply->verdict == reconcile::Verdict::stalled) {
-      note_obstacle(from, Obstacle::refused_there);
+      note_sync_problem(from, SyncProblem::refused_there);
     }
   }
   if (probe != nullptr) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
@@ -541,7 +543,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
         } else {
           backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
         }
-        if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
+        if (merged.refused > 0) note_sync_problem(peer, SyncProblem::refused);
         // Space that is freed after the last refusal must count as a gain: see has_one_ended().
         if (merged.is_short_of_space || space_for_backlog() < causes.space)
           note_space_shortage(peer);
@@ -623,13 +625,13 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.has_fetched_all) on_fetched_all(ended.peer);
   if (ended.needs_current_member) {
-    note_obstacle(ended.peer, Obstacle::both_behind);
+    note_sync_problem(ended.peer, SyncProblem::both_behind);
     seek_current_peer();
   }
   if (!is_done && ended.outcome == Outcome::incomplete &&
-      obstacle_of(ended.peer) != Obstacle::refused &&
-      obstacle_of(ended.peer) != Obstacle::refused_there) {
-    note_obstacle(ended.peer, Obstacle::unknown);
+      sync_problem_of(ended.peer) != SyncProblem::refused &&
+      sync_problem_of(ended.peer) != SyncProblem::refused_there) {
+    note_sync_problem(ended.peer, SyncProblem::unknown);
   }
   if (is_done) {
     ++(ended.outcome == Outcome::equal ? counters.sessions_equal : counters.sessions_repaired);

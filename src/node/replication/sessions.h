@@ -39,7 +39,7 @@ class Sessions {
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   // Ends the backoff towards a peer if its cause has ended, here or there. Call it regularly.
-  void watch_obstacles(const membership::Membership& members);
+  void watch_sync_problems(const membership::Membership& members);
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
   void on_link_moved(const LinkMoved& event) {
@@ -72,7 +72,7 @@ class Sessions {
   std::size_t batch_bytes() const { return reconcile_.batch_bytes(); }
   // The two nodes have been found equal.
   void on_equal(core::NodeId peer) { reset_backoff(peer); }
-  Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
+  SyncProblem sync_problem_of(core::NodeId peer) const { return state_of(peer).backoff.problem(); }
   // This node cannot store all records of some peer.
   bool is_short_of_space() const;
   // It is short of space, or may be soon, because it is behind and its disk is low on space.
@@ -80,7 +80,7 @@ class Sessions {
   // A lasting reason why this node does not get the records of a linked peer.
   struct Stall {
     core::NodeId peer;
-    Obstacle reason;
+    SyncProblem reason;
     std::uint64_t missing_records;  // A lower bound.
   };
   std::optional<Stall> stall() const;
@@ -110,7 +110,7 @@ class Sessions {
     return {storage_.records.tombstones() + shared_.rumours.end(), rumours_.newest_missed(peer)};
   }
   void charge(core::NodeId peer, const reconcile::Message& message);
-  void note_obstacle(core::NodeId peer, Obstacle obstacle);
+  void note_sync_problem(core::NodeId peer, SyncProblem sync_problem);
   // This node cannot store some records of the peer.
   void note_space_shortage(core::NodeId peer);
   std::uint64_t space_for_backlog() const;
@@ -161,7 +161,7 @@ class Sessions {
   reconcile::Reconcile reconcile_;
   std::map<core::NodeId, PeerRepair> peers_;
   std::vector<reconcile::SetAside> awaiting_disk_;  // Until its next measurement.
-  core::BySpace max_ttls_{};  // MaxTtl::versions() at the last watch_obstacles().
+  core::BySpace max_ttls_{};  // MaxTtl::versions() at the last watch_sync_problems().
   std::optional<core::Instant> logged_backoff_at_;
   EarlyPurge early_purge_;
   pacing::AutoRate rate_;

@@ -28,7 +28,8 @@ void StuckWatch::poll() {
 }
 
 bool StuckWatch::has_no_space_for(core::NodeId peer) const {
-  if (!shared_.links.is_up(peer) || sessions_.obstacle_of(peer) != Obstacle::no_space) return false;
+  if (!shared_.links.is_up(peer) || sessions_.sync_problem_of(peer) != SyncProblem::no_space)
+    return false;
   if (!shared_.replica.storage.stability.is_current()) return true;
   // Rumours may have ended the difference since the last repair.
   const auto* const heard = heartbeats_.peer(peer);

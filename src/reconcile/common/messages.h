@@ -54,7 +54,7 @@ struct Probe {
   // Offers to use the sketch: its merkle::SketchTallies at the cut, and its size. Empty: no offer.
   std::vector<std::uint8_t> tallies{};
   std::uint32_t sketch_cells = 0;
-  // An obstacle of earlier repairs may have ended, so the responder should not back off.
+  // The problem of earlier repairs may have ended, so the responder should not back off.
   bool is_retry = false;
   friend bool operator==(const Probe&, const Probe&) = default;
 };

@@ -86,8 +86,8 @@ class PastOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* past = std::get_if<node::PastPage>(&answer);
     if (past == nullptr) return fail(reply, failure_of(answer));
-    if (past->page && past->page->obstacle &&
-        past->page->obstacle->kind == history::Obstacle::Kind::bad_cursor) {
+    if (past->page && past->page->query_error &&
+        past->page->query_error->kind == history::QueryError::Kind::bad_cursor) {
       return fail(reply, texts::invalid_cursor);
     }
     session_.written = std::max(session_.written, past->written);

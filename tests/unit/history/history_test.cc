@@ -121,8 +121,8 @@ TEST_CASE(
   }
   strings.go_to(120);
   CHECK(strings.recorder.step_seconds() == 10);
-  const auto refused = strings.state_at(115).obstacle.value();
-  CHECK(refused.kind == Obstacle::Kind::downsampled);
+  const auto refused = strings.state_at(115).query_error.value();
+  CHECK(refused.kind == QueryError::Kind::downsampled);
   CHECK(refused.earlier == second(110));
   CHECK(strings.state_at(110).keys.at(2).values.at(0).second.text == "109");
 
@@ -327,7 +327,7 @@ TEST_CASE("after a tight disk, only a partial undo runs, and it deletes nothing"
   strings.go_to(7);
   auto query = strings.query(Query::Kind::undo, 3);
   CHECK(strings.ask(query).is_refused);
-  CHECK(strings.ask(query).obstacle->later == second(6));
+  CHECK(strings.ask(query).query_error->later == second(6));
   query.is_partial = true;
   const auto plans = strings.ask(query).plans;
   CHECK(plans.at(0).outcome == Outcome::not_kept);
@@ -338,8 +338,8 @@ TEST_CASE("a gap refuses an undo only at a bound, and not that of this node's ch
   Strings strings;
   strings.recorder.note_gap({other, {second(3), second(6)}});
   strings.go_to(9);
-  CHECK(strings.undo_since(3).obstacle->earlier == second(2));
-  CHECK(strings.state_at(5).obstacle->later == second(6));
+  CHECK(strings.undo_since(3).query_error->earlier == second(2));
+  CHECK(strings.state_at(5).query_error->later == second(6));
   CHECK_FALSE(strings.undo_since(2).is_refused);
   CHECK(strings.undo_since(3, {core::NodeId{3}}).is_refused);
   CHECK_FALSE(strings.undo_since(3, {here}).is_refused);
@@ -507,7 +507,7 @@ TEST_CASE("pages have each key once, and a cursor from elsewhere is refused") {
     for (const auto& cursor :
          {core::Bytes{"a"}, core::Bytes(1000, '\0'), core::encode_key("k", 1)}) {
       query.cursor = cursor;
-      CHECK(strings.ask(query).obstacle->kind == Obstacle::Kind::bad_cursor);
+      CHECK(strings.ask(query).query_error->kind == QueryError::Kind::bad_cursor);
     }
   }
 }

@@ -46,8 +46,8 @@ PastPage page_of(FakeHost& host, std::uint64_t ticket) {
 
 std::string value_at(FakeHost& host, core::Cut cut) {
   const auto page = page_of(host, ask(host, Kind::state, cut)).page;
-  if (page->obstacle)
-    return page->obstacle->kind == history::Obstacle::Kind::gap ? "(gap)" : "(refused)";
+  if (page->query_error)
+    return page->query_error->kind == history::QueryError::Kind::gap ? "(gap)" : "(refused)";
   return page->keys.at(0).values.at(0).second.text;
 }
 
@@ -200,16 +200,16 @@ TEST_CASE_FIXTURE(Mistake,
   };
   host.deliver(HistoryRules{{before, coming}, {}});
   CHECK(point(0).is_late);
-  CHECK(point(1).obstacle.value().kind == history::Obstacle::Kind::future);
+  CHECK(point(1).query_error.value().kind == history::QueryError::Kind::future);
   host.pass(10s);
   DiskMeasured measured{1ULL << 40, 1ULL << 40};
   measured.history.dropped[0] = core::end_of(last_cut(host));
   host.deliver(measured);
-  CHECK(point(0).obstacle);
-  CHECK(!point(1).obstacle);
+  CHECK(point(0).query_error);
+  CHECK(!point(1).query_error);
   measured.history.dropped[2] = core::end_of(last_cut(host));
   host.deliver(measured);
-  CHECK(point(1).obstacle.value().kind == history::Obstacle::Kind::beyond_reach);
+  CHECK(point(1).query_error.value().kind == history::QueryError::Kind::beyond_reach);
 }
 
 TEST_CASE("an erasure hides older rescued records under its prefix, which can still be discarded") {

@@ -27,14 +27,14 @@ TEST_CASE("the first rule that applies decides whether a repair runs") {
       {{.is_link_full = true, .has_proxy = true, .is_running = true}, {delegate, proxy_is_ahead}},
       {{.is_link_full = true, .has_proxy = true, .backoff = 1s}, {delegate, proxy_is_ahead}},
       {{.is_running = true, .backoff = 1s}, {start, already_running}},
-      {{.is_running = true, .is_peer_current = true, .obstacle = Obstacle::both_behind},
+      {{.is_running = true, .is_peer_current = true, .sync_problem = SyncProblem::both_behind},
        {start, already_running}},
-      {{.is_peer_current = true, .obstacle = Obstacle::both_behind, .backoff = 1s},
+      {{.is_peer_current = true, .sync_problem = SyncProblem::both_behind, .backoff = 1s},
        {start, peer_caught_up}},
-      {{.is_peer_current = true, .obstacle = Obstacle::no_space, .backoff = 1s},
+      {{.is_peer_current = true, .sync_problem = SyncProblem::no_space, .backoff = 1s},
        {wait, no_progress}},
-      {{.obstacle = Obstacle::both_behind, .backoff = 1ns}, {wait, no_progress}},
-      {{.obstacle = Obstacle::no_space}, {start, due}},
+      {{.sync_problem = SyncProblem::both_behind, .backoff = 1ns}, {wait, no_progress}},
+      {{.sync_problem = SyncProblem::no_space}, {start, due}},
   };
   for (std::size_t row = 0; row < rows.size(); ++row) {
     CAPTURE(row);

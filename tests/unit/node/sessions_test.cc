@@ -247,7 +247,7 @@ TEST_CASE("a missed write ends a long backoff, unless writes are missed again an
     now += after;
     ++cut.second;
     backoff.on_begun({.newest_missed = missed}, cut, now);
-    backoff.on_obstacle(Obstacle::no_space, now);
+    backoff.on_problem(SyncProblem::no_space, now);
     backoff.on_spent(1'000'000, now);
   };
   const auto fresh = [&] { return core::end_of(core::Cut{cut.second + 1}); };

@@ -135,7 +135,7 @@ TEST_CASE("members that report no condition are judged by what this node sees") 
   member.is_in_roster = true;
   Attendance noted;
   noted.note(status);
-  SUBCASE("its disk") { member.obstacle = node::Obstacle::no_space_there; }
+  SUBCASE("its disk") { member.sync_problem = node::SyncProblem::no_space_there; }
   SUBCASE("its clock") { member.offset_ms = -3'600'000; }
   SUBCASE("its data") { member.unproven_for = std::chrono::minutes{2}; }
   SUBCASE("this node") { member.is_self = status.is_disk_low = true; }

@@ -382,9 +382,9 @@ TEST_CASE("a disk that dead records have filled needs room for their purge, not 
 TEST_CASE("the advice about a purge that waits for a full disk names the host of that disk") {
   auto status = healthy().node;
   status.held_by = {{3}, "edge-c", recent, 11min};
-  status.members[2].obstacle = node::Obstacle::no_space;
+  status.members[2].sync_problem = node::SyncProblem::no_space;
   CHECK(advice_about_holder(status).starts_with("free up space"));
-  status.members[2].obstacle = node::Obstacle::no_space_there;
+  status.members[2].sync_problem = node::SyncProblem::no_space_there;
   CHECK(advice_about_holder(status).starts_with("on edge-c: free up space"));
 }
 
@@ -429,7 +429,7 @@ TEST_CASE("the monitor shows the members that need attention, and no more than a
 
 TEST_CASE("findings say why this node cannot catch up, and whose writes wait on a rescue list") {
   auto from = healthy();
-  from.node.stall = {"edge-b", node::Obstacle::no_space, 1200};
+  from.node.stall = {"edge-b", node::SyncProblem::no_space, 1200};
   from.node.disk_free_bytes = 51 << 20;
   from.node.disk_reserve_bytes = 41 << 20;
   from.node.members[2].condition = membership::condition::has_unsent_rescued;

@@ -148,7 +148,7 @@ TEST_CASE("STARLING AWAIT waits for a prefix of its database, and a timeout is a
   CHECK(server.ask("STARLING AWAIT cfg: 5") ==
         "-INCOMPLETE this node might be missing writes that office made before it changed "
         "'cfg:v'\r\n");
-  server.node.status.stall = {"office", node::Obstacle::no_space};
+  server.node.status.stall = {"office", node::SyncProblem::no_space};
   CHECK(server.ask("STARLING AWAIT cfg: 5")
             .contains("; it cannot catch up with office: this node's disk"));
   server.node.awaited = {node::Awaited::Outcome::stale};

@@ -186,7 +186,7 @@ Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>
 
 Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
                          const std::vector<std::string>& options, const Take& take) {
-  obstacle_ = nullptr;
+  query_error_ = nullptr;
   for (unsigned database = 0; database < past_databases; ++database) {
     if (scope.database && database != *scope.database) continue;
     if (auto selected = client_.ask({"SELECT", std::to_string(database)}); !selected)
@@ -194,13 +194,13 @@ Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
     for (const auto& [kind, name] : ranges_of(scope)) {
       std::vector<std::string> words{"STARLING", subcommand, "0", kind, name};
       words.insert(words.end(), options.begin(), options.end());
-      auto before = obstacle_;
+      auto before = query_error_;
       const auto done = read_pages(std::move(words), database, take);
       if (done) continue;
       output_.end_progress();
-      if (scope.database || text_field(obstacle_, "kind") != "excluded") return done;
+      if (scope.database || text_field(query_error_, "kind") != "excluded") return done;
       output_.note(done.error().what);
-      obstacle_ = std::move(before);
+      query_error_ = std::move(before);
       break;
     }
   }
@@ -223,9 +223,9 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
     cursor = text_field(object, "cursor");
     if (cursor.empty()) return cannot_parse("the node's reply to STARLING " + words[1]);
     if (!part(object, "reason").is_object()) continue;
-    obstacle_ = part(object, "reason");
-    obstacle_["database"] = database;
-    if (is_true(object, "refused")) return std::unexpected(obstacle_failure());
+    query_error_ = part(object, "reason");
+    query_error_["database"] = database;
+    if (is_true(object, "refused")) return std::unexpected(query_failure());
   } while (cursor != "0");
   return {};
 }
@@ -244,18 +244,18 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
                    : Outcome<void>{};
       });
   const auto nearest =
-      number_field(obstacle_, obstacle_.contains("earlier_ms") ? "earlier_ms" : "later_ms");
+      number_field(query_error_, query_error_.contains("earlier_ms") ? "earlier_ms" : "later_ms");
   if (!done && nearest != 0)
     done.error().remedy =
         program(access_.database) + " " + command + " --at " + moment_word(nearest);
   return done;
 }
 
-Failure Past::obstacle_failure() const {
-  const auto kind = text_field(obstacle_, "kind");
+Failure Past::query_failure() const {
+  const auto kind = text_field(query_error_, "kind");
   const std::string elsewhere = "the same command on another member";
   if (kind == "excluded") {
-    return {"database " + std::to_string(number_field(obstacle_, "database")) +
+    return {"database " + std::to_string(number_field(query_error_, "database")) +
                 " has no history, because it has a maximum TTL",
             program({}) + " kv max-ttl"};
   }
@@ -270,8 +270,8 @@ Failure Past::obstacle_failure() const {
         elsewhere};
   if (kind == "behind")
     return {"this node is behind, so it may be missing later writes from other members", elsewhere};
-  const auto writer = escaped(name_of(text_field(obstacle_, "origin_id")));
-  auto text = time_text(number_field(obstacle_, "at_ms")) + " UTC is not in the history: ";
+  const auto writer = escaped(name_of(text_field(query_error_, "origin_id")));
+  auto text = time_text(number_field(query_error_, "at_ms")) + " UTC is not in the history: ";
   if (kind == "gap") {
     text += "this node did not receive every write from " +
             (writer.empty() ? "the other members" : writer) + " at that time. " +
@@ -283,8 +283,8 @@ Failure Past::obstacle_failure() const {
   }
   std::string nearest;
   for (const auto* name : {"earlier_ms", "later_ms"}) {
-    if (obstacle_.contains(name))
-      nearest += (nearest.empty() ? "" : " and ") + time_text(number_field(obstacle_, name));
+    if (query_error_.contains(name))
+      nearest += (nearest.empty() ? "" : " and ") + time_text(number_field(query_error_, name));
   }
   if (!nearest.empty()) text += "\nnearest available: " + nearest + " UTC";
   return {text + "\n" + reach_text(), elsewhere};

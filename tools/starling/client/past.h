@@ -68,8 +68,8 @@ class Past {
 
   // The last reason why read() found history unavailable, or null. Only a partial undo continues
   // past one.
-  const Json& obstacle() const { return obstacle_; }
-  Failure obstacle_failure() const;
+  const Json& query_error() const { return query_error_; }
+  Failure query_failure() const;
   const Json& reach() const { return reach_; }
   std::string reach_text() const;
   // "15:02:11", with the date unless it is today.
@@ -95,7 +95,7 @@ class Past {
   std::uint64_t now_ms_ = 0;  // At the last read_clock().
   std::int64_t lead_ms_ = 0;  // Of node time over the wall clock; 0 if negligible.
   Json reach_;
-  Json obstacle_;
+  Json query_error_;
 };
 
 }

@@ -187,29 +187,28 @@ bool skips_a_release(const std::string& from, const std::string& to) {
 }
 
 // A release speaks with the one before it. So a cluster must never have three.
-std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& checked) {
-  auto obstacles = checked.verdict.doubts;
+std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Checked& checked) {
+  auto blockers = checked.verdict.doubts;
   for (const auto& member : checked.roster.members) {
-    if (!member.is_in_roster ||
-        std::ranges::contains(obstacles, member.name, &Verdict::Doubt::name))
+    if (!member.is_in_roster || std::ranges::contains(blockers, member.name, &Verdict::Doubt::name))
       continue;
     if (member.is_frozen)
-      obstacles.push_back({member.name, "it is frozen", "starling node thaw, on that host"});
+      blockers.push_back({member.name, "it is frozen", "starling node thaw, on that host"});
   }
   auto others = releases_of(checked);
   others.erase("");
   others.erase(command.to);
   if (others.size() > 1) {
-    obstacles.push_back({"the cluster", "an earlier upgrade has not finished",
-                         "starling cluster upgrade --check --to RELEASE, with the newest release "
-                         "listed above, and finish that upgrade"});
+    blockers.push_back({"the cluster", "an earlier upgrade has not finished",
+                        "starling cluster upgrade --check --to RELEASE, with the newest release "
+                        "listed above, and finish that upgrade"});
   } else if (!others.empty() && !command.to.empty() &&
              skips_a_release(others.begin()->first, command.to)) {
-    obstacles.push_back(
+    blockers.push_back(
         {"the cluster", "this upgrade would skip a release",
          "starling cluster upgrade --check --to RELEASE, with the next release in CHANGELOG.md"});
   }
-  return obstacles;
+  return blockers;
 }
 
 Outcome<Exit> run(const Check& command, Context context) {
@@ -232,13 +231,13 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());
   auto& output = context.output;
-  const auto obstacles = obstacles_to(command, *checked);
-  const auto exit = obstacles.empty() ? Exit::yes : Exit::no;
+  const auto blockers = upgrade_blockers(command, *checked);
+  const auto exit = blockers.empty() ? Exit::yes : Exit::no;
   if (output.is_json()) {
     Json object{{"type", "upgrade"},
-                {"allowed", obstacles.empty()},
+                {"allowed", blockers.empty()},
                 {"releases", releases_of(*checked)},
-                {"reasons", doubts_of(obstacles)}};
+                {"reasons", doubts_of(blockers)}};
     output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }
@@ -247,14 +246,14 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
         (release.empty() ? "release unknown (not connected)" : "release " + escaped(release)) +
         ": " + plural(members, "member", "members"));
   }
-  output.line(obstacles.empty() ? output.painted(Paint::good, "you can upgrade a host now") +
-                                      ": all members are alive and in sync"
-                                : output.painted(Paint::bad, "do not upgrade now"));
-  for (const auto& obstacle : obstacles)
-    output.line(" !  " + escaped(obstacle.name) + "   " + obstacle.why);
-  output.next(obstacles.empty()
+  output.line(blockers.empty() ? output.painted(Paint::good, "you can upgrade a host now") +
+                                     ": all members are alive and in sync"
+                               : output.painted(Paint::bad, "do not upgrade now"));
+  for (const auto& blocker : blockers)
+    output.line(" !  " + escaped(blocker.name) + "   " + blocker.why);
+  output.next(blockers.empty()
                   ? "apt install ./starling_*.deb on one host, then run this check again"
-                  : obstacles.front().next);
+                  : blockers.front().next);
   return exit;
 }
 

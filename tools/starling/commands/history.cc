@@ -130,8 +130,8 @@ class HistoryView {
         });
     if (!done) return std::unexpected(done.error());
     finish({"KEY", "CHANGE", "IF UNDONE", "NOW"});
-    if (past_.obstacle().is_null()) return Exit::yes;
-    output_.note("the list may be incomplete. " + past_.obstacle_failure().what);
+    if (past_.query_error().is_null()) return Exit::yes;
+    output_.note("the list may be incomplete. " + past_.query_failure().what);
     return Exit::no;
   }
 

@@ -146,7 +146,8 @@ class UndoRun {
     if (done || totals_.written_until_ms != 0) report(false, done.has_value());
     if (done) return verdict();
     auto stopped = advice(done.error());
-    if (past_.obstacle().is_null() || (command_.is_partial && past_.obstacle().contains("at_ms"))) {
+    if (past_.query_error().is_null() ||
+        (command_.is_partial && past_.query_error().contains("at_ms"))) {
       stopped = {"the undo is not complete: " + stopped.what,
                  command_for(selection_) + " --yes   # resumes the undo"};
     } else if (totals_.written_until_ms != 0) {
@@ -248,7 +249,7 @@ class UndoRun {
 
   Exit verdict() const {
     const bool is_complete = totals_.not_kept.empty() && !totals_.skips_queues;
-    return is_complete && lost_writes_ == 0 && past_.obstacle().is_null() ? Exit::yes : Exit::no;
+    return is_complete && lost_writes_ == 0 && past_.query_error().is_null() ? Exit::yes : Exit::no;
   }
 
   std::string command_for(const Selection& selection) const {
@@ -293,14 +294,14 @@ class UndoRun {
   // A member that made its mistake offline refuses to undo it, and the others have a gap. They can
   // still undo all of that member's changes in the gap. `wider` has one bound moved out of the gap.
   std::string advice_for_whole_gap(Selection wider) const {
-    const auto writer = text_field(past_.obstacle(), "origin_id");
+    const auto writer = text_field(past_.query_error(), "origin_id");
     if (wider.by.empty() && !writer.empty()) wider.by = {writer};
     const bool has_grown =
         (wider.since_ms != 0 && wider.since_ms < selection_.since_ms) ||
         (wider.since_ms == selection_.since_ms && wider.until_ms > selection_.until_ms);
     if (!has_grown || wider.by.size() != 1 || command_.is_even_changed) return {};
     wider.until_ms =
-        std::max<std::uint64_t>(wider.until_ms, number_field(past_.obstacle(), "later_ms"));
+        std::max<std::uint64_t>(wider.until_ms, number_field(past_.query_error(), "later_ms"));
     return command_for(wider) + " --dry-run   # if " + escaped(past_.name_of(wider.by[0])) +
            " made the mistake while offline; also undoes its VALID changes to these keys in this "
            "longer period\n or: ";
@@ -308,19 +309,19 @@ class UndoRun {
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
   Failure advice(Failure refused) const {
-    const auto& obstacle = past_.obstacle();
-    const auto at = number_field(obstacle, "at_ms");
-    if (text_field(obstacle, "kind") == "was_offline") refused.remedy = advice_after_outage();
-    if (command_.is_partial || !obstacle.contains("at_ms")) return refused;
-    const auto earlier = number_field(obstacle, "earlier_ms");
-    const auto later = number_field(obstacle, "later_ms");
+    const auto& query_error = past_.query_error();
+    const auto at = number_field(query_error, "at_ms");
+    if (text_field(query_error, "kind") == "was_offline") refused.remedy = advice_after_outage();
+    if (command_.is_partial || !query_error.contains("at_ms")) return refused;
+    const auto earlier = number_field(query_error, "earlier_ms");
+    const auto later = number_field(query_error, "later_ms");
     auto other = selection_;
     if (at == other.since_ms) other.since_ms = earlier != 0 ? earlier : later;
     if (at == other.until_ms) other.until_ms = later != 0 ? later : earlier;
     refused.remedy =
         command_for(selection_) +
         " --partial --dry-run   # restores what the history still has, and deletes nothing";
-    if (text_field(obstacle, "kind") == "gap") {
+    if (text_field(query_error, "kind") == "gap") {
       // A period that includes the whole gap would also undo the right writes in it.
       const std::string elsewhere =
           "the same command on another member; on the member where the mistake was made, add --by "
@@ -338,7 +339,7 @@ class UndoRun {
       std::string caveat;
       if (other.since_ms > selection_.since_ms) {
         caveat = "   # only if the mistake came after " + past_.time_text(other.since_ms);
-      } else if (text_field(obstacle, "kind") == "beyond_reach") {
+      } else if (text_field(query_error, "kind") == "beyond_reach") {
         // Without the rows of the seconds, changes cannot be told apart.
         other.by.clear();
         if (at == selection_.until_ms || other.until_ms < number_field(past_.reach(), "seconds_ms"))
@@ -410,8 +411,8 @@ class UndoRun {
     if (totals_.keys == 0 &&
         std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
       output_.note("--prefix does not take a pattern; omit the *");
-    if (is_finished && !past_.obstacle().is_null())
-      output_.note("the result may be incomplete. " + past_.obstacle_failure().what);
+    if (is_finished && !past_.query_error().is_null())
+      output_.note("the result may be incomplete. " + past_.query_failure().what);
   }
 
   void report_counts(bool is_dry) {
@@ -449,7 +450,7 @@ class UndoRun {
     object["correction"] = totals_.correction();
     object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
-    if (!past_.obstacle().is_null()) object["reason"] = past_.obstacle();
+    if (!past_.query_error().is_null()) object["reason"] = past_.query_error();
     if (!take_back.empty()) object["revert_command"] = take_back;
     output_.line(object.dump());
   }

@@ -1,4 +1,4 @@
-#include "history/obstacles.h"
+#include "history/query_check.h"
 
 #include <algorithm>
 #include <utility>
@@ -13,24 +13,24 @@ struct Needs {
   std::optional<std::vector<core::NodeId>> writers;  // These have no gap; empty: no member has.
 };
 
-std::optional<Obstacle> obstacle_at(core::Cut cut, const Needs& needs, const Circumstances& node,
+std::optional<QueryError> check_cut(core::Cut cut, const Needs& needs, const Circumstances& node,
                                     const Reach& reach) {
-  using enum Obstacle::Kind;
+  using enum QueryError::Kind;
   const auto& ledger = node.ledger;
   const auto family =
       needs.all_seconds ? ports::Family::seconds : ledger.family_of({cut, {cut.second + 1}});
-  if (core::end_of(cut) > node.now) return Obstacle{future, cut};
-  if (cut < reach[std::to_underlying(family)]) return Obstacle{beyond_reach, cut};
-  if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return Obstacle{downsampled, cut};
+  if (core::end_of(cut) > node.now) return QueryError{future, cut};
+  if (cut < reach[std::to_underlying(family)]) return QueryError{beyond_reach, cut};
+  if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return QueryError{downsampled, cut};
   const auto* const found = needs.writers ? ledger.gap_at(cut, *needs.writers) : nullptr;
-  return found ? std::optional{Obstacle{gap, cut, found->writer}} : std::nullopt;
+  return found ? std::optional{QueryError{gap, cut, found->writer}} : std::nullopt;
 }
 
 // The nearest good cuts lie next to the cut itself, or to a bound in the ledger, at some step.
-std::optional<Obstacle> judge(core::Cut cut, const Needs& needs, const Circumstances& node,
-                              const Reach& reach) {
-  auto obstacle = obstacle_at(cut, needs, node, reach);
-  if (!obstacle) return std::nullopt;
+std::optional<QueryError> judge(core::Cut cut, const Needs& needs, const Circumstances& node,
+                                const Reach& reach) {
+  auto error = check_cut(cut, needs, node, reach);
+  if (!error) return std::nullopt;
   auto bounds = node.ledger.points;
   bounds.insert(bounds.end(), {cut, core::cut_of(node.now), reach[0], reach[1], reach[2]});
   for (const auto& one : node.ledger.periods)
@@ -42,24 +42,24 @@ std::optional<Obstacle> judge(core::Cut cut, const Needs& needs, const Circumsta
       if (bound == core::Cut{} || bound == Ledger::never) continue;
       const auto below = (bound.second - 1) / step * step;
       for (const auto other : {core::Cut{below}, core::Cut{below + step}}) {
-        if (other > core::cut_of(node.now) || obstacle_at(other, needs, node, reach)) continue;
-        if (other < cut) obstacle->earlier = std::max(other, obstacle->earlier.value_or(other));
-        if (other > cut) obstacle->later = std::min(other, obstacle->later.value_or(other));
+        if (other > core::cut_of(node.now) || check_cut(other, needs, node, reach)) continue;
+        if (other < cut) error->earlier = std::max(other, error->earlier.value_or(other));
+        if (other > cut) error->later = std::min(other, error->later.value_or(other));
       }
     }
   }
-  return obstacle;
+  return error;
 }
 
 }
 
-std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& node,
-                                    const Reach& of_node) {
+std::optional<QueryError> check_query(const Query& query, const Circumstances& node,
+                                      const Reach& of_node) {
   auto reach = of_node;
   for (auto& first : reach)
     first = std::max(first, node.ledger.first_cut_of(core::space_of(query.range.begin)));
   if ((node.ledger.excluded >> core::space_of(query.range.begin) & 1) != 0)
-    return Obstacle{Obstacle::Kind::excluded};
+    return QueryError{QueryError::Kind::excluded};
   const auto selection = query.widened();
   if (query.kind == Query::Kind::state) {
     return judge(selection.since, {.all_rows = true, .writers = std::vector<core::NodeId>{}}, node,
@@ -73,13 +73,13 @@ std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& nod
   if (needs.writers) needs.writers->clear();  // Any member may have written the earlier values.
   needs.all_seconds = !query.selection.by.empty();
   auto at_begin = judge(selection.since, needs, node, reach);
-  if (at_begin && at_begin->kind == Obstacle::Kind::beyond_reach && needs.all_seconds) {
+  if (at_begin && at_begin->kind == QueryError::Kind::beyond_reach && needs.all_seconds) {
     // An hour or a restore point may still serve an undo of all members' changes.
     const auto of_all =
         judge(selection.since, {.writers = std::vector<core::NodeId>{}}, node, reach);
     at_begin->earlier = of_all ? of_all->earlier : selection.since;
   }
-  return !at_begin || (at_end && at_end->kind == Obstacle::Kind::future) ? at_end : at_begin;
+  return !at_begin || (at_end && at_end->kind == QueryError::Kind::future) ? at_end : at_begin;
 }
 
 }
