@@ -116,7 +116,7 @@ std::size_t Reconcile::repairs_out() const {
 bool Reconcile::may_open(core::NodeId peer, core::Instant now) const {
   return local_state_.is_ready && !local_state_.is_frozen && !has_repair_with(peer) &&
          repairs_out() < limits::sessions_out_max &&
-         objection_of_bulks(peer, now) == Responder::Objection::none;
+         reason_to_decline_bulk(peer, now) == Responder::DeclineReason::none;
 }
 
 void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effects) {
@@ -175,7 +175,8 @@ core::Result<void> Reconcile::on_reply(core::NodeId from, Message message, core:
   auto good = session.on_message(std::move(message), now, effects);
   // Only the first answer shows how much a session has to move, so two bulk repairs may have been
   // opened together. One of them must end.
-  if (!was_bulk && session.is_bulk() && objection_of_bulks(from, now) != Responder::Objection::none)
+  if (!was_bulk && session.is_bulk() &&
+      reason_to_decline_bulk(from, now) != Responder::DeclineReason::none)
     session.leave_to_others(now, effects);
   if (!gave_bulk && session.gives_bulk() && !bulk_throttle_.begin_copy(now)) {
     session.leave_to_others(now, effects);
@@ -197,7 +198,8 @@ std::vector<Bulk> Reconcile::bulks_beside(core::NodeId peer) const {
 }
 
 // In a mesh the next peer would bring the same records. In a star each spoke has its own.
-Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Instant now) const {
+Responder::DeclineReason Reconcile::reason_to_decline_bulk(core::NodeId peer,
+                                                           core::Instant now) const {
   auto bulks = bulks_beside(peer);
   if (!options_.is_costly(peer))
     std::erase_if(bulks, [this](const Bulk& one) { return options_.is_costly(one.peer); });
@@ -205,12 +207,12 @@ Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Inst
   for (const auto& bulk : bulks) {
     const auto are_alike = options_.are_alike(peer, bulk.peer);
     const bool is_slow = now >= bulk.since + limits::session_slow_after;
-    if (are_alike.value_or(!is_slow)) return Responder::Objection::busy;
+    if (are_alike.value_or(!is_slow)) return Responder::DeclineReason::busy;
     has_capacity &= are_alike.has_value() && is_slow;
     // After a partition, the roots of peers differ merely because their own repairs are under way.
     has_capacity &= options_.is_costly(peer) || !is_fast(bulk, now);
   }
-  return has_capacity ? Responder::Objection::none : Responder::Objection::if_bulk;
+  return has_capacity ? Responder::DeclineReason::none : Responder::DeclineReason::if_bulk;
 }
 
 void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& effects) {
@@ -221,14 +223,14 @@ void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& eff
   }
 }
 
-Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe,
-                                             core::Instant now) const {
+Responder::DeclineReason Reconcile::reason_to_decline(core::NodeId from, const Probe& probe,
+                                                      core::Instant now) const {
   const bool has_own = std::ranges::any_of(
       sessions_, [&](const auto& one) { return one.second->options().peer == from; });
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
-  if (has_own && options_.self < from && !is_its_turn) return Responder::Objection::crossed;
-  const auto objection = objection_of_bulks(from, now);
+  if (has_own && options_.self < from && !is_its_turn) return Responder::DeclineReason::crossed;
+  const auto decline_reason = reason_to_decline_bulk(from, now);
   const auto many = limits::outlines_to_take_over * options_.outline_records;
   const bool would_stream = many > 0 && probe.root.count > index_.newest().count + many &&
                             probe.is_current && local_state_.has_free_space;
@@ -241,18 +243,18 @@ Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& pro
       probe.is_current && hints != hints_.end() && !hints->second.passed_winners.empty();
   // If the probes have crossed, the peer refuses ours. So its session must continue, too.
   const bool takes_over = ((would_stream && may_refuse) || must_push) && may_open(from, now);
-  return takes_over ? Responder::Objection::own_turn : objection;
+  return takes_over ? Responder::DeclineReason::own_turn : decline_reason;
 }
 
 void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant now,
                          Effects& effects) {
-  auto objection = objection_to(from, probe, now);
-  const auto replaced = objection == Responder::Objection::if_bulk
+  auto decline_reason = reason_to_decline(from, probe, now);
+  const auto replaced = decline_reason == Responder::DeclineReason::if_bulk
                             ? peer_past_its_turn(bulks_beside(from), now)
                             : std::nullopt;
-  if (replaced) objection = Responder::Objection::none;
-  const auto verdict = responder_.on_probe(from, probe, objection, now, effects);
-  if (verdict == Verdict::behind && objection == Responder::Objection::own_turn)
+  if (replaced) decline_reason = Responder::DeclineReason::none;
+  const auto verdict = responder_.on_probe(from, probe, decline_reason, now, effects);
+  if (verdict == Verdict::behind && decline_reason == Responder::DeclineReason::own_turn)
     return repair_now(from, now, effects);
   if (replaced && std::ranges::contains(responder_.bulks(), from, &Bulk::peer))
     leave_to_others(*replaced, now, effects);

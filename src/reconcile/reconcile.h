@@ -137,8 +137,9 @@ class Reconcile {
   void spare_costly(core::NodeId giver, core::Instant now, Effects& effects);
   std::vector<Bulk> bulks_beside(core::NodeId peer) const;
   // What the running bulk repairs with other peers mean for a repair with this one.
-  Responder::Objection objection_of_bulks(core::NodeId peer, core::Instant now) const;
-  Responder::Objection objection_to(core::NodeId from, const Probe& probe, core::Instant now) const;
+  Responder::DeclineReason reason_to_decline_bulk(core::NodeId peer, core::Instant now) const;
+  Responder::DeclineReason reason_to_decline(core::NodeId from, const Probe& probe,
+                                             core::Instant now) const;
   void on_probe(core::NodeId from, const Probe& probe, core::Instant now, Effects& effects);
   core::Result<void> on_reply(core::NodeId from, Message message, core::Instant now,
                               Effects& effects);

@@ -13,7 +13,7 @@ namespace starling::node {
 namespace {
 
 // Why a call cannot run on this record; none: it can.
-std::optional<Refusal> objection_to(const replica::Clock& clock, core::BytesView key,
+std::optional<Refusal> check_stored(const replica::Clock& clock, core::BytesView key,
                                     const ports::ReadResult& stored, bool is_write,
                                     ports::Want want) {
   if (core::is_derived(key)) return std::nullopt;  // It is made anew if it is corrupt.
@@ -113,7 +113,7 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
   std::size_t value_bytes = 0;
   return std::ranges::all_of(call.keys, [&](const core::Bytes& key) {
     const auto* const stored = replica_.transaction.hold(key, call.want);
-    if (stored == nullptr || objection_to(clock_, key, *stored, call.is_write, call.want) ||
+    if (stored == nullptr || check_stored(clock_, key, *stored, call.is_write, call.want) ||
         (!siblings.is_empty() && !siblings.of(key).empty())) {
       return false;
     }
@@ -379,14 +379,14 @@ bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>
   const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
   std::size_t left_out = 0;
   std::size_t in_memory = 0;
-  std::optional<Refusal> objection;
+  std::optional<Refusal> refusal_reason;
   for (const auto* keys : {&std::as_const(call.keys), &siblings}) {
     for (const auto& key : *keys) {
       const auto& stored = records.pinned(key);
       if (stored.presence == ports::Presence::corrupt) {
         storage_.note_corrupt(key, stored.record.head);
       }
-      if (!objection) objection = objection_to(clock_, key, stored, call.is_write, want);
+      if (!refusal_reason) refusal_reason = check_stored(clock_, key, stored, call.is_write, want);
       if (call.want != ports::Want::values) continue;
       left_out += stored.bytes_left_out;
       in_memory += stored.record.value.size();
@@ -396,12 +396,12 @@ bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>
   // small ones the caller has counted it with the keys.
   const auto counted = unasked_bytes_max + call.keys.size() * core::limits::read_key_bytes;
   const bool is_unasked = value_bytes == 0 && in_memory > counted;
-  if (objection == Refusal::too_large && call.reads_ahead &&
+  if (refusal_reason == Refusal::too_large && call.reads_ahead &&
       std::erase_if(call.keys, may_be_read_ahead) > 0) {
     call.reads_ahead = false;
     wait_for_memory(call, value_bytes);
-  } else if (objection) {
-    refuse(call, *objection);
+  } else if (refusal_reason) {
+    refuse(call, *refusal_reason);
   } else if (left_out > 0 || is_unasked) {
     read_values(call, left_out + in_memory);
   } else {

@@ -72,7 +72,7 @@ void Handover::end_turn() {
       writer_.set_departure(refusal());
       return warn_of_stranded_writes();
     case State::leaving:
-      if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
+      if (auto why = reason_to_stay(); !why.empty()) return fail_leave(std::move(why));
       if (now >= attempt_->ends_at)
         return fail_leave("no member took over its data in time: " + delay_reason());
       break;
@@ -224,7 +224,7 @@ void Handover::on_leave(const LocalLeave& request) {
   const auto ends_at = clock_.instant() + request.timeout;
   if (state_ == State::leaving) attempt_->ends_at = ends_at;
   if (state_ == State::serving) {
-    failure_ = objection();
+    failure_ = reason_to_stay();
     if (failure_.empty()) {
       enter(State::leaving);
       begin(HandoverPurpose::leave, ends_at);
@@ -236,7 +236,7 @@ void Handover::on_leave(const LocalLeave& request) {
   out_.at_once(Reply{request.reply_to.answer, Done{}});
 }
 
-std::string Handover::objection() const {
+std::string Handover::reason_to_stay() const {
   const auto& roster = parts_.joining.roster();
   if (storage_.lifecycle() != replica::Lifecycle::serving)
     return "it is starting or restarting; try again";
@@ -265,7 +265,7 @@ void Handover::fail_leave(std::string why) {
 
 // There is no way back from here, because a member may remove this node without its knowledge.
 void Handover::commit_leave(core::NodeId receiver) {
-  if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
+  if (auto why = reason_to_stay(); !why.empty()) return fail_leave(std::move(why));
   receiver_ = receiver;
   writer_.set_handed_over_to(receiver);
   storage_.records.write_meta(ports::Meta::left_as, core::little_endian(shared_.options.id.value));

@@ -96,7 +96,7 @@ class Handover {
   std::vector<core::NodeId> candidates() const;
   Asked asked_of(core::NodeId peer) const;
   // Why this node must not leave now, as a sentence; empty if it may.
-  std::string objection() const;
+  std::string reason_to_stay() const;
   // Why no member has confirmed yet, as a clause.
   std::string delay_reason() const;
   void commit_leave(core::NodeId receiver);

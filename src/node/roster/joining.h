@@ -134,7 +134,7 @@ class Joining {
 
   stability::Position position() const;
   // Why this join needs --force; empty: it does not.
-  std::string objections_to(const Welcomed& join, const membership::Roster& there) const;
+  std::string reasons_not_to_join(const Welcomed& join, const membership::Roster& there) const;
   membership::PartSet parts_to_send(core::NodeId peer) const;
   // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);

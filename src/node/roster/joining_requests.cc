@@ -327,7 +327,8 @@ void Joining::forget_all_others() {
   if (rosters_.newest().follow(std::move(history))) commit();
 }
 
-std::string Joining::objections_to(const Welcomed& join, const membership::Roster& there) const {
+std::string Joining::reasons_not_to_join(const Welcomed& join,
+                                         const membership::Roster& there) const {
   const auto& ours = rosters_.newest();
   const auto removals = missed_removals_text(ours, there, join.inviter_key);
   if (!join.is_return && !removals.empty()) {
@@ -364,10 +365,10 @@ void Joining::on_welcomed(Welcomed&& event) {
                  "the inviter's roster is unreadable: " + decoded.error().detail);
   }
   const auto& there = *decoded;
-  if (const auto objections = objections_to(event, there);
-      !objections.empty() && !event.is_forced) {
+  if (const auto reasons = reasons_not_to_join(event, there);
+      !reasons.empty() && !event.is_forced) {
     return reply(event.reply_to, false,
-                 "nothing has changed on this node. " + objections +
+                 "nothing has changed on this node. " + reasons +
                      "To join anyway: starling join --keep-data --force INVITATION");
   }
   Entry entry{event.id, std::move(event.key), std::move(event.voucher),

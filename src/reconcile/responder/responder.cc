@@ -67,7 +67,7 @@ Verdict Responder::judge(const Probe& probe) const {
   return Verdict::differ;
 }
 
-Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection objection,
+Verdict Responder::on_probe(core::NodeId from, const Probe& probe, DeclineReason decline_reason,
                             core::Instant now, Effects& effects) {
   ProbeReply reply{.session = probe.session,
                    .verdict = judge(probe),
@@ -92,9 +92,9 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
         static_cast<std::uint32_t>(std::min<std::uint64_t>(*differences, UINT32_MAX));
   }
   if (reply.verdict == Verdict::differ && known == nullptr) {
-    if (objection == Objection::crossed) {
+    if (decline_reason == DeclineReason::crossed) {
       reply.verdict = Verdict::crossed;
-    } else if (objection == Objection::own_turn) {
+    } else if (decline_reason == DeclineReason::own_turn) {
       reply.verdict = Verdict::behind;
     } else {
       const auto ours = index_.root(probe.basis.cut).count;
@@ -103,8 +103,8 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
       const bool is_small = brings_few && records_to_get(probe.root.count, ours,
                                                          differences.value_or(0)) <= bulk_records;
       // This node can give during a bulk repair, but a peer that lacks little would find nothing.
-      reply.gives_only =
-          objection == Objection::busy || (objection == Objection::if_bulk && !brings_few);
+      reply.gives_only = decline_reason == DeclineReason::busy ||
+                         (decline_reason == DeclineReason::if_bulk && !brings_few);
       const bool is_useful = !reply.gives_only || is_missing_many(probe);
       const bool is_admitted = is_useful && ensure_capacity(from, is_small, now, effects) &&
                                admit(from, probe, reply, is_small, now);

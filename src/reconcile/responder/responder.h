@@ -34,7 +34,7 @@ class Responder {
       : index_{index}, local_state_{local_state}, bulk_throttle_{giving} {}
 
   // A reason not to admit a peer's session even if the roots differ.
-  enum class Objection {
+  enum class DeclineReason {
     none,
     crossed,   // Our own session with this peer continues instead.
     busy,      // A bulk repair is bringing this node records, and the peer would bring the same.
@@ -43,8 +43,8 @@ class Responder {
   };
 
   // Answers a probe, and admits the session when the roots differ.
-  Verdict on_probe(core::NodeId from, const Probe& probe, Objection objection, core::Instant now,
-                   Effects& effects);
+  Verdict on_probe(core::NodeId from, const Probe& probe, DeclineReason decline_reason,
+                   core::Instant now, Effects& effects);
   // Handles all other questions, and Abort. An answer is an error. An error changes nothing.
   core::Result<void> on_message(core::NodeId from, Message message, core::Instant now,
                                 Effects& effects);

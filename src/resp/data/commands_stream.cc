@@ -332,7 +332,7 @@ void xackdel(DataCall& call) {
 }
 
 // Empty: the ids fit the stream.
-std::string_view objection_to_ids(Stream& stream, const crdt::StreamState& ids) {
+std::string_view stream_ids_error(Stream& stream, const crdt::StreamState& ids) {
   if (!stream.exists()) return "ERR no such key";
   if (!stream.takes_ids())
     return "ERR each host assigns its own stream IDs, so XSETID works only in a single-node "
@@ -371,7 +371,7 @@ void xsetid(DataCall& call) {
       return call.reply.error(texts::syntax);
     }
   }
-  if (const auto error = objection_to_ids(*stream, ids); !error.empty())
+  if (const auto error = stream_ids_error(*stream, ids); !error.empty())
     return call.reply.error(error);
   stream->set_ids(ids);
   call.reply.ok();

@@ -28,9 +28,9 @@ struct Host {
             .digest_version = merkle::digest_version};
   }
   ProbeReply ask(const Probe& probe, core::NodeId from = peer,
-                 Responder::Objection objection = Responder::Objection::none) {
+                 Responder::DeclineReason decline_reason = Responder::DeclineReason::none) {
     effects.clear();
-    const auto verdict = responder.on_probe(from, probe, objection, noon, effects);
+    const auto verdict = responder.on_probe(from, probe, decline_reason, noon, effects);
     const auto reply = sent<ProbeReply>(effects).at(0);
     CHECK(reply.verdict == verdict);
     return reply;
@@ -85,10 +85,10 @@ TEST_CASE("a root is compared only under the same local state and at a kept cut"
     CHECK(host.ask(probe).verdict == Verdict::frozen);
   }
   SUBCASE("crossed") {
-    CHECK(host.ask(probe, peer, Responder::Objection::crossed).verdict == Verdict::crossed);
+    CHECK(host.ask(probe, peer, Responder::DeclineReason::crossed).verdict == Verdict::crossed);
   }
   SUBCASE("busy") {
-    CHECK(host.ask(probe, peer, Responder::Objection::busy).verdict == Verdict::busy);
+    CHECK(host.ask(probe, peer, Responder::DeclineReason::busy).verdict == Verdict::busy);
   }
   CHECK(host.responder.sessions() == 0);
 }
@@ -97,14 +97,14 @@ TEST_CASE("a node that is busy with a bulk repair still gives to a peer that lac
   Host host;
   auto probe = host.probe();
   probe.root.count = 3000 - bulk_records - 1;
-  const auto reply = host.ask(probe, peer, Responder::Objection::busy);
+  const auto reply = host.ask(probe, peer, Responder::DeclineReason::busy);
   CHECK(reply.verdict == Verdict::differ);
   CHECK(reply.gives_only);
   CHECK(host.ask(probe).gives_only);  // Also when the same session probes again.
   CHECK_FALSE(host.ask(host.probe({78}), {8}).gives_only);
   probe.session = {79};
   probe.horizon = host.local_state.horizon = {5};  // This node is behind: it may give little.
-  CHECK(host.ask(probe, {7}, Responder::Objection::busy).verdict == Verdict::busy);
+  CHECK(host.ask(probe, {7}, Responder::DeclineReason::busy).verdict == Verdict::busy);
 }
 
 TEST_CASE("in a large cluster a node pauses after it has given three copies, but only once") {
