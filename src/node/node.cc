@@ -49,7 +49,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       dial_tests_{shared_, members_, neighbours_, router_},
       tracker_{shared_},
       sync_replication_{shared_, members_, heartbeats_, persisted,
-                        std::bind_front(&Node::hindrance_of, this)},
+                        std::bind_front(&Node::pair_problem_of, this)},
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, sync_replication_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       readiness_{shared_, members_, persisted},

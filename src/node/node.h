@@ -293,7 +293,7 @@ class Node {
   core::Cut highest_frontier_of(core::NodeId id) const;
   void add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const;
   SyncProblem sync_problem_of(const MemberStatus& row) const;
-  PairHindrance hindrance_of(const membership::Member& member) const;
+  PairProblem pair_problem_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
 
   Shared shared_;

@@ -423,16 +423,16 @@ void Node::watch_horizon() {
                   " tombstones cannot be purged; run starling doctor for advice");
 }
 
-PairHindrance Node::hindrance_of(const membership::Member& member) const {
+PairProblem Node::pair_problem_of(const membership::Member& member) const {
   // Repairs may show low disk space before the member announces it.
   if ((member.condition & (membership::condition::disk_low | membership::condition::disk_full)) !=
           0 ||
       sessions_.sync_problem_of(member.id) == SyncProblem::no_space_there) {
-    return PairHindrance::no_space;
+    return PairProblem::no_space;
   }
   const auto gap = clock_guard_.gap_to(member.id);
   const bool is_ahead = gap && gap->ms < 0;
-  return is_ahead ? PairHindrance::clock : PairHindrance::none;
+  return is_ahead ? PairProblem::clock : PairProblem::none;
 }
 
 membership::Condition Node::condition() const {

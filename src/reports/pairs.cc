@@ -12,8 +12,8 @@ struct PairCause {
   const char* fix;
 };
 
-PairCause cause_of(node::PairHindrance hindrance) {
-  if (hindrance == node::PairHindrance::clock) {
+PairCause cause_of(node::PairProblem problem) {
+  if (problem == node::PairProblem::clock) {
     return {"this node's clock is too far ahead of the second node's", "see the clock check"};
   }
   return {"the second node is low on disk space",
@@ -44,8 +44,8 @@ HealthFinding finding_of_alone(const node::Status& status, const node::PairStatu
             ? "start or reconnect a member with a different [peers] site; see starling members"
             : "start or reconnect another member; see starling members");
   }
-  if (level.hindrance != node::PairHindrance::none) {
-    const auto [why, fix] = cause_of(level.hindrance);
+  if (level.problem != node::PairProblem::none) {
+    const auto [why, fix] = cause_of(level.problem);
     return because(why, fix);
   }
   return because("no " + member + " has confirmed an earlier write",
@@ -80,8 +80,8 @@ std::optional<HealthFinding> pairs_finding(const node::Status& status) {
     }
   }
   for (const auto& level : {pairs.two_hosts, pairs.two_sites}) {
-    if (level.was_asked && level.hindrance != node::PairHindrance::none) {
-      const auto [why, fix] = cause_of(level.hindrance);
+    if (level.was_asked && level.problem != node::PairProblem::none) {
+      const auto [why, fix] = cause_of(level.problem);
       return HealthFinding{"pairs", Level::warning,
                            std::string{"writes may stay unconfirmed: "} + why, fix};
     }

@@ -23,11 +23,12 @@ constexpr std::array undo_outcome_names{
     "deleted",          "created",     "not_kept"};
 constexpr std::array query_error_names{"bad_cursor",   "excluded",    "future",
                                        "beyond_reach", "downsampled", "gap"};
-constexpr std::array hindrance_names{"none", "history_off", "was_offline", "behind", "frozen"};
+constexpr std::array past_refusal_names{"none", "history_off", "was_offline", "behind", "frozen"};
 static_assert(change_names.size() == std::to_underlying(history::Change::Kind::ttl_changed) + 1);
 static_assert(undo_outcome_names.size() == std::to_underlying(history::Outcome::not_kept) + 1);
 static_assert(query_error_names.size() == std::to_underlying(history::QueryError::Kind::gap) + 1);
-static_assert(hindrance_names.size() == std::to_underlying(node::PastPage::Hindrance::frozen) + 1);
+static_assert(past_refusal_names.size() ==
+              std::to_underlying(node::PastPage::RefusalReason::frozen) + 1);
 
 void put_cut(Json& json, const char* name, std::optional<core::Cut> cut) {
   if (cut && *cut < history::Ledger::never) json[name] = cut->second * 1000;
@@ -152,7 +153,7 @@ Json page_summary(const node::PastPage& past, core::Hlc now) {
   json["refused"] = !past.page || past.page->is_refused;
   if (past.written != core::Hlc{}) put_cut(json, "written_until_ms", core::cut_of(past.written));
   if (!past.page) {
-    json["reason"]["kind"] = hindrance_names[std::to_underlying(past.hindrance)];
+    json["reason"]["kind"] = past_refusal_names[std::to_underlying(past.refusal_reason)];
     return json;
   }
   const auto& page = *past.page;

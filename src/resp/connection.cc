@@ -681,7 +681,7 @@ void Connection::on_unconfirmed(const node::AnswersDue& due) {
     if (slot.turn > due.turn) break;
     if (slot.turn != due.turn || slot.ack != due.ack || slot.is_muted) continue;
     const auto error = encoded_error(
-        text_of(node::Refused{.why = node::Refusal::unconfirmed, .hindrance = due.hindrance}));
+        text_of(node::Refused{.why = node::Refusal::unconfirmed, .problem = due.problem}));
     filled_ -= std::exchange(slot.bytes, {}).size();
     for (auto left = slot.answers; left > 0; --left) slot.bytes += error;
     filled_ += slot.bytes.size();

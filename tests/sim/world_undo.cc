@@ -131,7 +131,7 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
               ? std::format("refusal {}", std::to_underlying(std::get<node::Refused>(reply).why))
           : answer->page
               ? std::format("obstacle {}", std::to_underlying(answer->page->query_error->kind))
-              : std::format("hindrance {}", std::to_underlying(answer->hindrance));
+              : std::format("hindrance {}", std::to_underlying(answer->refusal_reason));
       return timeline_.after(500ms, [=, this, &undo] { run_undo(undo, host, cursor); });
     }
     for (const auto& plan : answer->page->plans) undo.outcomes[plan.key].insert(plan.outcome);

@@ -46,8 +46,8 @@ struct Refused {
   // For disk_full: the disk usage in percent. For alone: the size in bytes of the unconfirmed
   // writes, if the call timed out waiting behind them.
   std::uint64_t amount = 0;
-  core::Hlc written{};        // For unconfirmed: as in Answer.
-  PairHindrance hindrance{};  // For alone and unconfirmed.
+  core::Hlc written{};    // For unconfirmed: as in Answer.
+  PairProblem problem{};  // For alone and unconfirmed.
 };
 
 // ---- answers; those of a comparison are in diff/result.h ----------------------------------------
@@ -128,10 +128,10 @@ struct RescueChunk {
 struct PastPage {
   // Why the node itself cannot serve the request. The last two only prevent it from writing an
   // undo.
-  enum class Hindrance : std::uint8_t { none, history_off, was_offline, behind, frozen };
+  enum class RefusalReason : std::uint8_t { none, history_off, was_offline, behind, frozen };
 
-  Hindrance hindrance = Hindrance::none;
-  // Null if there is a hindrance. Replies are copied, and a page is large.
+  RefusalReason refusal_reason = RefusalReason::none;
+  // Null if the node refuses. Replies are copied, and a page is large.
   std::shared_ptr<const history::Page> page{};
   core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
 };
@@ -324,7 +324,7 @@ struct AnswersDue {
   std::uint64_t turn;
   // No second host confirmed the writes of this particular turn. Each reply becomes an error.
   bool is_unconfirmed = false;
-  PairHindrance hindrance{};
+  PairProblem problem{};
 };
 
 // Lists the live records of a range in key order: about `records` of them, up to the end of a leaf

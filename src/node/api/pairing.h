@@ -57,7 +57,7 @@ struct CoherenceTally {
 using CoherenceHours = std::map<std::chrono::hours, CoherenceTally>;
 
 // A known reason why a linked member refuses this node's writes.
-enum class PairHindrance : std::uint8_t {
+enum class PairProblem : std::uint8_t {
   none,
   clock,     // This node's clock is too far ahead of the member's.
   no_space,  // The member is short of disk space.
@@ -68,9 +68,9 @@ struct PairStatus {
   enum class State : std::uint8_t { ready, frozen, no_link, overdue };
   struct Level {
     State state = State::no_link;
-    bool was_asked = false;     // By the setting, or by a client of this process.
-    PairHindrance hindrance{};  // None, unless each linked member that counts has one.
-    bool was_late = false;      // A write has timed out within the last minute.
+    bool was_asked = false;  // By the setting, or by a client of this process.
+    PairProblem problem{};   // None, unless each linked member that counts has one.
+    bool was_late = false;   // A write has timed out within the last minute.
   };
 
   core::NodeId partner{};

@@ -50,8 +50,9 @@ core::Bytes perform_plans(RecordAccess& access, const history::Page& page,
 }
 
 void Past::on_local(LocalPast call) {
-  if (const auto hindrance = hindrance_to(call); hindrance != PastPage::Hindrance::none) {
-    return shared_.out.at_once(Reply{call.reply_to.answer, PastPage{hindrance}});
+  if (const auto refusal_reason = reason_to_refuse(call);
+      refusal_reason != PastPage::RefusalReason::none) {
+    return shared_.out.at_once(Reply{call.reply_to.answer, PastPage{refusal_reason}});
   }
   if (storage_.lifecycle() == replica::Lifecycle::stopping) {
     return shared_.refuse(call.reply_to, Refusal::not_running);
@@ -62,8 +63,8 @@ void Past::on_local(LocalPast call) {
   queue_.push_back(std::move(call));
 }
 
-PastPage::Hindrance Past::hindrance_to(const LocalPast& call) const {
-  using enum PastPage::Hindrance;
+PastPage::RefusalReason Past::reason_to_refuse(const LocalPast& call) const {
+  using enum PastPage::RefusalReason;
   if (!storage_.records.recorder().is_on()) return history_off;
   if (call.query.kind == history::Query::Kind::undo && !call.allows_stale &&
       shared_.outages.was_offline_for(call.query.widened()))
@@ -166,8 +167,9 @@ void Past::on_listed(std::uint64_t number, history::Page page) {
 
 void Past::write(std::uint64_t number) {
   auto& job = jobs_.at(number);
-  if (const auto hindrance = hindrance_to(job.call); hindrance != PastPage::Hindrance::none) {
-    return finish(number, PastPage{hindrance});
+  if (const auto refusal_reason = reason_to_refuse(job.call);
+      refusal_reason != PastPage::RefusalReason::none) {
+    return finish(number, PastPage{refusal_reason});
   }
   LocalCall call;
   for (const auto& plan : job.page->plans) {

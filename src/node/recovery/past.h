@@ -49,7 +49,7 @@ class Past {
     std::optional<LocalReply> result{};     // Of that body.
   };
 
-  PastPage::Hindrance hindrance_to(const LocalPast& call) const;
+  PastPage::RefusalReason reason_to_refuse(const LocalPast& call) const;
   bool must_wait_for_peers();
   void await_batch(std::uint64_t number);
   void on_listed(std::uint64_t number, history::Page page);

@@ -17,11 +17,11 @@ constexpr std::size_t unconfirmed_bytes_max = gossip::limits::rumour_log_bytes_m
 
 SyncReplication::SyncReplication(Shared& shared, const membership::Membership& members,
                                  const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                                 HindranceOf hindrance_of)
+                                 PairProblemOf pair_problem_of)
     : shared_{shared},
       members_{members},
       heartbeats_{heartbeats},
-      hindrance_of_{std::move(hindrance_of)},
+      pair_problem_of_{std::move(pair_problem_of)},
       meter_{persisted.coherence} {
   if (needs_second_host(options_.ack)) lane_of(options_.ack).was_asked = true;
   shared_.rumours.resend_values_if(std::bind_front(&SyncReplication::needs_value, this));
@@ -46,7 +46,7 @@ bool SyncReplication::turns_away(const CallTerms& call) {
   set_fails_clients(lane, true);
   // Only deletes can end this state. They wait like any write, and mostly stay unconfirmed.
   const bool is_short_of_space =
-      state_of(lane) == State::overdue && lane.hindrance == PairHindrance::no_space;
+      state_of(lane) == State::overdue && lane.problem == PairProblem::no_space;
   return !(is_short_of_space && call.is_plain_delete);
 }
 
@@ -158,19 +158,19 @@ void SyncReplication::choose_partner() {
   };
   for (auto& lane : lanes_) {
     lane.has_link = false;
-    lane.hindrance = PairHindrance::none;
+    lane.problem = PairProblem::none;
   }
   const membership::Member* best = nullptr;
   for (const auto peer : shared_.rumours.peers()) {
     if (!shared_.links.is_up(peer)) continue;
     const auto* const member = members_.members().find(peer);
-    const auto hindrance = member != nullptr ? hindrance_of_(*member) : PairHindrance::none;
+    const auto problem = member != nullptr ? pair_problem_of_(*member) : PairProblem::none;
     for (auto& lane : lanes_) {
       if (!counts_in(lane, peer)) continue;
-      lane.hindrance = lane.has_link ? std::min(lane.hindrance, hindrance) : hindrance;
+      lane.problem = lane.has_link ? std::min(lane.problem, problem) : problem;
       lane.has_link = true;
     }
-    if (member == nullptr || hindrance != PairHindrance::none || !can_be_partner(*member)) continue;
+    if (member == nullptr || problem != PairProblem::none || !can_be_partner(*member)) continue;
     if (best == nullptr || rank_of(*member) < rank_of(*best)) best = member;
   }
   partner_ = best != nullptr ? best->id : core::NodeId{};
@@ -235,13 +235,13 @@ void SyncReplication::release(Lane& lane) {
 void SyncReplication::answer(const Lane& lane, Pending pending, bool is_unconfirmed) {
   if (auto* const due = std::get_if<AnswersDue>(&pending.answer)) {
     due->is_unconfirmed = is_unconfirmed;
-    due->hindrance = lane.hindrance;
+    due->problem = lane.problem;
     return shared_.out.at_once(*due);
   }
   auto& reply = std::get<Reply>(pending.answer);
   if (is_unconfirmed) {
     reply.reply =
-        Refused{.why = Refusal::unconfirmed, .written = pending.stamp, .hindrance = lane.hindrance};
+        Refused{.why = Refusal::unconfirmed, .written = pending.stamp, .problem = lane.problem};
   }
   shared_.out.at_once(std::move(reply));
 }
@@ -281,7 +281,7 @@ PairStatus SyncReplication::status() const {
     const bool was_late =
         lane.timed_out_at &&
         shared_.clock.instant() < *lane.timed_out_at + limits::timeout_reported_for;
-    return PairStatus::Level{state_of(lane), lane.was_asked, lane.hindrance, was_late};
+    return PairStatus::Level{state_of(lane), lane.was_asked, lane.problem, was_late};
   };
   // A member that lacks a write that has timed out is still asked first, but is no partner to
   // report.

@@ -23,19 +23,19 @@ namespace starling::node {
 
 class SyncReplication {
  public:
-  using HindranceOf = std::function<PairHindrance(const membership::Member&)>;
+  using PairProblemOf = std::function<PairProblem(const membership::Member&)>;
 
   // The references outlive this.
   SyncReplication(Shared& shared, const membership::Membership& members,
                   const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                  HindranceOf hindrance_of);
+                  PairProblemOf pair_problem_of);
 
   // ---- calls. Each `ack` but that of count_write() must need a second host.
   // Whether such a write must be refused now. The node remembers that a client has asked.
   bool turns_away(const CallTerms& call);
   bool is_refusing(Ack ack) const;
   Refused refusal(Ack ack) const {
-    return {.why = Refusal::alone, .hindrance = lane_of(ack).hindrance};
+    return {.why = Refusal::alone, .problem = lane_of(ack).problem};
   }
   // Backpressure: too many bytes wait for a second host, so writes of this level must pause.
   bool is_congested(Ack ack) const;
@@ -89,7 +89,7 @@ class SyncReplication {
     core::Hlc held{};           // By a member that counts.
     core::Hlc overdue{};        // The newest write that has timed out; zero once it is held.
     bool has_link = false;
-    PairHindrance hindrance{};
+    PairProblem problem{};
     std::optional<core::Instant> timed_out_at{};
     bool asks_all = false;  // The partner is late.
     bool was_asked = false;
@@ -115,7 +115,7 @@ class SyncReplication {
   Shared& shared_;
   const membership::Membership& members_;
   const gossip::Heartbeats& heartbeats_;
-  const HindranceOf hindrance_of_;
+  const PairProblemOf pair_problem_of_;
   const PairOptions& options_ = shared_.options.pairs;
   std::array<Lane, 2> lanes_{Lane{Ack::two_hosts}, Lane{Ack::two_sites}};
   CoherenceMeter meter_;

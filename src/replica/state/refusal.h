@@ -33,7 +33,7 @@ enum class Refusal : std::uint8_t {
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
 
 // The conditions that can keep a node from accepting changes.
-struct Hindrances {
+struct WriteConditions {
   Lifecycle lifecycle = Lifecycle::serving;
   bool is_disk_full = false;
   bool is_out_of_space = false;  // The disk has refused what the store holds already.
@@ -48,18 +48,19 @@ struct Change {
 
 // Returns none if the change is accepted, possibly after a short pause (Replica::must_pause). This
 // is the only place that makes this decision.
-constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindrances& hindrances) {
-  if (hindrances.lifecycle == Lifecycle::stopping) return Refusal::not_running;
-  if (hindrances.lifecycle == Lifecycle::renewing) return Refusal::new_id;
-  if (hindrances.lifecycle == Lifecycle::starting) return Refusal::no_roster;
-  if (hindrances.departure) return hindrances.departure;
-  if (hindrances.is_disk_full) {
+constexpr std::optional<Refusal> refusal_of(const Change& change,
+                                            const WriteConditions& conditions) {
+  if (conditions.lifecycle == Lifecycle::stopping) return Refusal::not_running;
+  if (conditions.lifecycle == Lifecycle::renewing) return Refusal::new_id;
+  if (conditions.lifecycle == Lifecycle::starting) return Refusal::no_roster;
+  if (conditions.departure) return conditions.departure;
+  if (conditions.is_disk_full) {
     // A change that frees space is accepted, even against the rules.
-    if (change.needs_space || hindrances.is_out_of_space) return Refusal::disk_full;
+    if (change.needs_space || conditions.is_out_of_space) return Refusal::disk_full;
     return std::nullopt;
   }
   // Rules can always be replaced.
-  if (hindrances.are_rules_broken && !change.is_of_rules) return Refusal::rules;
+  if (conditions.are_rules_broken && !change.is_of_rules) return Refusal::rules;
   return std::nullopt;
 }
 

@@ -9,13 +9,13 @@
 namespace starling::resp {
 namespace {
 
-std::string advice_for(node::PairHindrance hindrance) {
-  switch (hindrance) {
-    case node::PairHindrance::clock:
+std::string advice_for(node::PairProblem problem) {
+  switch (problem) {
+    case node::PairProblem::clock:
       return "this host's clock is ahead of the second node's; see starling doctor";
-    case node::PairHindrance::no_space:
+    case node::PairProblem::no_space:
       return "the second node is low on disk space; DEL and UNLINK still take effect";
-    case node::PairHindrance::none:
+    case node::PairProblem::none:
       break;
   }
   return "see starling doctor";
@@ -105,9 +105,9 @@ std::string text_of(const node::Refused& refused) {
                " bytes of unconfirmed writes and was not applied; try again, or raise ack_timeout";
       }
       return "NOREPLICAS no second node can confirm the write, so it was not applied: " +
-             advice_for(refused.hindrance);
+             advice_for(refused.problem);
     case node::Refusal::unconfirmed:
-      return "UNCONFIRMED stored on this host only: " + advice_for(refused.hindrance);
+      return "UNCONFIRMED stored on this host only: " + advice_for(refused.problem);
   }
   return "ERR refused";
 }

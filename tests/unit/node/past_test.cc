@@ -55,7 +55,7 @@ std::string value_at(FakeHost& host, core::Cut cut) {
 bool is_refused(FakeHost& host, history::Selection selection) {
   host.deliver(LocalPast{host.make_reply_to(++host.tickets),
                          {Kind::undo, core::range_of_prefix("k", 0), std::move(selection)}});
-  return page_of(host, host.tickets).hindrance == PastPage::Hindrance::was_offline;
+  return page_of(host, host.tickets).refusal_reason == PastPage::RefusalReason::was_offline;
 }
 
 void list_one(FakeHost& host) {
@@ -174,7 +174,8 @@ TEST_CASE("plans that are too much for one call are spread over several pages") 
 TEST_CASE_FIXTURE(Mistake, "a frozen node reads its past, but performs no undo") {
   host.deliver(LocalAdmin{host.make_reply_to(0), LocalAdmin::Act::freeze});
   CHECK(value_at(host, before) == "old");
-  CHECK(page_of(host, ask(host, Kind::undo, before)).hindrance == PastPage::Hindrance::frozen);
+  CHECK(page_of(host, ask(host, Kind::undo, before)).refusal_reason ==
+        PastPage::RefusalReason::frozen);
 }
 
 TEST_CASE_FIXTURE(

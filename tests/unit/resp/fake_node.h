@@ -60,7 +60,7 @@ class FakeNode final : public node::RecordAccess {
   std::vector<node::LocalRescue> rescued;
   std::deque<node::LocalReply> verifies;  // The reply to each LocalVerify, in order.
   std::vector<node::LocalVerify> verified;
-  node::LocalReply past = node::PastPage{node::PastPage::Hindrance::history_off};
+  node::LocalReply past = node::PastPage{node::PastPage::RefusalReason::history_off};
   std::vector<node::LocalPast> asked_past;
   policy::Documents documents;
   std::deque<node::LocalReply> journal;  // The reply to each LocalConflicts, in order.
