@@ -48,7 +48,7 @@ constexpr starling::wire::Versions spoken;
 constexpr int exit_failed = 1;
 constexpr int exit_bad_configuration = 78;  // EX_CONFIG of <sysexits.h>.
 
-int complain(const std::string& what, int code) {
+int print_error(const std::string& what, int code) {
   std::fprintf(stderr, "starlingd: %s\n", what.c_str());
   return code;
 }
@@ -73,11 +73,12 @@ int restore(int argc, char** argv) {
   namespace app = starling::app;
   const bool is_archive = argc >= 3 && std::string_view{argv[2]} == "-";
   if (is_archive && isatty(STDIN_FILENO) != 0) {
-    return complain("restore cannot read an archive from a terminal", exit_bad_configuration);
+    return print_error("restore cannot read an archive from a terminal", exit_bad_configuration);
   }
   if (argc < 3 || (argv[2][0] == '-' && !is_archive)) {
-    return complain("no backup given; usage: starlingd restore DIR [--data-dir D] [--config FILE]",
-                    exit_bad_configuration);
+    return print_error(
+        "no backup given; usage: starlingd restore DIR [--data-dir D] [--config FILE]",
+        exit_bad_configuration);
   }
   std::string data_dir;
   if (argc == 5 && std::string_view{argv[3]} == "--data-dir") {
@@ -88,7 +89,7 @@ int restore(int argc, char** argv) {
     arguments.erase(arguments.begin(), arguments.begin() + 2);
     const auto start_options = config::load(surroundings);
     if (!start_options) {
-      return complain(
+      return print_error(
           "cannot tell where to restore to; specify either --data-dir D, or --config FILE with a "
           "valid configuration (" +
               start_options.error().detail + ")",
@@ -99,7 +100,7 @@ int restore(int argc, char** argv) {
   app::raise_descriptor_limit();  // All files of a backup are open at the same time.
   const auto restored =
       is_archive ? app::restore_archive(STDIN_FILENO, data_dir) : app::restore(argv[2], data_dir);
-  if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
+  if (!restored) return print_error(restored.error().detail, exit_code_of(restored.error()));
   if (restored->checksum == app::no_checksum)
     std::fputs("the backup has no checksum, so it was not verified\n", stderr);
   std::fprintf(
@@ -122,7 +123,7 @@ int serve_scratch(const std::string& scratch, const sigset_t& signals) {
         std::fflush(stdout);
         sigprocmask(SIG_UNBLOCK, &signals, nullptr);
       });
-  return served ? 0 : complain(served.error().detail, exit_failed);
+  return served ? 0 : print_error(served.error().detail, exit_failed);
 }
 
 // starlingd read-backup DIR: lets `starling diff` read a backup, until that program ends.
@@ -137,15 +138,15 @@ int read_backup(const std::string& folder) {
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   // The store will contain links to these files, which their owner can replace.
   if (const auto owned = starling::app::become_owner_of(folder + "/store"); !owned)
-    return complain(owned.error().detail, exit_failed);
+    return print_error(owned.error().detail, exit_failed);
   std::error_code error;
   auto scratch = (std::filesystem::temp_directory_path(error) / "starling-XXXXXX").string();
   if (error || mkdtemp(scratch.data()) == nullptr) {
-    return complain("cannot create a temporary directory; set TMPDIR", exit_failed);
+    return print_error("cannot create a temporary directory; set TMPDIR", exit_failed);
   }
   const auto linked = starling::app::link_backup(folder, scratch);
   const int code = linked ? serve_scratch(std::filesystem::absolute(scratch), signals)
-                          : complain(linked.error().detail, exit_failed);
+                          : print_error(linked.error().detail, exit_failed);
   // The threads of the store may still create files under the old name.
   std::filesystem::rename(scratch, scratch + ".old", error);
   std::filesystem::remove_all(error ? scratch : scratch + ".old", error);
@@ -175,16 +176,16 @@ int run(int argc, char** argv) {
   std::signal(SIGHUP, SIG_IGN);  // Until the daemon runs, there is nothing to reload.
   auto surroundings = config::surroundings_of(argc, argv, environ, STARLING_VERSION);
   auto start_options = config::load(surroundings);
-  if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
+  if (!start_options) return print_error(start_options.error().detail, exit_bad_configuration);
   if (start_options->to_print) {
     // config/ cannot check the users, because it does not know the commands.
     if (const auto users = app::read_users(start_options->settings.resp); !users)
-      return complain(users.error().detail, exit_bad_configuration);
+      return print_error(users.error().detail, exit_bad_configuration);
     std::fputs(start_options->to_print->c_str(), stdout);
     return 0;
   }
   if (app::is_root()) start_options = load_as_owner(surroundings, start_options->settings.data_dir);
-  if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
+  if (!start_options) return print_error(start_options.error().detail, exit_bad_configuration);
   const auto& settings = start_options->settings;
   const auto format = settings.log.format == config::LogFormat::json ? telemetry::LogFormat::json
                                                                      : telemetry::LogFormat::logfmt;
@@ -195,7 +196,7 @@ int run(int argc, char** argv) {
   app::exit_on_stop_signals();  // Until the daemon runs, there is nothing to finish.
   auto assembly =
       app::Assembly::build(std::move(surroundings), *std::move(start_options), log, spoken);
-  if (!assembly) return complain(assembly.error().detail, exit_code_of(assembly.error()));
+  if (!assembly) return print_error(assembly.error().detail, exit_code_of(assembly.error()));
   const auto end = (*assembly)->run();
   log.close();  // Writes the queued lines.
 #if __has_feature(address_sanitizer)
@@ -205,7 +206,7 @@ int run(int argc, char** argv) {
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
   if (end == app::Assembly::End::stopped) std::_Exit(0);
   const auto failure = app::execute_again();
-  std::_Exit(complain(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
+  std::_Exit(print_error(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
 }
 
 }

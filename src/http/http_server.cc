@@ -92,15 +92,15 @@ void note_connection(void* context, MHD_Connection* connection, void**,
 }
 
 // Error messages of the library. Almost all concern malformed requests.
-struct Complaints {
+struct LibraryErrors {
   std::uint64_t count = 0;
   std::array<char, 200> last{};
 };
 
-void note_complaint(void* context, const char* pattern, va_list values) {
-  auto& complaints = *static_cast<Complaints*>(context);
-  ++complaints.count;
-  std::vsnprintf(complaints.last.data(), complaints.last.size(), pattern, values);
+void note_library_error(void* context, const char* pattern, va_list values) {
+  auto& library_errors = *static_cast<LibraryErrors*>(context);
+  ++library_errors.count;
+  std::vsnprintf(library_errors.last.data(), library_errors.last.size(), pattern, values);
 }
 
 }
@@ -110,7 +110,7 @@ struct HttpServer::Impl {
   HttpSettings settings;
   HttpPages pages;
   std::uint64_t refused = 0;
-  Complaints complaints{};
+  LibraryErrors library_errors{};
   std::vector<OpenConnection> open;  // The oldest first.
   MHD_Daemon* daemon = nullptr;
   std::optional<net::DescriptorWatch> watch;
@@ -134,13 +134,14 @@ struct HttpServer::Impl {
     const auto timeout = std::chrono::seconds{limits::http_timeout}.count();
     daemon = MHD_start_daemon(
         flags, settings.address.port(), nullptr, nullptr, &Impl::on_request, this,
-        MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints, MHD_OPTION_NOTIFY_CONNECTION,
-        &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
-        static_cast<unsigned>(limits::http_connections_max + 1), MHD_OPTION_CONNECTION_TIMEOUT,
-        static_cast<unsigned>(timeout), MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,
-        MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
+        MHD_OPTION_EXTERNAL_LOGGER, &note_library_error, &library_errors,
+        MHD_OPTION_NOTIFY_CONNECTION, &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(),
+        MHD_OPTION_CONNECTION_LIMIT, static_cast<unsigned>(limits::http_connections_max + 1),
+        MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(timeout),
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max, MHD_OPTION_CLIENT_DISCIPLINE_LVL,
+        1, MHD_OPTION_END);
     if (daemon == nullptr) {
-      std::string why = complaints.last.data();
+      std::string why = library_errors.last.data();
       while (why.ends_with('\n')) why.pop_back();
       return core::fail(core::Errc::unavailable,
                         "cannot listen on " + settings.address.to_text() + " for HTTP: " + why);
@@ -255,6 +256,6 @@ HttpServer::~HttpServer() = default;
 std::uint16_t HttpServer::port() const {
   return MHD_get_daemon_info(impl_->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
 }
-std::uint64_t HttpServer::refused() const { return impl_->refused + impl_->complaints.count; }
+std::uint64_t HttpServer::refused() const { return impl_->refused + impl_->library_errors.count; }
 
 }

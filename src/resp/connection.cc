@@ -341,9 +341,9 @@ bool Connection::renew_user() {
 void Connection::execute(Arguments arguments) {
   if (commands_ahead_ > 0) --commands_ahead_;
   note_command();
-  std::string complaint;
-  const auto* command = resolve(arguments, complaint);
-  if (!complaint.empty()) return refuse_unresolved(command, arguments, std::move(complaint));
+  std::string error;
+  const auto* command = resolve(arguments, error);
+  if (!error.empty()) return refuse_unresolved(command, arguments, std::move(error));
   if (command != untimed_) count_time();
   session_.last_command = command;
   Request request{command, std::move(arguments), session_.protocol,
@@ -358,7 +358,7 @@ void Connection::execute(Arguments arguments) {
   service_.turn_shares.charge(used_, cost_of_key * keys + queued);
   const auto arguments_bytes = bytes_of(request.arguments);
   if (arguments_bytes > std::min(core::limits::key_bytes_max, request.value_bytes_max)) {
-    const auto too_large = size_complaint(request);
+    const auto too_large = size_error(request);
     if (!too_large.empty()) return reject(command, too_large);
   }
   auto bytes = arguments_bytes;
@@ -416,8 +416,8 @@ void Connection::note_command() {
   if (skips_reply_) session_.replies = Session::Replies::on;
 }
 
-// The row of the command. `complaint` is set if the command is unknown or not allowed now.
-const Command* Connection::resolve(const Arguments& arguments, std::string& complaint) {
+// The row of the command. `error` is set if the command is unknown or not allowed now.
+const Command* Connection::resolve(const Arguments& arguments, std::string& error) {
   const auto& transaction = session_.transaction;
   const auto [command, has_arity, denial] =
       look_up(arguments, service_.settings, session_.user.get(),
@@ -426,26 +426,26 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& comp
     const auto* const first = find_command(arguments[0]);
     const bool is_container =
         first && first->has(flag_container) && first->exists_with(service_.settings);
-    complaint =
-        is_container ? unknown_subcommand(*first, arguments[1]) : complaint_about(arguments);
+    error =
+        is_container ? unknown_subcommand(*first, arguments[1]) : unknown_command_error(arguments);
   } else if (!has_arity) {
-    complaint = texts::wrong_arity(command->name);
+    error = texts::wrong_arity(command->name);
   } else if (!session_.is_authenticated && !command->has(flag_no_auth)) {
-    complaint = texts::noauth;
+    error = texts::noauth;
   } else if (denial) {
-    complaint = "NOPERM " + denial->text(*session_.user);
+    error = "NOPERM " + denial->text(*session_.user);
     service_.denials.note(
         {*denial, session_.user->name, transaction ? "multi" : "toplevel", session_.peer_address},
         service_.world.now().wall);
   } else if (command->has(flag_operator) && !is_operator(session_, service_.settings)) {
-    complaint = texts::not_operator;
+    error = texts::not_operator;
   } else if (session_.transaction && command->has(flag_no_multi) && !command->has(flag_at_once)) {
-    complaint = texts::not_in_transaction;
+    error = texts::not_in_transaction;
   } else if (session_.subscriptions > 0 && session_.protocol == Protocol::resp2 &&
              !command->has(flag_listens)) {
-    complaint = texts::only_listening(command->name);
+    error = texts::only_listening(command->name);
   } else if (!command->has(flag_loading) && service_.world.is_loading()) {
-    complaint = text_of(node::Refused{node::Refusal::first_sync});
+    error = text_of(node::Refused{node::Refusal::first_sync});
   }
   return command;
 }
@@ -453,27 +453,27 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& comp
 // On TCP, a plain line that is no command may begin a request of another protocol. An attacker may
 // have chosen its later lines, so none of them runs.
 void Connection::refuse_unresolved(const Command* command, const Arguments& arguments,
-                                   std::string complaint) {
+                                   std::string error) {
   const bool is_command = command != nullptr && command->takes(arguments.size());
   if (!is_command && parser_.was_inline() && session_.via == Via::tcp) {
     session_.is_closing = true;
     ++service_.clients.rejected["protocol"];
-    complaint += "; closing the connection because of an invalid inline command";
+    error += "; closing the connection because of an invalid inline command";
   } else if (command == nullptr && session_.is_authenticated) {
     service_.note_unsupported(arguments);
   }
-  reject(command, complaint);
+  reject(command, error);
 }
 
-void Connection::reject(const Command* command, core::BytesView complaint) {
+void Connection::reject(const Command* command, core::BytesView error) {
   count_time();
   service_.turn_shares.charge(used_, 1);
   if (session_.transaction) session_.transaction->is_doomed = true;
   session_.has_opted = false;
   if (command != nullptr) ++service_.statistics_of(*command).rejected;
   ++service_.clients.rejected[command == nullptr ? "unknown" : "refused"];
-  ++service_.clients.errors[std::string{complaint.substr(0, complaint.find(' '))}];
-  answer(encoded_error(complaint));
+  ++service_.clients.errors[std::string{error.substr(0, error.find(' '))}];
+  answer(encoded_error(error));
   command_began_ = std::chrono::steady_clock::now();
 }
 
@@ -705,8 +705,7 @@ std::vector<core::Bytes> Connection::keys_ahead() {
     }
     const Request request{command, std::move(arguments), session_.protocol,
                           service_.settings.value_bytes_max, session_.database};
-    if (keys.size() + count_keys(request) > keys_ahead_max || !size_complaint(request).empty())
-      break;
+    if (keys.size() + count_keys(request) > keys_ahead_max || !size_error(request).empty()) break;
     add_keys(request, keys);
     ++commands_ahead_;
   }

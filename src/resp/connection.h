@@ -156,9 +156,9 @@ class Connection {
   // Called for every command that arrives, whether it can run or not.
   void note_command();
   void execute(Arguments arguments);
-  const Command* resolve(const Arguments& arguments, std::string& complaint);
-  void refuse_unresolved(const Command* command, const Arguments& arguments, std::string complaint);
-  void reject(const Command* command, core::BytesView complaint);
+  const Command* resolve(const Arguments& arguments, std::string& error);
+  void refuse_unresolved(const Command* command, const Arguments& arguments, std::string error);
+  void reject(const Command* command, core::BytesView error);
   // `bytes`: the memory that the command needs from now until it has run.
   void queue(Request request, std::size_t bytes);
   // May move the request to a call that waits.

@@ -47,7 +47,7 @@ def check_and_close(page, url, name):
         page.wait("!document.getAnimations().some(animation => animation.playState === 'running')")
         page.picture(options.pictures / f"{name}.png")
     equal([request for request in page.requests if not request.startswith((url, "data:"))], [], "requests to other hosts")
-    equal(page.complaints, [], "errors in the browser")
+    equal(page.errors, [], "errors in the browser")
     page.close()
 
 

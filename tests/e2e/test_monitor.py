@@ -109,7 +109,7 @@ def look_at_page(cluster, a, c):
         with checks.case("after thaw the page says that all members are equal; nothing was blocked or broke"):
             c.cli("node", "thaw", check=True)
             page.wait("/all 3 members hold the same data/i.test(document.body.innerText)", timeout=60)
-            equal(page.complaints, [])
+            equal(page.errors, [])
 
 
 def main(folder):

@@ -219,7 +219,7 @@ def fits(page):
 
 
 def clean(page):
-    equal(page.complaints, [], "complaints of the browser")
+    equal(page.errors, [], "complaints of the browser")
 
 
 def commands(page):

@@ -27,7 +27,7 @@ def daemon(node, *words, environment=None):
                           timeout=60, env={**os.environ, **(environment or {})})
 
 
-def complaint(done, code):
+def error_output(done, code):
     """The line with the reason, without the warnings around it."""
     equal(done.returncode, code, done.stderr)
     lines = [line for line in done.stderr.splitlines() if line.startswith("starlingd: ")]
@@ -41,7 +41,7 @@ def refuses(node, text, *parts, flags=()):
     path = node.folder / "bad.toml"
     path.write_text(text)
     done = daemon(node, "--config", path, *flags)
-    contains(complaint(done, BAD_CONFIGURATION), *parts)
+    contains(error_output(done, BAD_CONFIGURATION), *parts)
     equal(len(done.stderr.splitlines()), 1, done.stderr)
 
 
@@ -59,8 +59,8 @@ def bad_configuration(node):
     with checks.case("a syntax error in the TOML file: its line is named"):
         refuses(node, head + "memory = \n", "bad.toml:3")
     with checks.case("a missing file and an unknown flag are named"):
-        contains(complaint(daemon(node, "--config", node.folder / "none.toml"), BAD_CONFIGURATION), "none.toml")
-        contains(complaint(daemon(node, "--resp-akc", "fast"), BAD_CONFIGURATION), "resp-akc")
+        contains(error_output(daemon(node, "--config", node.folder / "none.toml"), BAD_CONFIGURATION), "none.toml")
+        contains(error_output(daemon(node, "--resp-akc", "fast"), BAD_CONFIGURATION), "resp-akc")
     with checks.case("a setting that would open the node to the network is refused, with the setting to write instead"):
         refuses(node, head + '[resp]\nlisten = ["0.0.0.0:7379"]\n', "[resp] listen", "password_file")
         password = node.folder / "password"
@@ -70,9 +70,9 @@ def bad_configuration(node):
     with checks.case("environment variables and flags follow the same rules, and are named in the errors"):
         node.write_config()
         done = daemon(node, "--config", node.config_path, environment={"STARLING_RESP_ACK": "soon"})
-        contains(complaint(done, BAD_CONFIGURATION), "STARLING_RESP_ACK", "durable")
+        contains(error_output(done, BAD_CONFIGURATION), "STARLING_RESP_ACK", "durable")
         done = daemon(node, "--config", node.config_path, "--resp-ack", "soon")
-        contains(complaint(done, BAD_CONFIGURATION), "--resp-ack", "durable")
+        contains(error_output(done, BAD_CONFIGURATION), "--resp-ack", "durable")
     with checks.case("--print-config shows every value with its origin and starts nothing"):
         done = daemon(node, "--config", node.config_path, "--resp-ack", "durable", "--print-config",
                       environment={"STARLING_MEMORY": "64MiB"})
@@ -92,21 +92,21 @@ def taken_places(cluster):
     a, b = cluster["edge-a"], cluster["edge-b"]
     with checks.case("a store that another process has open: exit 1, its path named, and the other process continues"):
         b.write_config(data_dir=str(a.folder / "data"))
-        contains(complaint(daemon(b, "--config", b.config_path), FAILED), str(a.folder / "data"))
+        contains(error_output(daemon(b, "--config", b.config_path), FAILED), str(a.folder / "data"))
         equal(a.redis("SET", "still", "here"), "OK")
     for setting, value, port in (("resp__listen", [f"127.0.0.1:{a.redis_port}"], a.redis_port),
                                  ("admin__listen", f"127.0.0.1:{a.http_port}", a.http_port),
                                  ("peers__listen", a.peer_address, a.peer_address)):
         with checks.case(f"a port that another process holds ({setting.replace('__', '.')}): exit 1, named"):
             b.write_config(**{setting: value})
-            contains(complaint(daemon(b, "--config", b.config_path), FAILED), str(port), "in use")
+            contains(error_output(daemon(b, "--config", b.config_path), FAILED), str(port), "in use")
     with checks.case("a data directory that cannot be created: exit 1, its path named"):
         (b.folder / "file").write_text("")
         b.write_config(data_dir=str(b.folder / "file/data"))
-        contains(complaint(daemon(b, "--config", b.config_path), FAILED), str(b.folder / "file/data"))
+        contains(error_output(daemon(b, "--config", b.config_path), FAILED), str(b.folder / "file/data"))
     with checks.case("the socket of a running node is not taken over"):
         b.write_config(resp__socket=str(a.socket_path))
-        complaint(daemon(b, "--config", b.config_path), FAILED)
+        error_output(daemon(b, "--config", b.config_path), FAILED)
         equal(a.cli("get", "still").stdout, "here")
 
 

@@ -11,17 +11,17 @@
 
 namespace {
 
-int complain(const char* what, const starling::core::Error& error) {
+int print_error(const char* what, const starling::core::Error& error) {
   std::fprintf(stderr, "rot_value: %s: %s\n", what, error.detail.c_str());
   return 1;
 }
 
 int rot(const std::string& directory, const std::string& user_key) {
   const auto store = starling::store::RocksStore::open({.path = directory});
-  if (!store) return complain(directory.c_str(), store.error());
+  if (!store) return print_error(directory.c_str(), store.error());
   const auto key = starling::core::encode_key(user_key);
   auto read = (*store)->fetch(key, starling::ports::Want::values);
-  if (!read) return complain(user_key.c_str(), read.error());
+  if (!read) return print_error(user_key.c_str(), read.error());
   if (read->presence != starling::ports::Presence::found || read->record.value.empty()) {
     std::fprintf(stderr, "rot_value: %s has no value\n", user_key.c_str());
     return 1;
@@ -31,9 +31,9 @@ int rot(const std::string& directory, const std::string& user_key) {
   starling::ports::Batch batch;
   batch.records.add_write(key, read->record.head, rotten);
   const auto written = (*store)->write_blocking(batch);
-  if (!written) return complain(user_key.c_str(), written.error());
+  if (!written) return print_error(user_key.c_str(), written.error());
   const auto synced = (*store)->sync();
-  return synced ? 0 : complain("sync", synced.error());
+  return synced ? 0 : print_error("sync", synced.error());
 }
 
 }

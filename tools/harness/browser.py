@@ -4,7 +4,7 @@
         page = browser.open("http://127.0.0.1:7380/", width=375, scheme="dark")
         page.wait("document.querySelector('h1').textContent.includes('edge-d')")
         page.picture("phone.png")
-        assert not page.complaints, page.complaints
+        assert not page.errors, page.errors
 
 Speaks the DevTools protocol through a pair of pipes: JSON messages, each ended by a zero byte. A page of a test must
 not load anything from other hosts: names other than localhost are not resolved.
@@ -135,7 +135,7 @@ class Browser:
 class Page:
     def __init__(self, browser, session, target):
         self._browser, self._session, self._target = browser, session, target
-        self.complaints = []  # Errors of scripts, violations of the content policy, and files that did not load.
+        self.errors = []  # Errors of scripts, violations of the content policy, and files that did not load.
         self.requests = []  # URLs, in order.
 
     def call(self, method, parameters=None, timeout=30):
@@ -144,12 +144,12 @@ class Page:
     def on_event(self, method, event):
         if method == "Runtime.exceptionThrown":
             details = event["exceptionDetails"]
-            self.complaints.append(details.get("exception", {}).get("description") or details["text"])
+            self.errors.append(details.get("exception", {}).get("description") or details["text"])
         elif method == "Runtime.consoleAPICalled" and event["type"] in ("error", "warning", "assert"):
-            self.complaints.append(" ".join(str(each.get("value", each.get("description"))) for each in event["args"]))
+            self.errors.append(" ".join(str(each.get("value", each.get("description"))) for each in event["args"]))
         elif method == "Log.entryAdded" and event["entry"]["level"] in ("error", "warning"):
             entry = event["entry"]
-            self.complaints.append(f"{entry['source']}: {entry['text']} {entry.get('url', '')}".rstrip())
+            self.errors.append(f"{entry['source']}: {entry['text']} {entry.get('url', '')}".rstrip())
         elif method == "Network.requestWillBeSent":
             self.requests.append(event["request"]["url"])
 
@@ -183,7 +183,7 @@ class Page:
                 last = str(error)
             if time.monotonic() > deadline:
                 raise HarnessError(f"not within {timeout} s: {what or condition}\n{last}\n"
-                                   f"complaints: {self.complaints}\nthe page says: {self.text()[:1500]}")
+                                   f"complaints: {self.errors}\nthe page says: {self.text()[:1500]}")
             time.sleep(0.02)
 
     def text(self):

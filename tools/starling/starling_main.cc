@@ -64,6 +64,6 @@ int main(int argc, char** argv) {
   const auto parsed = parse_command_line({argv + 1, argv + argc});
   const auto result = parsed ? perform(*parsed) : Outcome<Exit>{std::unexpected(parsed.error())};
   Output::flush();
-  if (!result) complain(result.error());
+  if (!result) print_error(result.error());
   return static_cast<int>(result ? *result : Exit::failure);
 }

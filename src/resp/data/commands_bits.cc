@@ -48,7 +48,7 @@ std::optional<std::uint64_t> bit_offset_at(DataCall& call, std::size_t index, un
   const std::int64_t unit = counts_fields ? width : 1;
   const auto number = parse_integer(text.substr(counts_fields ? 1 : 0));
   if (!number || *number < 0 || *number > offset_max / unit)
-    return complain(call, "ERR bit offset is not an integer or out of range");
+    return reply_error(call, "ERR bit offset is not an integer or out of range");
   return static_cast<std::uint64_t>(*number * unit);
 }
 
@@ -91,7 +91,7 @@ struct BitRange {
 
 // Parses [FIRST [LAST [BYTE | BIT]]].
 std::optional<BitRange> bit_range_at(DataCall& call, std::size_t index) {
-  if (call.arguments() > index + 3) return complain(call, texts::syntax);
+  if (call.arguments() > index + 3) return reply_error(call, texts::syntax);
   BitRange range;
   for (auto* const bound : {&range.first, &range.last}) {
     if (index == call.arguments()) return range;
@@ -102,7 +102,7 @@ std::optional<BitRange> bit_range_at(DataCall& call, std::size_t index) {
   if (is_word_at(call, index, "bit")) {
     range.unit = 1;
   } else if (index < call.arguments() && !is_word_at(call, index, "byte")) {
-    return complain(call, texts::syntax);
+    return reply_error(call, texts::syntax);
   }
   return range;
 }
@@ -168,7 +168,7 @@ std::optional<BitField::Overflow> overflow_at(DataCall& call, std::size_t index)
   if (is_word_at(call, index, "wrap")) return BitField::Overflow::wrap;
   if (is_word_at(call, index, "sat")) return BitField::Overflow::saturate;
   if (is_word_at(call, index, "fail")) return BitField::Overflow::fail;
-  return complain(call, "ERR Invalid OVERFLOW type specified");
+  return reply_error(call, "ERR Invalid OVERFLOW type specified");
 }
 
 // Parses GET TYPE OFFSET, or SET or INCRBY with a further number. Moves `at` behind them.
@@ -179,15 +179,15 @@ std::optional<BitField> take_bit_field(DataCall& call, std::size_t& at) {
   const bool has_operand = field.act != BitField::Act::get;
   const auto first = std::exchange(at, at + (has_operand ? 4 : 3));
   if (at > call.arguments() || (!has_operand && !is_word_at(call, first, "get")))
-    return complain(call, texts::syntax);
+    return reply_error(call, texts::syntax);
   const core::BytesView type = call.argument(first + 1);
   field.is_signed = type.starts_with('i');
   const auto width =
       field.is_signed || type.starts_with('u') ? parse_integer(type.substr(1)).value_or(0) : 0;
   if (width < 1 || width > (field.is_signed ? 64 : 63)) {
-    return complain(call,
-                    "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
-                    "supported but i64 is.");
+    return reply_error(call,
+                       "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
+                       "supported but i64 is.");
   }
   field.width = static_cast<unsigned>(width);
   const auto offset = bit_offset_at(call, first + 2, field.width);

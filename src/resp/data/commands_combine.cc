@@ -149,7 +149,7 @@ std::optional<Aggregate> aggregate_at(DataCall& call, std::size_t index) {
   if (is_word_at(call, index, "sum")) return Aggregate::sum;
   if (is_word_at(call, index, "min")) return Aggregate::min;
   if (is_word_at(call, index, "max")) return Aggregate::max;
-  return complain(call, texts::syntax);
+  return reply_error(call, texts::syntax);
 }
 
 bool parse_combine_options(DataCall& call, std::size_t first, Combination& combination) {

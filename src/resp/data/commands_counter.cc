@@ -24,18 +24,18 @@ constexpr std::string_view decimal_too_large =
 std::optional<std::int64_t> integer_sum(DataCall& call, core::BytesView text, std::int64_t amount,
                                         std::string_view not_a_number) {
   const auto present = parse_integer(text);
-  if (!present) return complain(call, not_a_number);
+  if (!present) return reply_error(call, not_a_number);
   std::int64_t sum = 0;
   if (!__builtin_add_overflow(*present, amount, &sum)) return sum;
-  return complain(call, "ERR increment or decrement would overflow");
+  return reply_error(call, "ERR increment or decrement would overflow");
 }
 
 std::optional<Decimal> decimal_of(DataCall& call, core::BytesView text,
                                   std::string_view not_a_number, std::string_view infinite) {
   if (const auto number = Decimal::parse(text)) return number;
   const auto approximate = parse_double(text);
-  if (!approximate) return complain(call, not_a_number);
-  return complain(call, std::isinf(*approximate) ? infinite : decimal_too_large);
+  if (!approximate) return reply_error(call, not_a_number);
+  return reply_error(call, std::isinf(*approximate) ? infinite : decimal_too_large);
 }
 
 // False: the sum is out of range, and the reply is an error.

@@ -33,22 +33,22 @@ std::optional<ElementScan> parse_element_scan(DataCall& call, Type type) {
     } else if (has_value && is_word_at(call, at, "count")) {
       const auto count = integer_at(call, ++at);
       if (!count) return std::nullopt;
-      if (*count < 1) return complain(call, texts::syntax);
+      if (*count < 1) return reply_error(call, texts::syntax);
       options.count = std::min(static_cast<std::size_t>(*count), core::limits::scan_records_max);
     } else if (is_word_at(call, at, "novalues")) {
       if (type != Type::hash)
-        return complain(call, "ERR NOVALUES option can only be used in HSCAN");
+        return reply_error(call, "ERR NOVALUES option can only be used in HSCAN");
       options.shape = Shape::names;
     } else if (is_word_at(call, at, "noscores")) {
       if (type != Type::zset)
-        return complain(call, "ERR NOSCORES option can only be used in ZSCAN");
+        return reply_error(call, "ERR NOSCORES option can only be used in ZSCAN");
       options.shape = Shape::names;
     } else {
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     }
   }
   if (options.pattern.size() <= limits::pattern_bytes_max) return options;
-  return complain(call, texts::pattern_too_long);
+  return reply_error(call, texts::pattern_too_long);
 }
 
 // Writes the matching elements of one step. Returns the name at which the next step begins, or none

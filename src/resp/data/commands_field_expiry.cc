@@ -23,9 +23,9 @@ constexpr std::string_view no_fields_word =
 std::optional<std::uint64_t> field_expiry_at(DataCall& call, std::size_t index, ExpiryForm form) {
   const auto amount = integer_at(call, index);
   if (!amount) return std::nullopt;
-  if (*amount < 0) return complain(call, "ERR invalid expire time, must be >= 0");
+  if (*amount < 0) return reply_error(call, "ERR invalid expire time, must be >= 0");
   const auto at = expiry_at(call, *amount, form);
-  if (!at) return complain(call, invalid_expire_time(call.request.command->name));
+  if (!at) return reply_error(call, invalid_expire_time(call.request.command->name));
   return static_cast<std::uint64_t>(std::max<std::int64_t>(*at, 1));
 }
 
@@ -103,14 +103,14 @@ std::optional<FieldWrite> parse_field_write(DataCall& call) {
     const auto form = expiry_form_of(call.argument(at));
     if (is_word_at(call, at, "fnx") || is_word_at(call, at, "fxx")) {
       if (write.only_if_none || write.only_if_all) {
-        return complain(call, "ERR Only one of FXX or FNX arguments can be specified");
+        return reply_error(call, "ERR Only one of FXX or FNX arguments can be specified");
       }
       (is_word_at(call, at, "fnx") ? write.only_if_none : write.only_if_all) = true;
     } else if (!form && !is_word_at(call, at, "keepttl")) {
-      return complain(call, "ERR unknown argument: " + call.argument(at).substr(0, 128));
+      return reply_error(call, "ERR unknown argument: " + call.argument(at).substr(0, 128));
     } else if (write.keeps_expiry || write.expiry_ms != 0) {
-      return complain(call,
-                      "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified");
+      return reply_error(
+          call, "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified");
     } else if (!form) {
       write.keeps_expiry = true;
     } else if (const auto expiry = field_expiry_at(call, ++at, *form)) {
@@ -119,12 +119,12 @@ std::optional<FieldWrite> parse_field_write(DataCall& call) {
       return std::nullopt;
     }
   }
-  if (at + 1 >= call.arguments()) return complain(call, no_fields_word);
+  if (at + 1 >= call.arguments()) return reply_error(call, no_fields_word);
   const auto count = count_at(call, at + 1, 1, "ERR invalid number of fields");
   if (!count) return std::nullopt;
   write.first = at + 2;
   if (2 * *count == call.arguments() - write.first) return write;
-  return complain(call, texts::wrong_arity("hsetex"));
+  return reply_error(call, texts::wrong_arity("hsetex"));
 }
 
 }

@@ -45,8 +45,8 @@ std::optional<geo::Place> place_at(DataCall& call, std::size_t index) {
   const auto latitude = longitude ? double_at(call, index + 1) : std::nullopt;
   if (!latitude) return std::nullopt;
   if (const geo::Place place{*longitude, *latitude}; place.is_on_map()) return place;
-  return complain(call, "ERR invalid longitude,latitude pair " + with_places(*longitude, 6) + "," +
-                            with_places(*latitude, 6));
+  return reply_error(call, "ERR invalid longitude,latitude pair " + with_places(*longitude, 6) +
+                               "," + with_places(*latitude, 6));
 }
 
 // In metres.
@@ -55,7 +55,7 @@ std::optional<double> unit_at(DataCall& call, std::size_t index) {
   if (is_word_at(call, index, "km")) return 1000;
   if (is_word_at(call, index, "ft")) return 0.3048;
   if (is_word_at(call, index, "mi")) return 1609.34;
-  return complain(call, "ERR unsupported unit provided. please use M, KM, FT, MI");
+  return reply_error(call, "ERR unsupported unit provided. please use M, KM, FT, MI");
 }
 
 // ---- searches -----------------------------------------------------------------------------------
@@ -177,7 +177,7 @@ bool take_search_options(DataCall& call, std::size_t first, bool has_area, GeoSe
 }
 
 // Empty if the options fit together.
-std::string complaint_about_search(const DataCall& call, const GeoSearch& search) {
+std::string geo_search_error(const DataCall& call, const GeoSearch& search) {
   if (search.target != 0 && search.details() > 0) {
     return std::string{search.target == 1 ? "ERR GEOSEARCHSTORE"
                                           : "ERR STORE option in GEORADIUS"} +
@@ -236,8 +236,8 @@ void reply_sighting(Reply& reply, const GeoSearch& search, const Sighting& sight
 }
 
 void run_search(DataCall& call, const GeoSearch& search) {
-  if (const auto complaint = complaint_about_search(call, search); !complaint.empty()) {
-    return call.reply.error(complaint);
+  if (const auto error = geo_search_error(call, search); !error.empty()) {
+    return call.reply.error(error);
   }
   Gathered found{call};
   const auto sightings = find_in_area(search, found);

@@ -170,7 +170,7 @@ void pop_item_or_block(DataCall& call, ListEnd side) {
 std::optional<ListEnd> list_end_at(DataCall& call, std::size_t index) {
   if (is_word_at(call, index, "left")) return ListEnd::left;
   if (is_word_at(call, index, "right")) return ListEnd::right;
-  return complain(call, texts::syntax);
+  return reply_error(call, texts::syntax);
 }
 
 void move_item(DataCall& call, ListEnd from, ListEnd to) {
@@ -207,20 +207,21 @@ struct ItemSearch {
 std::optional<std::int64_t> rank_at(DataCall& call, std::size_t index) {
   const auto rank = integer_at(call, index);
   if (rank == INT64_MIN) {
-    return complain(call,
-                    "ERR value is out of range, value must between -9223372036854775807 and "
-                    "9223372036854775807");
+    return reply_error(call,
+                       "ERR value is out of range, value must between -9223372036854775807 and "
+                       "9223372036854775807");
   }
   if (rank != 0) return rank;
-  return complain(call,
-                  "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
-                  "... or use negative to start from the end of the list");
+  return reply_error(
+      call,
+      "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
+      "... or use negative to start from the end of the list");
 }
 
 std::optional<ItemSearch> parse_item_search(DataCall& call) {
   ItemSearch search;
   for (std::size_t at = 3; at < call.arguments(); at += 2) {
-    if (at + 1 == call.arguments()) return complain(call, texts::syntax);
+    if (at + 1 == call.arguments()) return reply_error(call, texts::syntax);
     if (is_word_at(call, at, "rank")) {
       const auto rank = rank_at(call, at + 1);
       if (!rank) return std::nullopt;
@@ -233,7 +234,7 @@ std::optional<ItemSearch> parse_item_search(DataCall& call) {
       if (!length) return std::nullopt;
       search.compared_max = *length;
     } else {
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     }
   }
   return search;

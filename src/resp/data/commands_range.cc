@@ -145,8 +145,8 @@ std::optional<Selection> select_members(DataCall& call, const RangeQuery& query)
   auto begin = parse_bound(call.argument(query.key + (query.is_reversed() ? 2 : 1)), false);
   auto end = parse_bound(call.argument(query.key + (query.is_reversed() ? 1 : 2)), true);
   if (!begin || !end) {
-    return complain(call, query.by == By::score ? "ERR min or max is not a float"
-                                                : "ERR min or max not valid string range item");
+    return reply_error(call, query.by == By::score ? "ERR min or max is not a float"
+                                                   : "ERR min or max not valid string range item");
   }
   auto* zset = call.open(query.key, Type::zset);
   if (zset == nullptr) return std::nullopt;
@@ -181,16 +181,16 @@ std::optional<RangeQuery> parse_range_options(DataCall& call, RangeQuery query, 
     } else if (may_choose && query.by == By::rank && is_word_at(call, at, "bylex")) {
       query.by = By::name;
     } else {
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     }
   }
   if (query.limit != -1 && query.by == By::rank) {
-    return complain(
+    return reply_error(
         call,
         "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX");
   }
   if (!query.with_scores || query.by != By::name) return query;
-  return complain(call, "ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+  return reply_error(call, "ERR syntax error, WITHSCORES not supported in combination with BYLEX");
 }
 
 void reply_range(DataCall& call, const RangeQuery& preset, bool may_choose = false) {

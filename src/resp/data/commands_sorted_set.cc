@@ -34,15 +34,15 @@ std::optional<ZaddOptions> parse_zadd_options(DataCall& call) {
   ZaddOptions options;
   while (take_zadd_option(call, options)) ++options.first;
   const auto rest = call.arguments() - options.first;
-  if (rest == 0 || rest % 2 != 0) return complain(call, texts::syntax);
+  if (rest == 0 || rest % 2 != 0) return reply_error(call, texts::syntax);
   if (options.only_new && options.only_present) {
-    return complain(call, "ERR XX and NX options at the same time are not compatible");
+    return reply_error(call, "ERR XX and NX options at the same time are not compatible");
   }
   if (int{options.only_new} + int{options.only_greater} + int{options.only_less} > 1) {
-    return complain(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
+    return reply_error(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
   }
   if (options.increments && rest > 2) {
-    return complain(call, "ERR INCR option supports a single increment-element pair");
+    return reply_error(call, "ERR INCR option supports a single increment-element pair");
   }
   return options;
 }

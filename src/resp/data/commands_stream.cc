@@ -34,7 +34,7 @@ struct TrimOptions {
 // `options.end` is at MAXLEN or MINID.
 std::optional<TrimOptions> with_threshold(DataCall& call, TrimOptions options) {
   if (options.trims()) {
-    return complain(
+    return reply_error(
         call, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
   }
   auto& at = options.end;
@@ -45,7 +45,7 @@ std::optional<TrimOptions> with_threshold(DataCall& call, TrimOptions options) {
   if (is_length) {
     options.length_max = integer_at(call, at);
     if (options.length_max.value_or(0) < 0)
-      return complain(call, "ERR The MAXLEN argument must be >= 0.");
+      return reply_error(call, "ERR The MAXLEN argument must be >= 0.");
   } else {
     options.id_min = id_of(call, call.argument(at));
   }
@@ -63,9 +63,9 @@ std::optional<TrimOptions> trim_options(DataCall& call, bool is_add) {
     } else if (has_value && is_word_at(call, at, "limit")) {
       options.limit = integer_at(call, ++at);
       if (!options.limit) return std::nullopt;
-      if (options.limit < 0) return complain(call, "ERR The LIMIT argument must be >= 0.");
+      if (options.limit < 0) return reply_error(call, "ERR The LIMIT argument must be >= 0.");
     } else if (!is_add) {
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     } else if (is_word_at(call, at, "nomkstream")) {
       options.creates = false;
     } else {
@@ -73,7 +73,7 @@ std::optional<TrimOptions> trim_options(DataCall& call, bool is_add) {
     }
   }
   if (!options.limit || options.is_approximate) return options;
-  return complain(
+  return reply_error(
       call, options.trims()
                 ? "ERR syntax error, LIMIT cannot be used without the special ~ option"
                 : "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
@@ -151,15 +151,15 @@ std::optional<StreamId> chosen_id(DataCall& call, const Stream& stream, core::By
   auto id = id_of(call, counts_on ? text.substr(0, text.size() - 2) : text);
   if (!id) return std::nullopt;
   if (id == StreamId{} && !counts_on) {
-    return complain(call, "ERR The ID specified in XADD must be greater than 0-0");
+    return reply_error(call, "ERR The ID specified in XADD must be greater than 0-0");
   }
   if (!stream.takes_ids())
-    return complain(call,
-                    "ERR each host assigns its own stream IDs; use * instead of an explicit ID");
+    return reply_error(call,
+                       "ERR each host assigns its own stream IDs; use * instead of an explicit ID");
   const auto last = stream.state().last_id;
   if (counts_on && id->ms == last.ms) id->sequence = last.sequence + 1;
   if (id > last) return id;
-  return complain(
+  return reply_error(
       call, "ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
@@ -187,8 +187,8 @@ std::optional<Trim> add_entry(DataCall& call, Stream& stream, const TrimOptions&
     return std::nullopt;
   }
   if (stream.state().last_id == StreamId::max()) {
-    return complain(call,
-                    "ERR The stream has exhausted the last possible ID, unable to add more items");
+    return reply_error(
+        call, "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
   const auto& wanted = call.argument(options.end);
   const auto id = wanted == "*" ? std::nullopt : chosen_id(call, stream, wanted);
@@ -236,7 +236,7 @@ void reply_id_range(DataCall& call, core::Direction direction) {
   std::optional<std::int64_t> count = INT64_MAX;
   for (std::size_t at = 4; count && at < call.arguments(); at += 2) {
     const bool is_count = is_word_at(call, at, "count") && at + 1 < call.arguments();
-    count = is_count ? integer_at(call, at + 1) : complain(call, texts::syntax);
+    count = is_count ? integer_at(call, at + 1) : reply_error(call, texts::syntax);
   }
   auto stream = count ? open_stream(call, 1) : std::nullopt;
   if (!stream) return;
@@ -274,18 +274,18 @@ std::optional<Deletion> deletion_from(DataCall& call, std::size_t at) {
       references = References::respect;
     } else if (!ids && is_word_at(call, at, "ids") && ++at < call.arguments()) {
       const auto count = parse_unsigned(call.argument(at)).value_or(0);
-      if (count == 0) return complain(call, "ERR Number of IDs must be a positive integer");
+      if (count == 0) return reply_error(call, "ERR Number of IDs must be a positive integer");
       if (count >= call.arguments() - at) {
-        return complain(call, "ERR The `numids` parameter must match the number of arguments");
+        return reply_error(call, "ERR The `numids` parameter must match the number of arguments");
       }
       ids = ids_in(call, at + 1, at + 1 + count);
       if (!ids) return std::nullopt;
       at += count;
     } else {
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     }
   }
-  if (!ids) return complain(call, "ERR IDS option is required");
+  if (!ids) return reply_error(call, "ERR IDS option is required");
   return Deletion{references.value_or(References::keep), *ids};
 }
 

@@ -26,7 +26,7 @@ constexpr std::string_view info_without_key = "ERR no such key";
 // The key of a subcommand.
 std::optional<Stream> existing_stream(DataCall& call, std::string_view error) {
   auto stream = open_stream(call, 2);
-  if (stream && !stream->exists()) return complain(call, error);
+  if (stream && !stream->exists()) return reply_error(call, error);
   return stream;
 }
 
@@ -52,13 +52,13 @@ std::optional<ConsumerGroup::Position> position_from(DataCall& call, const Strea
       continue;
     }
     if (!is_word_at(call, at, "entriesread") || ++at == call.arguments())
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     const auto number = integer_at(call, at);
     if (!number) return std::nullopt;
-    if (number < -1) return complain(call, "ERR value for ENTRIESREAD must be positive or -1");
+    if (number < -1) return reply_error(call, "ERR value for ENTRIESREAD must be positive or -1");
     entries_read = parse_unsigned(call.argument(at));
   }
-  if (!has_stream) return complain(call, group_without_key);
+  if (!has_stream) return reply_error(call, group_without_key);
   const auto& text = call.argument(4);
   if (text == "$") return {{stream.state().last_id, entries_read}};
   if (!is_new && (text == "-" || text == "+"))

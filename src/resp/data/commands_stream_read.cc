@@ -45,18 +45,18 @@ std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
     const auto rest = call.arguments() - at - 1;
     if (rest > 0 && is_word_at(call, at, "streams")) {
       if (rest % 2 != 0) {
-        return complain(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
-                                  "' list of streams: for each stream key an ID or " +
-                                  (is_of_group ? "'>'" : "'$'") + " must be specified.");
+        return reply_error(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
+                                     "' list of streams: for each stream key an ID or " +
+                                     (is_of_group ? "'>'" : "'$'") + " must be specified.");
       }
       if (is_of_group && read.at.group == 0)
-        return complain(call, "ERR Missing GROUP option for XREADGROUP");
+        return reply_error(call, "ERR Missing GROUP option for XREADGROUP");
       return read;
     }
     if (rest > 0 && is_word_at(call, at, "block")) {
       const auto ms = integer_at(call, ++at, "ERR timeout is not an integer or out of range");
       if (!ms) return std::nullopt;
-      if (ms < 0) return complain(call, "ERR timeout is negative");
+      if (ms < 0) return reply_error(call, "ERR timeout is negative");
       read.timeout_ms = static_cast<std::uint64_t>(*ms);
     } else if (rest > 0 && is_word_at(call, at, "count")) {
       const auto count = integer_at(call, ++at);
@@ -64,13 +64,13 @@ std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
       read.count = count > 0 ? static_cast<std::uint64_t>(*count) : UINT64_MAX;
     } else if (rest > 1 && is_word_at(call, at, "group")) {
       if (!is_of_group)
-        return complain(
+        return reply_error(
             call,
             "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
       at += 2;
     } else if (is_word_at(call, at, "noack")) {
       if (!is_of_group)
-        return complain(
+        return reply_error(
             call,
             "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
       read.needs_ack = false;
@@ -78,7 +78,7 @@ std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
       break;
     }
   }
-  return complain(call, texts::syntax);
+  return reply_error(call, texts::syntax);
 }
 
 // Writes the reply, stream by stream. It ends early instead of growing too large, so that a reader
@@ -164,9 +164,9 @@ std::optional<StreamId> cursor_in(DataCall& call, Stream& stream, core::BytesVie
     return stream.first_id(core::Direction::backwards).previous();
   if (text == "$" || text == "+") return stream.state().last_id;
   if (text != ">") return id_of(call, text);
-  return complain(call,
-                  "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
-                  "<group> <consumer> option.");
+  return reply_error(call,
+                     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
+                     "<group> <consumer> option.");
 }
 
 void xread(DataCall& call) {
@@ -352,8 +352,8 @@ std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim cl
       if (!id) return std::nullopt;
       claim.last_id = *id;
     } else {
-      return complain(call,
-                      "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
+      return reply_error(
+          call, "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
     }
   }
   return claim;

@@ -47,9 +47,9 @@ std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index) {
   const auto seconds = double_at(call, index, "ERR timeout is not a float or out of range");
   if (!seconds) return std::nullopt;
   const auto ms = std::ceil(*seconds * 1000);
-  if (ms < 0) return complain(call, "ERR timeout is negative");
+  if (ms < 0) return reply_error(call, "ERR timeout is negative");
   if (ms >= static_cast<double>(INT64_MAX - call.records.now_ms()))
-    return complain(call, "ERR timeout is out of range");
+    return reply_error(call, "ERR timeout is out of range");
   return static_cast<std::uint64_t>(ms);
 }
 
@@ -68,10 +68,10 @@ std::optional<PopOptions> parse_multiple_pop(DataCall& call, Type type) {
   const auto end = options.end_of_keys = options.first_key + *keys;
   options.is_from_front = is_word_at(call, end, type == Type::list ? "left" : "min");
   if (!options.is_from_front && !is_word_at(call, end, type == Type::list ? "right" : "max"))
-    return complain(call, texts::syntax);
+    return reply_error(call, texts::syntax);
   if (end + 1 < call.arguments()) {
     if (!is_word_at(call, end + 1, "count") || end + 3 != call.arguments())
-      return complain(call, texts::syntax);
+      return reply_error(call, texts::syntax);
     const auto count = count_at(call, end + 2, 1, "ERR count should be greater than 0");
     if (!count) return std::nullopt;
     options.count = *count;

@@ -21,9 +21,9 @@ std::optional<StreamId> range_end_of(DataCall& call, core::BytesView text, bool 
   const bool is_excluded = text.starts_with('(');
   const auto id = id_of(call, text.substr(is_excluded ? 1 : 0), is_last ? UINT64_MAX : 0);
   if (!id || !is_excluded) return id;
-  if (is_last && id == StreamId{}) return complain(call, "ERR invalid end ID for the interval");
+  if (is_last && id == StreamId{}) return reply_error(call, "ERR invalid end ID for the interval");
   if (is_last) return id->previous();
-  if (id == StreamId::max()) return complain(call, "ERR invalid start ID for the interval");
+  if (id == StreamId::max()) return reply_error(call, "ERR invalid start ID for the interval");
   return id->next();
 }
 
@@ -39,7 +39,7 @@ std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequ
 
 std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence) {
   const auto id = parse_stream_id(text, sequence);
-  return id ? id : complain(call, "ERR Invalid stream ID specified as stream command argument");
+  return id ? id : reply_error(call, "ERR Invalid stream ID specified as stream command argument");
 }
 
 std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end) {
@@ -83,11 +83,11 @@ std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::si
   if (group) return check_owner(call, *stream, *group) ? group : std::nullopt;
   const auto shown = call.argument(name).substr(0, limits::group_name_bytes_max);
   if (call.request.command->is_subcommand()) {
-    return complain(call, "NOGROUP No such consumer group '" + shown + "' for key name '" +
-                              call.argument(key) + "'");
+    return reply_error(call, "NOGROUP No such consumer group '" + shown + "' for key name '" +
+                                 call.argument(key) + "'");
   }
-  return complain(call, "NOGROUP No such key '" + call.argument(key) + "' or consumer group '" +
-                            shown + "'" + std::string{context});
+  return reply_error(call, "NOGROUP No such key '" + call.argument(key) + "' or consumer group '" +
+                               shown + "'" + std::string{context});
 }
 
 std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, ConsumerGroup group) {

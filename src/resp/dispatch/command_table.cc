@@ -103,7 +103,7 @@ std::span<const Command> subcommands_of(const Command& container) {
   return table.subspan(first, end - first);
 }
 
-std::string complaint_about(const Arguments& arguments) {
+std::string unknown_command_error(const Arguments& arguments) {
   if (auto refusal = why_unsupported(arguments[0])) return *std::move(refusal);
   constexpr std::size_t shown_bytes_max = 128;  // Of the name, and of all arguments together.
   std::string text = "ERR unknown command '" + arguments[0].substr(0, shown_bytes_max) +

@@ -17,7 +17,7 @@ const Command* find_command(core::BytesView name);
 std::span<const Command> subcommands_of(const Command& container);
 
 // The error text for a command that has no row: why it is refused, or that it is unknown.
-std::string complaint_about(const Arguments& arguments);
+std::string unknown_command_error(const Arguments& arguments);
 std::string unknown_subcommand(const Command& container, core::BytesView subcommand);
 
 // Added to the summary of every command that reads before it writes.

@@ -222,7 +222,7 @@ Request described_request(core::BytesView description, std::size_t value_bytes_m
   // The setting may have been larger when the command was accepted.
   Request request{command, std::move(arguments), Protocol::resp2, core::limits::value_bytes_max,
                   static_cast<core::Space>(database)};
-  if (!size_complaint(request).empty()) return {};
+  if (!size_error(request).empty()) return {};
   request.value_bytes_max = value_bytes_max;
   return request;
 }

@@ -105,7 +105,7 @@ bool DataCall::erase(std::size_t index) {
          with_key(index, [this](core::BytesView at) { return records.erase(at); });
 }
 
-std::string size_complaint(const Request& request) {
+std::string size_error(const Request& request) {
   for (const auto& argument : request.arguments) {
     if (argument.size() > request.value_bytes_max) {
       return texts::value_too_large(request.value_bytes_max);

@@ -11,7 +11,7 @@
 namespace starling::resp {
 
 // The error text when an argument of the request is too large; else empty.
-std::string size_complaint(const Request& request);
+std::string size_error(const Request& request);
 
 std::size_t count_keys(const Request& request);
 // The encoded key of a command that names exactly one, else null. It lies in `memory`.

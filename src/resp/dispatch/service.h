@@ -64,7 +64,7 @@ struct RespSettings {
 
   ClientBudget budget() const { return {buffer_bytes_max}; }
   // The arguments of a command together: at least two of the largest values. Each argument is
-  // checked later (size_complaint).
+  // checked later (size_error).
   std::size_t command_bytes_max() const {
     return std::max(2 * value_bytes_max, budget().arguments());
   }

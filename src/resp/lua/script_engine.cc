@@ -274,14 +274,14 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
         return 0;
       },
       &task);
-  std::string complaint;
+  std::string error;
   if (self.stopped_by) {
-    complaint = *self.stopped_by;
+    error = *self.stopped_by;
   } else if (failed != 0) {
-    complaint = "ERR Error compiling script (new function): " + message_of(self.lua);
+    error = "ERR Error compiling script (new function): " + message_of(self.lua);
   }
   self.end();
-  if (!complaint.empty()) return std::unexpected(complaint);
+  if (!error.empty()) return std::unexpected(error);
   script.used = ++self.uses;
   script.weight = std::clamp(self.bytes_allocated / limits::compiled_bytes_per_text_byte,
                              text.size(), limits::scripts_bytes_max);

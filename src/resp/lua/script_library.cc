@@ -96,16 +96,16 @@ std::optional<LuaMatch> search_with(lua_State* lua, core::BytesView text, core::
   auto& work = work_of(lua);
   auto left = work.steps_max - std::min(work.steps, work.steps_max);
   const auto before = left;
-  std::string complaint;
+  std::string error;
   std::optional<LuaMatch> match;
   LuaPattern matcher{text, pattern, left};
   if (auto found = search(matcher)) {
     match = std::move(*found);
   } else {
-    complaint = found.error();
+    error = found.error();
   }
   work.spend(lua, before - left + (left == 0 ? 1 : 0));
-  if (!complaint.empty()) luaL_error(lua, "%s", complaint.c_str());
+  if (!error.empty()) luaL_error(lua, "%s", error.c_str());
   return match;
 }
 

@@ -53,10 +53,10 @@ class CommandsOfScript final : public ScriptCommands {
                     session_.database,
                     seeds_.next() | 1,
                     call_.request.tracked_for};
-    if (const auto complaint = complaint_about_call(request, has_arity); !complaint.empty()) {
+    if (const auto error = call_error(request, has_arity); !error.empty()) {
       if (command == nullptr && !call_.records.has_cache_misses())
         call_.service.note_unsupported(request.arguments);
-      reply.error(complaint);
+      reply.error(error);
       return std::nullopt;
     }
     if (auto limit = limit_reached_by(request); !limit.empty()) return limit;
@@ -131,7 +131,7 @@ class CommandsOfScript final : public ScriptCommands {
     return std::nullopt;
   }
 
-  std::string complaint_about_call(const Request& request, bool has_arity) const {
+  std::string call_error(const Request& request, bool has_arity) const {
     const auto* const command = request.command;
     if (command == nullptr) {
       return refusal_or(request, "ERR Unknown Redis command called from script");
@@ -153,7 +153,7 @@ class CommandsOfScript final : public ScriptCommands {
   // Such a command stops the script as a whole. Otherwise a full disk would take the DEL of a key,
   // and refuse the write that fills it again.
   std::string limit_reached_by(const Request& request) const {
-    if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
+    if (auto too_large = size_error(request); !too_large.empty()) return too_large;
     if (!request.command->has(flag_write)) return {};
     const auto refused = call_.records.refusal(request.command->needs_space());
     return refused ? text_of(*refused) : std::string{};
@@ -168,8 +168,8 @@ class CommandsOfScript final : public ScriptCommands {
 
   // Why Starling has no such command, if it is one of Redis.
   static std::string refusal_or(const Request& request, std::string text) {
-    auto complaint = complaint_about(request.arguments);
-    return complaint.starts_with("ERR unknown command") ? std::move(text) : std::move(complaint);
+    auto error = unknown_command_error(request.arguments);
+    return error.starts_with("ERR unknown command") ? std::move(text) : std::move(error);
   }
 
   DataCall& call_;

@@ -62,7 +62,7 @@ std::expected<TrackingOptions, std::string> parse_tracking(const Arguments& word
 }
 
 // Empty if a client may change from one mode to the other.
-std::string complaint_about_switch(TrackingMode from, TrackingMode to) {
+std::string mode_switch_error(TrackingMode from, TrackingMode to) {
   const bool has_broadcast = from == TrackingMode::broadcast || to == TrackingMode::broadcast;
   const bool has_reads = from == TrackingMode::reads || to == TrackingMode::reads;
   if (from == to || (has_reads && !has_broadcast)) return {};
@@ -72,7 +72,7 @@ std::string complaint_about_switch(TrackingMode from, TrackingMode to) {
          "mode.";
 }
 
-std::string complaint_about_prefixes(const TrackingOptions& options, const Arguments& words) {
+std::string prefixes_error(const TrackingOptions& options, const Arguments& words) {
   const auto& prefixes = options.prefixes;
   std::size_t bytes = 0;
   for (const auto& prefix : prefixes) bytes += prefix.size() + sizeof prefix;
@@ -97,11 +97,11 @@ std::string begin_tracking(Service& service, node::ClientId client, TrackingOpti
   }
   const bool wants_all = options.mode == TrackingMode::broadcast && options.prefixes.empty();
   if (const auto* const former = service.tracking.options_of(client)) {
-    if (auto text = complaint_about_switch(former->mode, options.mode); !text.empty()) return text;
+    if (auto text = mode_switch_error(former->mode, options.mode); !text.empty()) return text;
     options.prefixes.insert(former->prefixes.begin(), former->prefixes.end());
   }
   if (wants_all) options.prefixes = {""};
-  if (auto text = complaint_about_prefixes(options, words); !text.empty()) return text;
+  if (auto text = prefixes_error(options, words); !text.empty()) return text;
   if (service.tracking.switch_on(client, std::move(options))) return {};
   return std::string{texts::too_many_prefixes};
 }
@@ -114,9 +114,9 @@ void client_tracking(Caller caller, const Request& request, Reply& reply) {
   if (core::equals_ignoring_case(request.arguments[2], "off")) {
     caller.service.tracking.switch_off(caller.session.id);
   } else if (core::equals_ignoring_case(request.arguments[2], "on")) {
-    const auto complaint =
+    const auto error =
         begin_tracking(caller.service, caller.session.id, *std::move(options), request.arguments);
-    if (!complaint.empty()) return reply.error(complaint);
+    if (!error.empty()) return reply.error(error);
   } else {
     return reply.error(texts::syntax);
   }

@@ -59,11 +59,13 @@ TEST_CASE("a missing secret is not replaced, and a damaged next key is") {
   CHECK(home.recall().key.hash() == key);
   CHECK(next_key(home.folder).has_value());
   const auto secret = home.folder + "/cluster.secret";
-  const auto complaint = [&] { return recall_credentials(home.store, home.folder).error().detail; };
+  const auto error_text = [&] {
+    return recall_credentials(home.store, home.folder).error().detail;
+  };
   std::ofstream{secret} << std::string(32, '\0');
-  CHECK(complaint().contains("copy the file from another member's data directory"));
+  CHECK(error_text().contains("copy the file from another member's data directory"));
   fs::remove(secret);
-  CHECK(complaint().contains("copy the file from another member's data directory"));
+  CHECK(error_text().contains("copy the file from another member's data directory"));
 }
 
 TEST_CASE("if the node asks for a new id, its old key vouches for the new one") {

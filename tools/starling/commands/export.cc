@@ -321,7 +321,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   if (is_to_stdout) {
     output.flush();
     if (totals->left_out > 0 && !output.is_json()) {
-      complain({summary, ""});  // Also with --quiet.
+      print_error({summary, ""});  // Also with --quiet.
     } else {
       output.note(summary);
     }

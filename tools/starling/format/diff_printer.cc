@@ -96,7 +96,7 @@ Exit DiffPrinter::finish(const DiffEnd& end) {
   }
   output_.flush();
   if (!end.failure) return total.keys() == 0 ? Exit::yes : Exit::no;
-  complain(*end.failure);
+  print_error(*end.failure);
   return Exit::failure;
 }
 

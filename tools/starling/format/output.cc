@@ -199,7 +199,7 @@ std::string targeted(std::string hint) {
   return needs_comment ? hint + "   # for this node, add" + options : hint;
 }
 
-void complain(const Failure& failure) {
+void print_error(const Failure& failure) {
   std::fprintf(stderr, "%s\n", without_passwords(targeted("starling: " + failure.what)).c_str());
   if (!failure.remedy.empty())
     std::fprintf(stderr, "try: %s\n", without_passwords(targeted(failure.remedy)).c_str());

@@ -68,9 +68,9 @@ void set_hint_target(std::string node, std::string database);
 // Keeps a suggested command that changes something from acting on the default node or database. A
 // command that stands alone gets the options. One in a sentence may be meant for another host, so
 // the options follow in a shell comment. One after "on HOST: " is for that host, and gets neither.
-// `next` and `complain` call this themselves.
+// `next` and `print_error` call this themselves.
 std::string targeted(std::string hint);
 // Prints an error and its remedy on stderr.
-void complain(const Failure& failure);
+void print_error(const Failure& failure);
 
 }
