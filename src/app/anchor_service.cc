@@ -104,7 +104,7 @@ struct AnchorService::Tally {
 };
 
 AnchorService::AnchorService(Parts parts) : parts_{std::move(parts)} {
-  // Not at once: after a boot, the clock may be wrong before any member can show it.
+  // Not immediately: after a boot, the clock may be wrong before any member can show it.
   if (anchors::LeafCursor{*parts_.store.snapshot()}.peek() != nullptr)
     expiry_due_at_ =
         parts_.loop.now().instant + std::chrono::seconds{parts_.settings.anchor_seconds};

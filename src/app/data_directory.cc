@@ -12,7 +12,7 @@
 namespace starling::app {
 namespace {
 
-// Addresses in the copy of the identity may be this old. Changes of members are copied at once.
+// Addresses in the copy of the identity may be this old. Changes of members are copied immediately.
 constexpr core::Duration identity_copy_interval = std::chrono::seconds{60};
 
 }

@@ -154,7 +154,7 @@ inline constexpr std::size_t rumour_window_bytes = 1024 * 1024;
 // delivers nothing.
 inline constexpr std::size_t rumour_message_bytes = 2 * 1024;
 // The writes between a SET and its EXPIRE share a message (replica/write/unsent_values.h). This is
-// enough for a hundred clients at once, and occupies a link of 100 kbit/s for less than 3 s.
+// enough for a hundred concurrent clients, and occupies a link of 100 kbit/s for less than 3 s.
 inline constexpr std::size_t rumour_group_bytes_max = 32 * 1024;
 // Operations that wait for a value to be read.
 inline constexpr std::size_t pending_operations_max = 4096;
@@ -182,6 +182,6 @@ inline constexpr std::size_t few_keys = 8;
 inline constexpr std::size_t scan_records_max = 4096;       // In one step, whatever COUNT says.
 inline constexpr std::size_t scan_bytes_max = 1024 * 1024;  // Keys and heads, of all running scans.
 // Scans whose results are in memory at the same time. The others wait in order.
-inline constexpr std::size_t scans_at_once_max = 4;
+inline constexpr std::size_t concurrent_scans_max = 4;
 
 }

@@ -9,7 +9,7 @@
 namespace starling::diff {
 namespace {
 
-constexpr std::size_t own_records_at_once = 256;
+constexpr std::size_t own_records_per_batch = 256;
 // In a list up to this length, keys that clients read differently come first.
 constexpr std::uint64_t short_list_max = 100;
 
@@ -138,7 +138,7 @@ bool Comparison::seek_own(Lane& lane) {
     lane.read_after = conversation_.records;
   };
   read_chunk(conversation_.host, {{unread_.begin, core::end_of_prefix(unread_.begin.substr(0, 1))}},
-             {.records_max = own_records_at_once,
+             {.records_max = own_records_per_batch,
               .bytes_max = core::limits::listing_bytes_max,
               .read_bytes_max = 0,
               .has_values = conversation_.has_values},

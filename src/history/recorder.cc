@@ -28,8 +28,8 @@ bool is_overwrite(const Recorder::Leaving& leaving, const core::RecordHead& afte
   return !is_delete(before) && !is_delete(after) && !shortens && !is_ttl;
 }
 
-// An EXPIRE that does not follow the creation of its key at once. It replaces no record, but the
-// list of changes must show it.
+// An EXPIRE that does not follow the creation of its key immediately. It replaces no record, but
+// the list of changes must show it.
 bool is_late_ttl(core::BytesView key, const core::RecordHead& head) {
   if (head.expiry_ms == 0 || head.kind != core::ChangeKind::write || !core::is_ttl_record(key))
     return false;

@@ -18,7 +18,7 @@ class BusyPoll {
   // This many short waits pay for one wasted poll, so none of them costs more than 6 µs.
   static constexpr int price = 8;
 
-  // How long to poll now, at most. Zero: sleep at once.
+  // How long to poll now, at most. Zero: sleep immediately.
   core::Duration allowance() const { return credit_ >= price ? poll_max : core::Duration{}; }
   // `waited`: how long the loop had nothing to do before its last turn, polling or asleep.
   void on_waited(core::Duration waited) {

@@ -427,7 +427,7 @@ void ByteStream::limit_unsent(std::size_t bytes) {
 }
 
 void ByteStream::outlive_outages() {
-  // With the largest number, rounding in the kernel can end a connection at once.
+  // With the largest number, rounding in the kernel can end a connection immediately.
   set_retransmission_timeout(impl_->socket.number(), std::chrono::days{1});
   // Otherwise the kernel would retransmit for that long after this process is killed.
   set_reset_on_close(impl_->socket.number(), true);

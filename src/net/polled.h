@@ -20,7 +20,8 @@ class Polled {
  public:
   virtual ~Polled();
 
-  // Ends all callbacks at once and destroys `polled` later. The descriptor may be closed already.
+  // Ends all callbacks immediately and destroys `polled` later. The descriptor may be closed
+  // already.
   static void retire(std::unique_ptr<Polled> polled);
 
  protected:

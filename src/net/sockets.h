@@ -20,7 +20,7 @@ core::Result<Descriptor> open_connecting(const SocketAddress& address, const Soc
 
 core::Result<Descriptor> open_unix_listener(const std::string& path, unsigned mode);
 
-// Small writes are sent at once, and the kernel detects dead peers too.
+// Small writes are sent immediately, and the kernel detects dead peers too.
 void tune_stream(int socket);
 // Caps the kernel's retransmission timeout at one second. False if the kernel cannot do that.
 bool limit_repetition(int socket);

@@ -61,7 +61,7 @@ inline constexpr auto compare_silence_max = 3 * core::limits::session_timeout;
 inline constexpr auto compare_answer_timeout = 5min;
 
 // ---- questions about one key ------------------------------------------------------------------
-// The number of reports open at once. Each report holds a row
+// The number of reports open at the same time. Each report holds a row
 // for every member, and a person asks for one report at a time.
 inline constexpr std::size_t key_reports_max = 16;
 
@@ -183,7 +183,7 @@ inline constexpr auto call_time_per_turn = 5ms;
 // While the node refuses writes, a split call tries its next part at this interval.
 inline constexpr auto split_call_pause = 100ms;
 // The bytes of values that a call may use without waiting. A call that needs more is queued.
-inline constexpr std::size_t values_at_once_max = 1024 * 1024;
+inline constexpr std::size_t immediate_value_bytes_max = 1024 * 1024;
 // Large values that the commands of all clients read from disk at the same time. The others wait in
 // order; one command alone may need more.
 inline constexpr std::size_t values_read_max = 8 * 1024 * 1024;

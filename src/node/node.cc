@@ -126,7 +126,7 @@ Effects Node::end_turn(core::Now now) {
   if (const auto source = readiness_.end_turn({sessions_.open() > 0, sessions_.backlog_moved_at()}))
     sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
-    out_.at_once(std::move(changed));
+    out_.immediately(std::move(changed));
   }
   // Closes the batch with all changes made above, and releases effects that need not wait.
   auto first = replica_.end_turn();
@@ -241,8 +241,8 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
 void Node::on(AddressChanged&& event) {
   if (event.address != members_.self().address) {
     dial_tests_.on_address_changed();
-    out_.at_once(core::Notice{core::Severity::info, "address",
-                              "this node now advertises the address " + event.address});
+    out_.immediately(core::Notice{core::Severity::info, "address",
+                                  "this node now advertises the address " + event.address});
   }
   membership::Effects effects;
   members_.move(event.address, effects);
@@ -258,7 +258,7 @@ void Node::on(DialAnswered&& event) {
 }
 
 void Node::on(LinkUp&& event) {
-  if (auto notice = link_news_.on_up(event.peer, event.name)) out_.at_once(*std::move(notice));
+  if (auto notice = link_news_.on_up(event.peer, event.name)) out_.immediately(*std::move(notice));
   shared_.links.on_up(event);
   metered_links_.on_link_up(event);
   neighbours_.on_link_up(event.peer, event.continues);
@@ -282,7 +282,7 @@ void Node::on(PeerRefused&& event) {
   if (joining_.is_worth_reporting(event)) {
     const auto name = event.peer ? name_of(event.peer) : "";
     auto notice = refused_peers_.on_refused(event, name, clock_.instant(), joining_.is_alone());
-    if (notice && !has_left()) out_.at_once(*std::move(notice));
+    if (notice && !has_left()) out_.immediately(*std::move(notice));
   }
   joining_.on_refused(event);
   readiness_.on_refused(event);
@@ -363,7 +363,7 @@ void Node::on(FrameReceived&& event) {
                                  event.frame.body);
   if (result) return;
   if (result.error().code != core::Errc::refused) ++counters_.protocol_errors;
-  out_.at_once(DropLink{event.peer, result.error().detail});
+  out_.immediately(DropLink{event.peer, result.error().detail});
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& theirs) {
@@ -405,7 +405,7 @@ core::Result<void> Node::on_body(core::NodeId peer, diff::Message&& message) {
 void Node::on(DiskMeasured&& event) {
   past_.on_measured(event.history);
   // Not after_written: a full disk may not take the current batch.
-  if (storage_.on_disk_measured(event)) out_.at_once(storage_.disk.notice());
+  if (storage_.on_disk_measured(event)) out_.immediately(storage_.disk.notice());
   sessions_.on_disk_measured();
 }
 
@@ -462,14 +462,14 @@ void Node::on(LocalAdmin&& event) {
     case LocalAdmin::Act::hand_over:
       return handover_.on_shutdown([this, answer = event.reply_to.answer](core::NodeId receiver) {
         roll_calls_.on_handed_over(receiver,
-                                   [this, answer] { out_.at_once(Reply{answer, Done{}}); });
+                                   [this, answer] { out_.immediately(Reply{answer, Done{}}); });
       });
     case LocalAdmin::Act::stop: {
       members_.leave();
       neighbours_.send_claims();
       rumours_.on_stopping();
       replica_.begin_stopping(
-          [this, answer = event.reply_to.answer] { out_.at_once(Reply{answer, Done{}}); });
+          [this, answer = event.reply_to.answer] { out_.immediately(Reply{answer, Done{}}); });
       return;
     }
   }
@@ -492,7 +492,7 @@ void Node::perform(membership::Effects effects) {
       storage_.records.write_meta(ports::Meta::incarnation,
                                   core::little_endian(persist->incarnation));
     } else {
-      out_.at_once(std::move(std::get<core::Notice>(effect)));
+      out_.immediately(std::move(std::get<core::Notice>(effect)));
     }
   }
 }

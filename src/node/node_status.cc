@@ -366,7 +366,7 @@ void Node::watch_paths() {
   if (blocked.size() > named_max) {
     names += " and " + std::to_string(blocked.size() - named_max) + " others";
   }
-  out_.at_once(
+  out_.immediately(
       core::Notice{core::Severity::info, "udp",
                    "UDP datagrams are not reaching " + names +
                        "; falling back to TCP, which costs about 200 extra bytes per second"});
@@ -491,8 +491,8 @@ void Node::log_missing_links() {
     const auto* member = members_.members().find(peer);
     if (member == nullptr || member->is_gone()) continue;
     link_news_.on_logged(peer);
-    out_.at_once(core::Notice{core::Severity::info, "link",
-                              "disconnected from " + member->name + ": " + reason});
+    out_.immediately(core::Notice{core::Severity::info, "link",
+                                  "disconnected from " + member->name + ": " + reason});
   }
 }
 

@@ -29,11 +29,11 @@ inline constexpr std::uint64_t rollbacks_logged_max = 100;
 // the replaced value finds those that were in transit when another host replaced theirs.
 inline constexpr std::size_t retire_rows_max = 16;
 // A replacement itself amends the shares among this many records. A sweep amends the rest.
-inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
+inline constexpr std::size_t cleared_per_call_max = 2 * 1024;
 // An element gets a mark (crdt/README.md) if this many dead shares precede its live ones.
 inline constexpr std::size_t dead_shares_max = 16;
 // A call that would write more entries of a name index drops that index.
-inline constexpr std::size_t names_at_once_max = 1024;
+inline constexpr std::size_t names_per_call_max = 1024;
 // Work budget for one run of a call. One unit is about 25 ns, so a run can block other clients for
 // about 100 ms.
 inline constexpr std::uint64_t call_work_default = 4'000'000;
@@ -46,7 +46,7 @@ inline constexpr std::size_t run_bytes = 64 * 1024;
 // One run of a call lists this many elements from the store's memory, in about 10 ms. A worker
 // lists the rest. Each listing counts as 8 more elements, and large elements count one per 64
 // bytes.
-inline constexpr std::size_t listed_at_once_max = 24 * 1024;
+inline constexpr std::size_t listed_per_call_max = 24 * 1024;
 // A call that waits may keep this many bytes of elements in memory. Only one call may keep more.
 inline constexpr std::size_t held_rows_bytes_free = 16 * 1024;
 // That call may keep half of the record cache, but at least this.

@@ -71,11 +71,12 @@ std::size_t bytes_of(const Arguments& arguments) {
 }
 
 // Memory that a request with many keys, or one of a transaction, needs until it has run: its
-// `arguments`, and what the node holds for the keys of one call: `at_once`, at least 1.
-std::size_t memory_to_run(const Command& command, std::size_t arguments, std::size_t at_once) {
+// `arguments`, and what the node holds for the keys of one call: `keys_per_call`, at least 1.
+std::size_t memory_to_run(const Command& command, std::size_t arguments,
+                          std::size_t keys_per_call) {
   // What a call writes is in memory twice: for later reads, and for the store.
   return (command.has(flag_denyoom) ? 2 : 1) * arguments +
-         at_once *
+         keys_per_call *
              (command.has(flag_write) ? limits::written_key_bytes : core::limits::read_key_bytes);
 }
 
@@ -353,7 +354,7 @@ void Connection::execute(Arguments arguments) {
   const std::size_t cost_of_key = command->has(flag_write) ? 4 : 1;
   const auto keys = keys_or_one(request);
   // EXEC runs in one piece what was queued. So only few large transactions share a turn.
-  const bool ends_transaction = session_.transaction && command->has(flag_at_once);
+  const bool ends_transaction = session_.transaction && command->has(flag_not_queued);
   const auto queued = ends_transaction ? session_.transaction->queue.size() : 0;
   service_.turn_shares.charge(used_, cost_of_key * keys + queued);
   const auto arguments_bytes = bytes_of(request.arguments);
@@ -362,10 +363,10 @@ void Connection::execute(Arguments arguments) {
     if (!too_large.empty()) return reject(command, too_large);
   }
   auto bytes = arguments_bytes;
-  const bool is_queued = session_.transaction && !command->has(flag_at_once);
+  const bool is_queued = session_.transaction && !command->has(flag_not_queued);
   const bool has_many_keys = keys > core::limits::few_keys;
   const bool is_sliced =
-      has_many_keys && !is_queued && needs_slices(request);  // EXEC runs all keys at once.
+      has_many_keys && !is_queued && needs_slices(request);  // EXEC runs all keys together.
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }
@@ -439,7 +440,8 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& erro
         service_.world.now().wall);
   } else if (command->has(flag_operator) && !is_operator(session_, service_.settings)) {
     error = texts::not_operator;
-  } else if (session_.transaction && command->has(flag_no_multi) && !command->has(flag_at_once)) {
+  } else if (session_.transaction && command->has(flag_no_multi) &&
+             !command->has(flag_not_queued)) {
     error = texts::not_in_transaction;
   } else if (session_.subscriptions > 0 && session_.protocol == Protocol::resp2 &&
              !command->has(flag_listens)) {

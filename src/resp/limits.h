@@ -148,7 +148,7 @@ inline constexpr std::size_t match_steps_per_work = 8;
 inline constexpr std::size_t match_steps_free = 128;
 inline constexpr std::size_t match_steps_per_turn = 2 * match_steps_max;
 // The memory for the changes of one part of a split call: 700 small records, some milliseconds.
-// With more than replica::limits::names_at_once_max, each part would drop a name index.
+// With more than replica::limits::names_per_call_max, each part would drop a name index.
 inline constexpr std::size_t part_bytes = 512 * 1024;
 // A removal or copy runs in parts if it needs more than half of what one call may take.
 inline constexpr std::size_t unsplit_bytes_max = 12 * 1024 * 1024;

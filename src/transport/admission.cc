@@ -13,7 +13,7 @@ namespace starling::transport {
 namespace {
 
 constexpr pacing::BucketOptions rate_of_source{limits::source_handshakes_per_second_max,
-                                               limits::source_handshakes_at_once_max};
+                                               limits::source_handshake_burst_max};
 
 // One IPv6 host can use all addresses that share its first 64 bits.
 std::string network_of(const std::string& peer) {
@@ -71,11 +71,11 @@ void SilentConnections::on_time() {
 }
 
 HandshakeLimiter::HandshakeLimiter(core::Instant now)
-    : members_{{{limits::handshakes_per_second_max, limits::handshakes_at_once_max}, now},
+    : members_{{{limits::handshakes_per_second_max, limits::handshake_burst_max}, now},
                rate_of_source},
       strangers_{
           {rate_of_source, now},
-          {limits::stranger_handshakes_per_second_max, limits::stranger_handshakes_at_once_max}} {}
+          {limits::stranger_handshakes_per_second_max, limits::stranger_handshake_burst_max}} {}
 
 bool HandshakeLimiter::take_token(core::BytesView first, core::BytesView secret) {
   const auto token = identity::DialToken::find(first);

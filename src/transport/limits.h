@@ -42,15 +42,15 @@ inline constexpr std::size_t silent_connections_max = 512;
 // takes 3 ms of a worker. A thousand shops that dial every 15 s fit, if a handshake takes below 3
 // s.
 inline constexpr std::uint64_t handshakes_per_second_max = 100;
-inline constexpr std::uint64_t handshakes_at_once_max = 200;
+inline constexpr std::uint64_t handshake_burst_max = 200;
 inline constexpr std::size_t links_half_open_max = 192;
 // The same three limits for each source: one host of members, or all strangers together.
 inline constexpr std::uint64_t source_handshakes_per_second_max = 25;
-inline constexpr std::uint64_t source_handshakes_at_once_max = 50;
+inline constexpr std::uint64_t source_handshake_burst_max = 50;
 inline constexpr std::size_t source_half_open_max = 32;
 // For each stranger: an IPv4 address, or an IPv6 network of 64 bits.
 inline constexpr std::uint64_t stranger_handshakes_per_second_max = 4;
-inline constexpr std::uint64_t stranger_handshakes_at_once_max = 20;
+inline constexpr std::uint64_t stranger_handshake_burst_max = 20;
 // Hosts whose rates are tracked, for members and for strangers.
 inline constexpr std::size_t rated_hosts_max = 1024;
 // A replay of one of the last dial tokens counts as a stranger. They take about 200 kB.

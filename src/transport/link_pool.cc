@@ -19,7 +19,7 @@ namespace starling::transport {
 namespace {
 
 // What all links that are asleep may hold, a sixth of the usual memory. The newest one may hold
-// more. Looked at once a second.
+// more. Checked once a second.
 constexpr std::size_t asleep_bytes_max = 16 * 1024 * 1024;
 constexpr core::Duration asleep_looked_at = std::chrono::seconds{1};
 

@@ -106,8 +106,8 @@ class LinkPool {
   void drop(core::NodeId peer, const std::string& reason);
   // Closes all links and dials again: the peers must see a new key.
   void renew(const std::string& reason);
-  // A datagram from the peer has arrived, so the network works: retries at once where this node or
-  // its TCP stack is waiting for a backoff to end.
+  // A datagram from the peer has arrived, so the network works: retries immediately where this node
+  // or its TCP stack is waiting for a backoff to end.
   void on_datagram(core::NodeId peer);
   // Call when this host's addresses change. `address` is where peers can now reach this node. Drops
   // links whose local address no longer exists, and reconnects immediately.

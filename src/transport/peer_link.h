@@ -215,7 +215,7 @@ class PeerLink {
   // The accepting end: continues the link that the peer has named, or begins a new one.
   void confirm();
   void become_up();
-  // Writes what is waiting, as long as the connection takes it at once.
+  // Writes what is waiting, as long as the connection takes it immediately.
   void pump();
   void confirm_frames();
   void follow_up_soon();

@@ -31,7 +31,7 @@ enum class Flaw {
   none,
   joiner_votes,
   restarted_votes,
-  removes_at_once,
+  removes_immediately,
   any_roster_answers,
   pardons,
   stopping_receives,
@@ -133,7 +133,7 @@ class Hosts {
     ToyRoster news;
     for (const auto& [id, standing] : changes.standings) {
       news.standings[id.value] = standing;
-      news.removed[id.value] = flaw_ == Flaw::removes_at_once && standing.is_expired();
+      news.removed[id.value] = flaw_ == Flaw::removes_immediately && standing.is_expired();
     }
     for (const auto id : changes.removals)
       news.removed[id.value] = flaw_ != Flaw::pardons || !host.answered[id.value];
@@ -334,7 +334,7 @@ TEST_CASE("forget_after: a million histories" * doctest::test_suite("long")) {
 
 TEST_CASE("forget_after: each part of the rule is needed") {
   using enum Flaw;
-  for (const auto flaw : {joiner_votes, restarted_votes, removes_at_once, any_roster_answers,
+  for (const auto flaw : {joiner_votes, restarted_votes, removes_immediately, any_roster_answers,
                           pardons, stopping_receives, marked_receives}) {
     constexpr std::uint64_t seeds_max = 100'000;
     std::uint64_t seed = 0;

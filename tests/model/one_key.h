@@ -55,8 +55,8 @@ struct Play {
   std::uint64_t max_ttl_seconds = 0;
   bool sends_withheld = false;  // A mutant: peers get the values that their writers withhold.
 };
-// The law that the history breaks, at once or after repair; empty: none. Steps that are impossible
-// are left out.
+// The law that the history breaks, immediately or after repair; empty: none. Steps that are
+// impossible are left out.
 std::string broken_law(const Play& play, std::span<const Step> steps);
 
 // ---- the laws (one_key_laws.cc) -----------------------------------------------------------------

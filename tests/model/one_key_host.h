@@ -1,5 +1,5 @@
 #pragma once
-// A host of the model of one key: a replica whose disk answers at once.
+// A host of the model of one key: a replica whose disk answers immediately.
 
 #include <cstdint>
 #include <functional>

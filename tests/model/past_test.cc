@@ -238,7 +238,7 @@ class Hosts {
 
   core::Prng dice;
   const Type type = any_type();
-  const bool is_busy = dice.chance(1, 8);  // The step grows at once.
+  const bool is_busy = dice.chance(1, 8);  // The step grows immediately.
   bool has_left_expired = false;           // An undo has reported that.
   Records written;
   std::deque<Host> all;

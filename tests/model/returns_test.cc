@@ -1,6 +1,6 @@
 // Hosts that were removed as absent return with a string or a hash. The real MembershipHistory says
 // which records are unseen. The model adds what depends on the kind of a record: amendments, TTL
-// records, elements and floors. Rosters spread at once here; the cluster model has slow ones.
+// records, elements and floors. Rosters spread immediately here; the cluster model has slow ones.
 
 #include <doctest/doctest.h>
 

@@ -33,7 +33,7 @@ struct Bounds {
   int messages = 0;
   bool is_fine = true;           // Every message is a separate step.
   bool is_coarse = false;        // Hosts may talk and repair in one step.
-  bool is_durable = false;       // Everything is synced at once.
+  bool is_durable = false;       // Everything is synced immediately.
   std::vector<Action> before{};  // Actions at the beginning of each history.
   bool inherits = false;         // A walk tries Action::Kind::inherit after every other step.
   int window = 0;                // The tombstone window in cuts. It applies after `before`.

@@ -109,7 +109,7 @@ TEST_CASE("a repair keeps to its rate limit, whichever side opens it") {
     REQUIRE(pair.run());
     CHECK(pair.errors.empty());
     CHECK(are_equal(pair));
-    // 1.5 MB, of which the burst of 1 MiB is sent at once.
+    // 1.5 MB, of which the burst of 1 MiB is sent immediately.
     CHECK(pair.now() - began > 3s);
     CHECK(pair.now() - began < 15s);
   }

@@ -49,7 +49,7 @@ class Fleet : private Receiver, private Surroundings {
   // A running host joins with its data, and restarts under a new id.
   void rejoin(std::size_t host, std::size_t inviter);
   void start(std::size_t host);
-  // `is_noticed`: its links are closed at once, as if only the process had ended.
+  // `is_noticed`: its links are closed immediately, as if only the process had ended.
   void lose_power(std::size_t host, bool is_noticed = false);
   void kill(std::size_t host);
   void split(std::size_t first_of_other_side) { network_.split(first_of_other_side); }

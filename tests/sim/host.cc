@@ -320,8 +320,8 @@ identity::ProvedKeys Host::accepted_keys(core::NodeId peer, const core::Bytes& k
   return identity::follow_vouchers(vouchers, key, bearer, facts_of);
 }
 
-// As PeerLink::has_lost_trust does. The daemon's node handles each event at once, so its transport
-// never judges by a roster that a waiting event will change.
+// As PeerLink::has_lost_trust does. The daemon's node handles each event immediately, so its
+// transport never judges by a roster that a waiting event will change.
 bool Host::drop_if_unvouched(core::NodeId peer) {
   const auto hello = process_->vouched.find(peer);
   if (hello == process_->vouched.end()) return false;

@@ -158,7 +158,7 @@ bool Network::takes_handshake(const Pair& pair) {
   if (!knobs_.limits_handshakes) return true;
   const bool has_first_dialled = dialled_.contains(pair) && can_dial(pair.first, pair.second);
   constexpr pacing::BucketOptions allowance{transport::limits::handshakes_per_second_max,
-                                            transport::limits::handshakes_at_once_max};
+                                            transport::limits::handshake_burst_max};
   const auto now = timeline_.time();
   return handshakes_.try_emplace(has_first_dialled ? pair.second : pair.first, allowance, now)
       .first->second.take(1, now);
@@ -460,7 +460,7 @@ void Network::host_up(std::size_t host) {
   }
 }
 
-void Network::host_down(std::size_t host, bool is_noticed_at_once) {
+void Network::host_down(std::size_t host, bool is_noticed_immediately) {
   down_.insert(host);
   std::erase_if(dialled_, [host](const Pair& dialled) { return dialled.first == host; });
   for (auto& [pair, link] : links_) {
@@ -469,7 +469,7 @@ void Network::host_down(std::size_t host, bool is_noticed_at_once) {
     link.paused.erase(host);
     if (link.is_up && prng_.chance(1, 2)) leave_on_the_way(host, pair);
     close(pair, "connection lost",
-          is_noticed_at_once ? core::Duration{50ms} : 5s + extra_silence(pair));
+          is_noticed_immediately ? core::Duration{50ms} : 5s + extra_silence(pair));
   }
 }
 

@@ -100,7 +100,7 @@ class Network {
   // Blocks all paths between the hosts below this number and the others; 0: none any more.
   void split(std::size_t first_of_other_side);
   // The host has another address. Its connections carry nothing more, and its links go on over new
-  // ones. `is_noticed`: by the host itself, at once.
+  // ones. `is_noticed`: by the host itself, immediately.
   void cut_off(std::size_t host, bool is_noticed);
   // The host sends and receives at 100 kbit/s, until widen() was called as often.
   void narrow(std::size_t host) { narrow_.insert(host); }
@@ -113,9 +113,9 @@ class Network {
   void release(std::size_t a, std::size_t b);
   // The host can be reached from now on.
   void host_up(std::size_t host);
-  // Closes the links of the host. Its peers notice at once (a process died) or later (a machine
+  // Closes the links of the host. Its peers notice immediately (a process died) or later (a machine
   // died).
-  void host_down(std::size_t host, bool is_noticed_at_once);
+  void host_down(std::size_t host, bool is_noticed_immediately);
   // Ends loss, duplicates, delays and short queues.
   void heal();
 

@@ -52,7 +52,7 @@ void add(Sum& sum, const Outcome& outcome) {
   all.elements += one.elements;
   all.cuts_under_load += one.cuts_under_load;
   all.cuts_beyond_seconds += one.cuts_beyond_seconds;
-  all.undos_at_once += one.undos_at_once;
+  all.concurrent_undos += one.concurrent_undos;
   all.undos_interrupted += one.undos_interrupted;
   sum.calm += outcome.plan.is_calm ? 1 : 0;
   sum.tally += outcome.tally;
@@ -118,7 +118,7 @@ TEST_CASE("70 clusters of four hosts keep all promises and reach every rare path
   CHECK(sum.tally.of(Basis::undone_keys) > 500);
   CHECK(sum.stats.cuts_under_load > 2);
   CHECK(sum.stats.cuts_beyond_seconds > 0);
-  CHECK(sum.stats.undos_at_once > 5);
+  CHECK(sum.stats.concurrent_undos > 5);
   CHECK(sum.stats.undos_interrupted > 1);
 }
 

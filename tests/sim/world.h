@@ -79,7 +79,7 @@ struct RunStats {
   std::uint64_t roots_found = 0;         // Signed roots, after a power loss.
   std::uint64_t cuts_under_load = 0;     // At a step above a second.
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
-  std::uint64_t undos_at_once = 0;
+  std::uint64_t concurrent_undos = 0;
   std::uint64_t undos_interrupted = 0;
   core::Duration recovered_after{};  // From full disks or a removal. `equal_after` follows it.
   core::Duration equal_after{};      // Time from the end of the faults.
@@ -405,7 +405,7 @@ class World final : private Receiver, private Surroundings {
   std::set<std::size_t> twins_;           // Hosts that run under the id of another host.
   core::Hlc latest_time_;  // The largest node time at which any host has written a batch.
   std::int64_t wall_lead_ms_max_ = plan_.knobs.skew_ms;  // Of any host so far, over true time.
-  std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
+  std::set<core::NodeId> copied_;  // Ids under which two hosts have run concurrently.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
   bool has_repaired_values_ = false;           // Records that no delete explains.

@@ -166,12 +166,12 @@ void World::count_meanwhile(std::size_t host, const core::Bytes& key) {
   hosts_[host]->deliver(std::move(call));
 }
 
-// On one host, on two at once, or across a power loss. Another host counts meanwhile.
+// On one host, on two concurrently, or across a power loss. Another host counts meanwhile.
 void World::begin_undo(Undo& undo) {
   const auto first = undo.hosts.front();
   run_undo(undo, first, {});
   if (undo.hosts.size() > 1 && past_.chance(1, 2)) {
-    ++outcome_.stats.undos_at_once;
+    ++outcome_.stats.concurrent_undos;
     run_undo(undo, undo.hosts[1], {});
   }
   for (const auto& key : typed_.book().keys() | std::views::filter(is_plain_counter)) {

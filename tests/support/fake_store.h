@@ -1,5 +1,5 @@
 #pragma once
-// A map for a disk: what is written is there at once, unless a test says that it is evicted or
+// A map for a disk: what is written is there immediately, unless a test says that it is evicted or
 // corrupt.
 
 #include <map>

@@ -171,7 +171,7 @@ inline std::size_t size_beside_records(const reconcile::Message& message) {
 
 struct PairOptions {
   std::uint64_t seed = 1;
-  std::uint64_t store_delay_us_max = 0;  // 0: the store answers at once.
+  std::uint64_t store_delay_us_max = 0;  // 0: the store answers immediately.
   core::Duration one_way{std::chrono::milliseconds{20}};
   std::uint64_t bytes_per_second = 0;
   core::Hlc horizon{};

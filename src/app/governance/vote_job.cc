@@ -124,7 +124,7 @@ std::string VoteJob::objection_to(const policy::DocumentChanges& changes) const 
 std::string VoteJob::veto_reason(const policy::DocumentChanges& changes) const {
   for (const auto& [key, document] : changes) {
     if (!document || !is_max_ttl(key)) continue;
-    // A limit that is new binds the present values even if it retires at once.
+    // A limit that is new binds the present values even if it retires immediately.
     if (!is_firm_max_ttl(key, *document) && voting_.followed()->documents.contains(key)) continue;
     if (auto harm = harm_of_max_ttl(key, around_.status); !harm.empty()) return harm;
   }

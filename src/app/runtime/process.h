@@ -48,7 +48,7 @@ std::size_t raise_descriptor_limit();
 // on failure, with errno.
 int execute_again();
 
-// Makes SIGTERM and SIGINT end the process at once with exit code 0, replacing any handler. The
+// Makes SIGTERM and SIGINT end the process immediately with exit code 0, replacing any handler. The
 // default action is not enough: the first process of a container ignores unhandled signals.
 void exit_on_stop_signals();
 

@@ -62,8 +62,9 @@ struct Answer {
 // The body of a call has run, and the caller holds the answer. The caller may send it only when the
 // records that the body read or wrote are safe: see AnswersDue.
 struct Ran : Answer {
-  std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
-  bool is_write = false;   // As in its LocalCall.
+  std::uint64_t turn =
+      0;  // Wait for AnswersDue of this turn; zero: the answer may leave immediately.
+  bool is_write = false;  // As in its LocalCall.
 };
 struct Awaited {
   enum class Outcome : std::uint8_t { complete, timed_out, too_many_waits, stale };
@@ -304,12 +305,12 @@ struct LocalCall : CallTerms {
   std::function<bool(std::size_t bytes)> may_hold{};
   std::move_only_function<core::Bytes(RecordAccess&)> body{};
 
-  // Set this function to avoid allocations for calls that run at once, as most do. The body may
+  // Set this function to avoid allocations for calls that run immediately, as most do. The body may
   // then refer to the caller's memory, and Node::run() returns the answer. The node calls the
   // function only if the call must wait. It must make the call own its body, and set `reply_to`.
   // `has_cache_misses`: the call waits for records from disk.
   std::move_only_function<void(LocalCall&, bool has_cache_misses)> before_waiting{};
-  bool must_wait = false;  // The caller has a reason of its own not to run it at once.
+  bool must_wait = false;  // The caller has a reason of its own not to run it immediately.
   // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
   // next calls need not wait for the disk, too.
   bool takes_ran = false;
@@ -355,7 +356,7 @@ struct LocalCompare {
 
 // Waits until `peers` other members durably hold all that this process wrote at or below `written`.
 // Answered by Holders with the number of these members, also when the deadline comes first. A zero
-// `written` is answered at once.
+// `written` is answered immediately.
 struct LocalWait {
   ReplyTo reply_to;
   core::Hlc written;

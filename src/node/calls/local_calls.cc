@@ -65,7 +65,7 @@ std::size_t bytes_of(const std::vector<core::Bytes>& keys) {
 std::optional<Ran> LocalCalls::run(LocalCall& call) {
   if (call.before_waiting) {
     std::optional<Ran> ran{std::in_place};
-    const auto outcome = run_at_once(call, *ran);
+    const auto outcome = run_immediately(call, *ran);
     if (outcome == Outcome::has_run) return ran;
     std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::cache_miss);
     if (outcome == Outcome::too_large) {  // The body may have consumed its input.
@@ -77,7 +77,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
   return std::nullopt;
 }
 
-[[gnu::flatten]] LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
+[[gnu::flatten]] LocalCalls::Outcome LocalCalls::run_immediately(LocalCall& call, Ran& ran) {
   if (call.must_wait || must_be_throttled(call)) return Outcome::postponed;
   // The grace after a pop is counted by client, and only a waiting call names its client.
   if (call.is_write && (paused() > 0 || pop_grace_.is_active() || must_pause(call) ||
@@ -118,7 +118,7 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
       return false;
     }
     value_bytes += stored->record.value.size();
-    return value_bytes <= limits::values_at_once_max || call.keys.size() == 1;
+    return value_bytes <= limits::immediate_value_bytes_max || call.keys.size() == 1;
   });
 }
 
@@ -127,7 +127,7 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms,
   auto& transaction = replica_.transaction;
   access_.begin(call, terms);
   if (!access_.is_locked_out()) {
-    // A body that runs at once mostly writes into the memory of its caller.
+    // A body that runs immediately mostly writes into the memory of its caller.
     if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
   }
   if (access_.is_locked_out() || access_.has_plan()) {
@@ -449,14 +449,14 @@ void LocalCalls::send_answer(const WaitingCall& call, Answer answer) {
   if (call.is_write) {
     if (call.takes_ran && being_cleared.empty()) {
       const auto turn = notify_when_due(call, answer);
-      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), turn, true}});
+      return out_.immediately(Reply{call.reply_to.answer, Ran{std::move(answer), turn, true}});
     }
     return answer_write(call.reply_to, call.ack, std::move(answer), being_cleared);
   }
   Effect reply = Reply{call.reply_to.answer, std::move(answer)};
-  // At once if possible, so that reads are answered even while the store takes no batch.
+  // Immediately if possible, so that reads are answered even while the store takes no batch.
   replica_.transaction.has_read_unwritten() ? out_.after_written(std::move(reply))
-                                            : out_.at_once(std::move(reply));
+                                            : out_.immediately(std::move(reply));
 }
 
 void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
@@ -547,7 +547,7 @@ void LocalCalls::on_conflicts(LocalConflicts call) {
                                   core::limits::listing_bytes_max};
   auto done = [this, answer = call.reply_to.answer](KeptListing listing) {
     --scans_;
-    out_.at_once(Reply{answer, std::move(listing)});
+    out_.immediately(Reply{answer, std::move(listing)});
   };
   shared_.read_kept({ports::KeptList::conflicts, {call.from, {}}, limits, std::move(done)});
 }
@@ -561,7 +561,7 @@ void LocalCalls::on_verify(LocalVerify call) {
   replica_.scrub().verify(std::move(call.range), call.repairs,
                           [this, answer = call.reply_to.answer](Verified found) {
                             verifying_.reset();
-                            out_.at_once(Reply{answer, std::move(found)});
+                            out_.immediately(Reply{answer, std::move(found)});
                           });
 }
 
@@ -625,7 +625,7 @@ std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
 void LocalCalls::check_invariants() const {
   STARLING_ASSERT(values_used_ <= value_bytes_);
   STARLING_ASSERT(scans_running_ + scans_paused_.size() <= scans_);
-  STARLING_ASSERT(scans_paused_.empty() || scans_running_ >= core::limits::scans_at_once_max);
+  STARLING_ASSERT(scans_paused_.empty() || scans_running_ >= core::limits::concurrent_scans_max);
   calls_.check_invariants(split_call_.is_running() ? 1 : 0);
 }
 

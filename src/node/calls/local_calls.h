@@ -91,7 +91,7 @@ class LocalCalls {
   // Runs the call again when its last listing is long enough.
   void list_keys(WaitingCall& call);
 
-  Outcome run_at_once(LocalCall& call, Ran& ran);
+  Outcome run_immediately(LocalCall& call, Ran& ran);
   // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.
   std::uint64_t notify_when_due(const LocalCall& call, const Answer& answer);
   core::Hlc commit(const LocalCall& call, const RunTerms& terms);

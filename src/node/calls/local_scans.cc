@@ -16,7 +16,7 @@ namespace {
 
 constexpr ports::ListOptions scan_limits(ports::Want want) {
   return {want, 2 * core::limits::scan_records_max,
-          core::limits::scan_bytes_max / core::limits::scans_at_once_max};
+          core::limits::scan_bytes_max / core::limits::concurrent_scans_max};
 }
 
 }
@@ -26,7 +26,7 @@ void LocalCalls::on_scan(LocalScan scan) {
     return shared_.refuse(scan.reply_to, Refusal::overloaded);
   }
   ++scans_;
-  if (scans_running_ < core::limits::scans_at_once_max) return begin_scan(std::move(scan));
+  if (scans_running_ < core::limits::concurrent_scans_max) return begin_scan(std::move(scan));
   scans_paused_.push_back(std::move(scan));
 }
 
@@ -113,7 +113,7 @@ void LocalCalls::list_bases(Scan scan) {
                   const bool is_of_node = scan.call.is_of_node;
                   auto scanned = result_of(std::move(scan), std::move(listing));
                   is_of_node ? answer(std::move(scanned))
-                             : out_.at_once(Reply{answer, std::move(scanned)});
+                             : out_.immediately(Reply{answer, std::move(scanned)});
                 });
 }
 

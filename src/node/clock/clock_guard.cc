@@ -189,12 +189,12 @@ void ClockGuard::take_date(core::NodeId peer, const stability::Date& date, DateR
                 span_text(std::abs(later_by)) + (later_by > 0 ? " later" : " earlier");
     const bool is_contradicted = clock_.follows_ntp() && rule != DateRule::pause;
     if (is_contradicted) text += ", although NTP disagrees; existing TTLs end that much earlier";
-    shared_.out.at_once(
+    shared_.out.immediately(
         core::Notice{is_contradicted ? core::Severity::warning : core::Severity::info, "clock",
                      std::move(text)});
   }
   auto taken = date;
-  // The kernel of a paused machine still reports NTP, which must not undo this at once.
+  // The kernel of a paused machine still reports NTP, which must not undo this immediately.
   if (rule == DateRule::pause && clock_.date().has_source()) taken.vouched_ms = date.ms;
   clock_.take_date(taken);
 }
@@ -262,7 +262,7 @@ void ClockGuard::ask_for_readings() {
 
 void ClockGuard::ask_for_reading(core::NodeId peer) {
   if (joining_.hears(peer))
-    shared_.out.at_once(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
+    shared_.out.immediately(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
 }
 
 bool ClockGuard::may_be_off() const {
@@ -313,7 +313,7 @@ void ClockGuard::update_verdict() {
   const auto severity = verdict == Verdict::off             ? core::Severity::alarm
                         : verdict == Verdict::member_is_off ? core::Severity::warning
                                                             : core::Severity::info;
-  shared_.out.at_once(core::Notice{severity, "clock", std::move(text)});
+  shared_.out.immediately(core::Notice{severity, "clock", std::move(text)});
 }
 
 // ---- what this node sends -----------------------------------------------------------------------
@@ -363,7 +363,7 @@ void ClockGuard::fill_state(Effects& effects) {
 // ---- operators ----------------------------------------------------------------------------------
 
 void ClockGuard::on_follow(const LocalFollowClock& request) {
-  shared_.out.at_once(Reply{request.reply_to.answer, follow_by_command(request.member)});
+  shared_.out.immediately(Reply{request.reply_to.answer, follow_by_command(request.member)});
 }
 
 AdminResult ClockGuard::follow_by_command(const std::string& member) {

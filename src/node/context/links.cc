@@ -47,14 +47,14 @@ void Links::recall(core::NodeId id, const Address& met_at) {
 
 void Links::look_at(const Address& address) {
   looked_at_.insert(address);
-  if (looked_at_.count(address) == 1) out_.at_once(Dial{address, {}});
+  if (looked_at_.count(address) == 1) out_.immediately(Dial{address, {}});
 }
 
 void Links::stop_looking(const Address& address) {
   const auto found = looked_at_.find(address);
   if (found == looked_at_.end()) return;
   looked_at_.erase(found);
-  if (!looked_at_.contains(address)) out_.at_once(Undial{address, {}});
+  if (!looked_at_.contains(address)) out_.immediately(Undial{address, {}});
 }
 
 std::set<Links::Address> Links::dialled(const Place& place) {
@@ -67,10 +67,10 @@ std::set<Links::Address> Links::dialled(const Place& place) {
 void Links::dial_instead(core::NodeId id, const std::set<Address>& before,
                          const std::set<Address>& after) {
   for (const auto& address : before) {
-    if (!after.contains(address)) out_.at_once(Undial{address, id});
+    if (!after.contains(address)) out_.immediately(Undial{address, id});
   }
   for (const auto& address : after) {
-    if (!before.contains(address)) out_.at_once(Dial{address, id});
+    if (!before.contains(address)) out_.immediately(Dial{address, id});
   }
 }
 

@@ -17,7 +17,7 @@ class Outgoing {
   // `disk` outlives this.
   explicit Outgoing(replica::Outbox& disk) : disk_{disk} {}
 
-  void at_once(Effect effect) { effects_.push_back(std::move(effect)); }
+  void immediately(Effect effect) { effects_.push_back(std::move(effect)); }
   // Waits until all changes made so far, this turn's included, are in the store.
   void after_written(Effect effect) { disk_.after_written(deferred(std::move(effect))); }
   void after_written(Continuation step) { disk_.after_written(std::move(step)); }
@@ -38,7 +38,7 @@ class Outgoing {
 
  private:
   Continuation deferred(Effect effect) {
-    return [this, effect = std::move(effect)]() mutable { at_once(std::move(effect)); };
+    return [this, effect = std::move(effect)]() mutable { immediately(std::move(effect)); };
   }
 
   replica::Outbox& disk_;

@@ -32,7 +32,7 @@ struct Shared {
                 {.emit =
                      [this](replica::Request one) {
                        if (std::holds_alternative<replica::SyncStore>(one)) rumours.on_sync_begun();
-                       out.at_once(Outgoing::effect_of(std::move(one)));
+                       out.immediately(Outgoing::effect_of(std::move(one)));
                      },
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes,
@@ -64,7 +64,7 @@ struct Shared {
   // Answers a call of a client with the reason why it is refused.
   void refuse(const ReplyTo& reply_to, const Refused& refused) {
     ++counters.refused_calls;
-    out.at_once(Reply{reply_to.answer, refused});
+    out.immediately(Reply{reply_to.answer, refused});
   }
   void refuse(const ReplyTo& reply_to, Refusal why) {
     refuse(reply_to, Refused{why, replica.writer.amount_of(why)});
@@ -85,7 +85,7 @@ struct Shared {
       };
     }
     out.after_written(
-        [this, request = std::move(request)]() mutable { out.at_once(std::move(request)); });
+        [this, request = std::move(request)]() mutable { out.immediately(std::move(request)); });
   }
 
   const NodeOptions options;

@@ -147,7 +147,7 @@ void Compares::on_compare(LocalCompare call) {
     auto page = failed_page(std::move(why));
     page.summary->a_name = call.from.empty() ? shared_.options.name : call.from;
     page.summary->b_name = call.peer;
-    shared_.out.at_once(Reply{call.reply_to.answer, std::move(page)});
+    shared_.out.immediately(Reply{call.reply_to.answer, std::move(page)});
   };
   const auto is_paused = [&](const Job& job) {
     return job.client && job.client->client == call.reply_to.client && !job.is_page_wanted;
@@ -188,7 +188,7 @@ core::Result<void> Compares::on_message(core::NodeId link, diff::Message message
       message = {message.number, message.to, link, {}, diff::Declined{no_link}};
     }
     const auto next = message.to;
-    shared_.out.at_once(SendFrame{next, {host_.hlc(), std::move(message)}});
+    shared_.out.immediately(SendFrame{next, {host_.hlc(), std::move(message)}});
   } else if (message.is_answer()) {
     const auto job =
         std::ranges::find_if(jobs_, [&](const Job& one) { return one.channel.has_asked(message); });
@@ -240,7 +240,7 @@ void Compares::answer(const Requester& requester, diff::Body body) {
     page->summary->failure = page->summary->failure.substr(0, core::limits::reason_bytes_max);
   }
   diff::Message message{requester.number, host_.id(), requester.id, host_.state(), std::move(body)};
-  shared_.out.at_once(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
+  shared_.out.immediately(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
 }
 
 // ---- links and time -----------------------------------------------------------------------------
@@ -285,7 +285,7 @@ void Compares::hand_out(Job& job) {
     page.summary->a_name = job.a_name;
     page.summary->b_name = job.b_name;
   }
-  if (job.client) return shared_.out.at_once(Reply{job.client->answer, std::move(page)});
+  if (job.client) return shared_.out.immediately(Reply{job.client->answer, std::move(page)});
   job.page = page;
   answer(job.requester, std::move(page));
 }

@@ -72,7 +72,7 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
       row.contact = is_there ? Contact::silent : Contact::unlinked;
     }
   }
-  out_.at_once(Reply{reply_to.answer, std::move(report)});
+  out_.immediately(Reply{reply_to.answer, std::move(report)});
 }
 
 // The roster: this node first, the others by name.

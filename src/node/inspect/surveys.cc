@@ -72,7 +72,7 @@ void Surveys::call_roll(std::uint32_t keys_hash, OnAnswers done) {
 void Surveys::on_local(LocalSurvey call) {
   if (!shared_.replica.has_begun()) return shared_.refuse(call.reply_to, Refusal::loading);
   if (instant() < metrics_kept_until_)
-    return shared_.out.at_once(Reply{call.reply_to.answer, metrics_});
+    return shared_.out.immediately(Reply{call.reply_to.answer, metrics_});
   if (metrics_wanted_.size() >= limits::key_reports_max) {
     return shared_.refuse(call.reply_to, Refusal::overloaded);
   }
@@ -84,7 +84,8 @@ void Surveys::on_local(LocalSurvey call) {
     if (metrics_.answers.size() > limits::small_cluster_members_max) {
       metrics_kept_until_ = instant() + metrics_kept_for;
     }
-    for (auto& to : std::exchange(metrics_wanted_, {})) shared_.out.at_once(Reply{to, metrics_});
+    for (auto& to : std::exchange(metrics_wanted_, {}))
+      shared_.out.immediately(Reply{to, metrics_});
   });
 }
 
@@ -143,7 +144,7 @@ void Surveys::pass_on(const Survey& survey, core::NodeId except) {
     if (!neighbours_.may_pass(except, peer)) continue;
     const bool is_repeated = except && survey.topic == Topic::root && !survey.dialler;
     if (is_repeated && callbacks_.may_spare(peer, survey.requester)) continue;
-    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), survey}});
+    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), survey}});
   }
 }
 
@@ -265,7 +266,7 @@ void Surveys::send_replies() {
   for (auto& [series, open] : open_) {
     if (!std::exchange(open.has_news, false)) continue;
     if (open.parent) {
-      shared_.out.at_once(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
+      shared_.out.immediately(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
       open.found.metrics = {};
       open.found.frontiers = {};
     } else if (series.topic == Topic::root) {

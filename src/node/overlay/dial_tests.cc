@@ -96,7 +96,7 @@ void DialTests::poll(membership::Effects& effects) {
   members_.set_role(role, effects);
   shared_.replica.storage.records.write_meta(ports::Meta::role,
                                              core::little_endian(std::to_underlying(role)));
-  shared_.out.at_once(core::Notice{
+  shared_.out.immediately(core::Notice{
       core::Severity::info, "role",
       role == Role::hub
           ? "other members can connect to this node, so it is a hub and forwards writes for spokes"
@@ -150,7 +150,7 @@ void DialTests::dial_unasked() {
 
 void DialTests::dial(core::NodeId peer, Attempt& attempt) {
   attempt.dial_at = instant() + between_test_dials;
-  for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
+  for (const auto& address : attempt.addresses) shared_.out.immediately(Dial{address, {}, true});
   if (!attempt.is_requested) return;
   // An idle peer may have nothing else to say.
   router_.send(peer, {}, {.membership = {membership::Ping{0, peer}, {}}}, true);
@@ -199,7 +199,7 @@ Role DialTests::tested_role() const {
 }
 
 void DialTests::send(core::NodeId peer, DialTest test) {
-  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), test}});
+  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), test}});
 }
 
 }

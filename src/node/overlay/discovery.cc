@@ -35,7 +35,7 @@ void Discovery::on_time(bool misses_member, core::Instant now) {
   if (!next_at_ || now < *next_at_) return;
   next_at_.reset();
   if (!misses_member) return;
-  out_.at_once(SendBeacon{});
+  out_.immediately(SendBeacon{});
   pause_ = std::min(pause_ * 2, pause_most);
   next_at_ = now + pause_;
 }

@@ -12,7 +12,7 @@ void MeteredLinks::on_link_up(const LinkUp& event) {
   if (!event.continues) link = {};
   link.path = event.path;
   link.is_translated = !event.met_at.empty() && event.met_at != event.address;
-  if (!decide(event.peer, link)) shared_.out.at_once(SetMetered{event.peer, false});
+  if (!decide(event.peer, link)) shared_.out.immediately(SetMetered{event.peer, false});
 }
 
 void MeteredLinks::on_frames_dropped(core::NodeId peer) {
@@ -58,12 +58,12 @@ bool MeteredLinks::decide(core::NodeId peer, Link& link) {
   const bool is_metered = agreed == Metering::wan || agreed == Metering::always;
   if (is_metered == shared_.links.is_metered(peer)) return false;
   shared_.links.set_metered(peer, is_metered);
-  shared_.out.at_once(SetMetered{peer, is_metered});
+  shared_.out.immediately(SetMetered{peer, is_metered});
   return true;
 }
 
 void MeteredLinks::send(core::NodeId peer, Metering ours) {
-  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), MeteringUpdate{ours}}});
+  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), MeteringUpdate{ours}}});
 }
 
 }

@@ -107,7 +107,7 @@ bool Neighbours::on_link_down(core::NodeId id) {
   if (!is_large_ && links_.is_metered(id)) were_metered_.insert(id);
   if (is_large_ && !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
     // Otherwise the transport would keep its frames for some minutes.
-    shared_.out.at_once(DropLink{id, unwanted_link});
+    shared_.out.immediately(DropLink{id, unwanted_link});
     return false;
   }
   watched_.insert_or_assign(id, instant() + watched_without_link);
@@ -496,7 +496,7 @@ void Neighbours::close_unwanted() {
     if (peer.ours.is_wanted || peer.theirs.is_wanted || chosen_.empty()) peer.wanted_at = instant();
     if (instant() < peer.wanted_at + limits::link_unwanted_for) continue;
     peer.wanted_at = instant();
-    shared_.out.at_once(DropLink{id, unwanted_link});
+    shared_.out.immediately(DropLink{id, unwanted_link});
   }
 }
 
@@ -517,7 +517,7 @@ std::uint64_t Neighbours::next_number() {
 }
 
 void Neighbours::send(core::NodeId peer, StreamBody body) {
-  shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
 }
 
 }

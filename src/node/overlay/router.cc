@@ -27,7 +27,7 @@ void Router::send_datagram(core::NodeId peer, const membership::Address& to, Dat
   datagram.sender = shared_.options.id;
   datagram.incarnation = members_.self().incarnation;
   datagram.hlc = shared_.clock.hlc();
-  shared_.out.at_once(SendDatagram{peer, to, std::move(datagram)});
+  shared_.out.immediately(SendDatagram{peer, to, std::move(datagram)});
 }
 
 void Router::try_datagrams() {

@@ -22,7 +22,7 @@ class Router {
             bool by_link = false);
   // Sends a message that only a link can carry.
   void send_frame(core::NodeId peer, StreamBody body) {
-    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
   }
   // Pings the peers whose answers are missing, by datagram even if their links carry all else.
   void try_datagrams();

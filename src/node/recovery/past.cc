@@ -52,7 +52,7 @@ core::Bytes perform_plans(RecordAccess& access, const history::Page& page,
 void Past::on_local(LocalPast call) {
   if (const auto refusal_reason = reason_to_refuse(call);
       refusal_reason != PastPage::RefusalReason::none) {
-    return shared_.out.at_once(Reply{call.reply_to.answer, PastPage{refusal_reason}});
+    return shared_.out.immediately(Reply{call.reply_to.answer, PastPage{refusal_reason}});
   }
   if (storage_.lifecycle() == replica::Lifecycle::stopping) {
     return shared_.refuse(call.reply_to, Refusal::not_running);
@@ -152,7 +152,7 @@ void Past::take_snapshots() {
     for (const auto bound : {core::end_of(selection.since), core::end_of(selection.until)}) {
       if (job.begun_at < bound && bound <= node.now) node.now = job.begun_at;
     }
-    shared_.out.at_once(
+    shared_.out.immediately(
         ListPast{std::make_unique<ListPast::Question>(job.call.query, std::move(node)),
                  [this, id = number](history::Page page) { on_listed(id, std::move(page)); }});
   }
@@ -218,7 +218,8 @@ void Past::finish(std::uint64_t number, LocalReply reply) {
   const bool ends_undo =
       job.call.writes && std::holds_alternative<PastPage>(reply) && job.page->cursor.empty();
   Effect effect = Reply{job.call.reply_to.answer, std::move(reply)};
-  ends_undo ? shared_.out.after_synced(std::move(effect)) : shared_.out.at_once(std::move(effect));
+  ends_undo ? shared_.out.after_synced(std::move(effect))
+            : shared_.out.immediately(std::move(effect));
 }
 
 HistoryStatus Past::status() const {

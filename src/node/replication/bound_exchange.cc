@@ -22,14 +22,14 @@ constexpr std::chrono::seconds ask_for_all_interval{8};
 void BoundExchange::on_await(LocalAwait call, bool is_stale) {
   auto& waits = shared_.replica.prefix_waits;
   const auto& [client, on_answer] = call.reply_to;
-  if (is_stale) return shared_.out.at_once(Reply{on_answer, Awaited{Awaited::Outcome::stale}});
+  if (is_stale) return shared_.out.immediately(Reply{on_answer, Awaited{Awaited::Outcome::stale}});
   if (waits.is_full())
-    return shared_.out.at_once(Reply{on_answer, Awaited{Awaited::Outcome::too_many_waits}});
+    return shared_.out.immediately(Reply{on_answer, Awaited{Awaited::Outcome::too_many_waits}});
   auto done = [this, on_answer](std::optional<replica::PrefixWaits::Timeout> timeout) {
     Awaited result;
     if (timeout) result = {.outcome = Awaited::Outcome::timed_out, .key = timeout->key};
     if (timeout && timeout->writer) result.writer = name_of_(timeout->writer);
-    shared_.out.at_once(Reply{on_answer, std::move(result)});
+    shared_.out.immediately(Reply{on_answer, std::move(result)});
   };
   waits.add({client.value, std::move(call.keys), call.deadline, std::move(done)});
 }
@@ -153,7 +153,7 @@ bool BoundExchange::is_linked_member(core::NodeId peer) const {
 
 void BoundExchange::send(core::NodeId peer, StreamBody body) {
   if (shared_.links.is_up(peer))
-    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
 }
 
 }

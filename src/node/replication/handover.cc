@@ -129,7 +129,7 @@ void Handover::ask() {
   const bool is_new_cut = std::exchange(attempt_->roots_sent_at, cut) != cut;
   for (const auto peer : candidates()) {
     attempt_->asked[peer].at = now;
-    out_.at_once(SendFrame{peer, {clock_.hlc(), request}});
+    out_.immediately(SendFrame{peer, {clock_.hlc(), request}});
     if (is_new_cut && !has_left()) parts_.exchange.compare_now(peer);
   }
 }
@@ -233,7 +233,7 @@ void Handover::on_leave(const LocalLeave& request) {
           "this node is leaving the cluster; it now refuses writes and is handing over its data");
     }
   }
-  out_.at_once(Reply{request.reply_to.answer, Done{}});
+  out_.immediately(Reply{request.reply_to.answer, Done{}});
 }
 
 std::string Handover::reason_to_stay() const {
@@ -274,7 +274,7 @@ void Handover::commit_leave(core::NodeId receiver) {
 
 void Handover::finish_leave() {
   enter(State::removed);
-  for (const auto peer : shared_.links.up()) out_.at_once(DropLink{peer, "this node has left"});
+  for (const auto peer : shared_.links.up()) out_.immediately(DropLink{peer, "this node has left"});
   out_.notice(core::Severity::info, "leave", status().text);
 }
 
@@ -363,7 +363,7 @@ void Handover::on_shared_with(core::NodeId peer) {
 void Handover::finish_shutdown(core::NodeId receiver) {
   // Not Outgoing::notice(), which waits for the disk.
   const auto log = [this](core::Severity severity, std::string text) {
-    out_.at_once(core::Notice{severity, "handover", std::move(text)});
+    out_.immediately(core::Notice{severity, "handover", std::move(text)});
   };
   const bool has_members = parts_.joining.roster().size() > 1;
   if (has_members && storage_.records.rescued().unsent > 0) {
@@ -444,7 +444,7 @@ void Handover::inherit_from(core::NodeId peer) {
 void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {
   const auto send = [this, peer, number, result] {
     const HandoverReply message{number, availability(result == HandoverResult::holds_all), result};
-    out_.at_once(SendFrame{peer, {clock_.hlc(), message}});
+    out_.immediately(SendFrame{peer, {clock_.hlc(), message}});
   };
   if (result == HandoverResult::missing_records) return send();
   // One at a time, so that a slow disk cannot make them pile up.
@@ -452,7 +452,7 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
     // A peer that is shutting down does not wait long for a silent member.
     if (availability(true) != Availability::ready) return;
     const HandoverReply not_yet{number, Availability::ready, HandoverResult::missing_records};
-    return out_.at_once(SendFrame{peer, {clock_.hlc(), not_yet}});
+    return out_.immediately(SendFrame{peer, {clock_.hlc(), not_yet}});
   }
   out_.after_synced([this, peer, send] {
     syncing_for_.erase(peer);
@@ -484,7 +484,7 @@ void Handover::close_links_of_removed() {
   std::erase_if(closing_, [this](const auto& one) {
     const auto& [peer, deadline] = one;
     if (shared_.links.is_up(peer) && clock_.instant() < deadline) return false;
-    out_.at_once(DropLink{peer, "it has left the cluster", true});
+    out_.immediately(DropLink{peer, "it has left the cluster", true});
     return true;
   });
 }

@@ -89,7 +89,7 @@ void Publications::send_queued(core::NodeId to, Peer& peer) {
     peer.bytes_queued -= bytes_of(message);
     peer.bytes_sent += bytes_of(message);
     ++shared_.counters.publications_sent;
-    shared_.out.at_once(SendFrame{to, {shared_.clock.hlc(), std::move(message)}});
+    shared_.out.immediately(SendFrame{to, {shared_.clock.hlc(), std::move(message)}});
   }
 }
 
@@ -176,7 +176,7 @@ void Publications::on_link_drained(core::NodeId id) {
 }
 
 void Publications::send_interest(core::NodeId peer) {
-  shared_.out.at_once(
+  shared_.out.immediately(
       SendFrame{peer, {shared_.clock.hlc(), Interest{is_interested_ || forwards_}}});
 }
 
@@ -203,14 +203,14 @@ void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
   peer.bytes_heard += bytes;
   if (peer.bytes_heard - peer.bytes_told < untold_max) return;
   peer.bytes_told = peer.bytes_heard;
-  shared_.out.at_once(SendFrame{id, {shared_.clock.hlc(), PublicationAck{peer.bytes_heard}}});
+  shared_.out.immediately(SendFrame{id, {shared_.clock.hlc(), PublicationAck{peer.bytes_heard}}});
 }
 
 void Publications::deliver(core::NodeId id, Publication message) {
   // A message that waited for records counts as taken only now.
   on_taken(id, bytes_of(message));
   if (is_interested_) {
-    shared_.out.at_once(
+    shared_.out.immediately(
         Published{std::move(message.channel), std::move(message.text), message.is_sharded});
   }
 }

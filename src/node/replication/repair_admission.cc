@@ -178,10 +178,10 @@ void Sessions::log_backoff(core::NodeId peer) {
   if (wait >= backoff_logged_from &&
       (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
     logged_backoff_at_ = now;
-    out_.at_once(core::Notice{core::Severity::warning, "session",
-                              "repairs with " + core::to_text(peer) +
-                                  " are making no progress and will run less often: " +
-                                  std::string{text_of(sync_problem_of(peer))}});
+    out_.immediately(core::Notice{core::Severity::warning, "session",
+                                  "repairs with " + core::to_text(peer) +
+                                      " are making no progress and will run less often: " +
+                                      std::string{text_of(sync_problem_of(peer))}});
   }
 }
 

@@ -66,7 +66,7 @@ void RumourTraffic::on_link_down(core::NodeId peer) {
 void RumourTraffic::on_frames_dropped(core::NodeId peer) {
   forwarding_.give_up_if_silent(peer, core::Instant::max());
   if (auto rumours = log_.hurry(peer))
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
+    out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
 }
 
 core::Hlc RumourTraffic::newest_missed(core::NodeId peer) const {
@@ -239,7 +239,7 @@ void RumourTraffic::hurry() {
   for (const auto peer : log_.peers()) {
     if (!is_awaited(peer)) continue;
     if (auto rumours = log_.hurry(peer)) {
-      out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
+      out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     }
   }
 }
@@ -269,7 +269,7 @@ void RumourTraffic::on_echo(core::NodeId peer, const gossip::RumourEcho& echo) {
 }
 
 void RumourTraffic::send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo) {
-  if (echo) out_.at_once(SendFrame{peer, {clock_.hlc(), *echo}});
+  if (echo) out_.immediately(SendFrame{peer, {clock_.hlc(), *echo}});
 }
 
 // Our tree lacks the records that the store has not taken yet. An equal root does not show that the
@@ -415,7 +415,7 @@ void RumourTraffic::poll() {
     forwarding_.give_up_if_silent(peer, bound);
     if (log_.is_silent_since(peer, bound)) {
       log_.on_link_down(peer);
-      out_.at_once(DropLink{peer, "the peer has not acknowledged any rumour for too long"});
+      out_.immediately(DropLink{peer, "the peer has not acknowledged any rumour for too long"});
     }
     if (link.ack.is_due(now)) acknowledge(peer);
     send(peer, link.window.poll(clock_.instant()));
@@ -605,7 +605,7 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
     link.batch_begin = std::min(link.batch_begin + bytes, added_bytes());
     link.own_lead +=
         static_cast<std::int64_t>(bytes) * (rumours->route == gossip::Route::own ? 1 : -1);
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
+    out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     send(peer, link.window.on_sent(bytes, now));
   }
   // Writes that still wait for their sync count towards the next batch.
@@ -670,7 +670,7 @@ void RumourTraffic::acknowledge(core::NodeId peer) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;
   if (const auto ack = link->second.ack.take()) {
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*ack}}});
+    out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*ack}}});
   }
   if (shared_.links.is_metered(peer)) forwarding_.acknowledge(peer);
 }

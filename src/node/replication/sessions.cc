@@ -424,7 +424,7 @@ void Sessions::perform(reconcile::Send&& send) {
     probe->is_retry = backoff.is_retrying() || backoff.must_open();
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
   }
-  out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
+  out_.immediately(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
 }
 
 // Starts a read whose records may go to a peer. Its callback must call end_read(), and pass each
@@ -610,7 +610,7 @@ void Sessions::on_disk_measured() {
 
 void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }
 
-void Sessions::perform(core::Notice&& notice) { out_.at_once(std::move(notice)); }
+void Sessions::perform(core::Notice&& notice) { out_.immediately(std::move(notice)); }
 
 void Sessions::end_repair(const reconcile::Ended& ended) {
   const auto& stats = ended.stats;

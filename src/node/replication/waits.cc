@@ -82,7 +82,7 @@ bool Waits::is_over(const LocalWait& wait) const {
 }
 
 void Waits::answer(const LocalWait& wait) {
-  out_.at_once(Reply{wait.reply_to.answer, Holders{holders_of(wait.written)}});
+  out_.immediately(Reply{wait.reply_to.answer, Holders{holders_of(wait.written)}});
 }
 
 }

@@ -273,7 +273,7 @@ membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   if (storage_.is_renewing()) return;
   if (wants_answer) asked_.insert_or_assign(peer, clock_.instant());
-  out_.at_once(
+  out_.immediately(
       SendFrame{peer, {clock_.hlc(), introduction_for(peer, parts_to_send(peer), wants_answer)}});
 }
 
@@ -379,7 +379,7 @@ void Joining::request_whole_roster(core::NodeId peer, membership::PartHashes the
   for (auto& hash : theirs) ++hash;
   request.parts = std::move(theirs);
   request.parts_sent = 0;
-  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(request)}});
+  out_.immediately(SendFrame{peer, {clock_.hlc(), std::move(request)}});
 }
 
 core::Result<void> Joining::check_and_merge(const Introduction& theirs,
@@ -750,8 +750,8 @@ void Joining::publish_stored_writes() {
     auto ours = with_stored_writes(interval);
     // A returning host may have just sent us a write that other members lack. If `newest` covered
     // it, they would tell the host to set it aside. So stop at our acknowledgement, which also
-    // bounds all purges except an early one. Publish a stamp from the future at once, or the roster
-    // would change at every cut until that time.
+    // bounds all purges except an early one. Publish a stamp from the future immediately, or the
+    // roster would change at every cut until that time.
     if (!purges_early && ours.newest <= clock_.hlc()) {
       const auto acknowledged = core::end_of(stability.acknowledgement());
       ours.newest = std::max(interval.newest, std::min(ours.newest, acknowledged));
@@ -771,7 +771,7 @@ void Joining::drop_member(core::NodeId id, bool closes_link) {
   members_.forget(id);
   links_.forget(id);
   if (closes_link && (links_.is_up(id) || rosters_.committed().contains(id))) {
-    out_.at_once(DropLink{id, "it was forgotten", true});
+    out_.immediately(DropLink{id, "it was forgotten", true});
   }
 }
 

@@ -114,7 +114,7 @@ bool Joining::may_be_alive(core::NodeId id) const {
       silent >= core::limits::link_silence_max) {
     return false;
   }
-  // A host that has lost its disk comes back at once under another id.
+  // A host that has lost its disk comes back immediately under another id.
   const auto is_successor = [&](const std::string& name, const membership::Address& address) {
     return name == member->name && address == member->address;
   };

@@ -47,16 +47,17 @@ void Joining::on_token(const LocalToken& request) {
   if (storage_.is_renewing())
     return reply(request.reply_to, false, "this node is restarting, try again");
   auto tokens = tokens_after(request, rosters_.newest());
-  // At once: an offer is repeated, and must not cost a sync each time.
+  // Immediately: an offer is repeated, and must not cost a sync each time.
   if (!tokens)
-    return out_.at_once(Reply{request.reply_to.answer, AdminResult{false, tokens.error().detail}});
+    return out_.immediately(
+        Reply{request.reply_to.answer, AdminResult{false, tokens.error().detail}});
   const auto before = rosters_.newest().tokens();
   if (*tokens != before) rosters_.newest().set_tokens(*tokens);
   if (request.act == LocalToken::Act::offer) {
     // A member's roster with this token was sent after any expulsion that the token must outlast.
     if (confirm_roster() && tokens->add(request.token)) rosters_.newest().set_tokens(*tokens);
     if (*tokens == before)
-      return out_.at_once(Reply{request.reply_to.answer, AdminResult{true, {}}});
+      return out_.immediately(Reply{request.reply_to.answer, AdminResult{true, {}}});
   }
   commit();
   reply(request.reply_to, true,

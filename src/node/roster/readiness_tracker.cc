@@ -248,7 +248,8 @@ void ReadinessTracker::on_refused(const PeerRefused& refused) {
     set_forgotten_by(refused.peer);
 }
 
-// Members that have forgotten this node close their links at once, but seem alive for some time.
+// Members that have forgotten this node close their links immediately, but seem alive for some
+// time.
 bool ReadinessTracker::is_with_majority() const {
   const auto is_ally = [this](core::NodeId id) {
     return id != forgotten_by_ && storage_.stability.membership_history().contains(id);

@@ -97,7 +97,7 @@ void RosterStore::drop_old_keys() {
   const auto drop_if_old = [this](core::NodeId id, const core::Bytes& key) {
     const auto* const member = newest_.find(id);
     if (id == options_.id || member == nullptr || member->key == key) return;
-    shared_.out.at_once(DropLink{id, "it is using an old key of that member", true});
+    shared_.out.immediately(DropLink{id, "it is using an old key of that member", true});
   };
   for (const auto id : shared_.links.up()) {
     if (const auto keys = shared_.links.keys_of(id); !keys.empty()) drop_if_old(id, keys.back());
@@ -114,7 +114,7 @@ void RosterStore::drop_old_keys() {
 void RosterStore::drop_unlisted_peers() {
   for (const auto id : shared_.links.up()) {
     if (newest_.membership_history().find(id) == nullptr)
-      shared_.out.at_once(DropLink{id, "a host was expelled before it had joined", true});
+      shared_.out.immediately(DropLink{id, "a host was expelled before it had joined", true});
   }
 }
 
@@ -122,7 +122,7 @@ void RosterStore::drop_unlisted_peers() {
 void RosterStore::drop_outdated_peers() {
   for (const auto id : shared_.links.up()) {
     if (membership::is_release_0_4(shared_.links.version_of(id).release))
-      shared_.out.at_once(DropLink{id, "it runs release 0.4 and must be upgraded", true});
+      shared_.out.immediately(DropLink{id, "it runs release 0.4 and must be upgraded", true});
   }
 }
 

@@ -236,14 +236,14 @@ void SyncReplication::answer(const Lane& lane, Pending pending, bool is_unconfir
   if (auto* const due = std::get_if<AnswersDue>(&pending.answer)) {
     due->is_unconfirmed = is_unconfirmed;
     due->problem = lane.problem;
-    return shared_.out.at_once(*due);
+    return shared_.out.immediately(*due);
   }
   auto& reply = std::get<Reply>(pending.answer);
   if (is_unconfirmed) {
     reply.reply =
         Refused{.why = Refusal::unconfirmed, .written = pending.stamp, .problem = lane.problem};
   }
-  shared_.out.at_once(std::move(reply));
+  shared_.out.immediately(std::move(reply));
 }
 
 void SyncReplication::set_fails_clients(Lane& lane, bool fails) {

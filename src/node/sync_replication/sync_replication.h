@@ -60,7 +60,7 @@ class SyncReplication {
   // Links lead to another site, but a write that asked for one has timed out and has no holder.
   bool is_other_site_overdue() const { return state_of(lane_of(Ack::two_sites)) == State::overdue; }
   core::NodeId partner() const { return partner_; }
-  // Whether the peer should sync this node's rumours at once.
+  // Whether the peer should sync this node's rumours immediately.
   bool awaits(core::NodeId peer) const;
   // The oldest write for which awaits() has turned true since the last call.
   std::optional<core::Hlc> take_urgent() { return std::exchange(urgent_, std::nullopt); }

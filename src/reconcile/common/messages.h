@@ -282,7 +282,7 @@ struct OfferReply {
   friend bool operator==(const OfferReply&, const OfferReply&) = default;
 };
 
-// Either side ends the session; the other side drops it at once.
+// Either side ends the session; the other side drops it immediately.
 struct Abort {
   SessionId session{};
   friend bool operator==(const Abort&, const Abort&) = default;

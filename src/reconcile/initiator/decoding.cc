@@ -14,7 +14,7 @@ using core::Errc;
 using core::fail;
 using Peeled = SketchDecoder::State;
 
-constexpr std::size_t peeled_at_once = 1024;
+constexpr std::size_t peeled_per_step = 1024;
 // By then the cells are twice the estimate, which is seldom wrong by a third.
 constexpr std::uint64_t decoding_rounds_max = 7;
 
@@ -32,7 +32,7 @@ void Decoding::Part::receive(const std::vector<merkle::SketchCell>& theirs) {
 }
 
 void Decoding::Part::close() {
-  if (missing() == 0) decoder.add(open, peeled_at_once);
+  if (missing() == 0) decoder.add(open, peeled_per_step);
   open = std::vector<merkle::SketchCell>{};
   received = 0;
 }
@@ -94,8 +94,8 @@ Decoding::State Decoding::state() const {
 }
 
 void Decoding::peel() {
-  keys_.decoder.peel(peeled_at_once);
-  pieces_.decoder.peel(peeled_at_once);
+  keys_.decoder.peel(peeled_per_step);
+  pieces_.decoder.peel(peeled_per_step);
 }
 
 std::optional<MoreCells> Decoding::take_question(core::Cut cut, std::uint32_t request) {

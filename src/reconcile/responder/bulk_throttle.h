@@ -14,7 +14,7 @@ namespace starling::reconcile {
 class BulkThrottle {
  public:
   bool is_pausing(core::Instant now) const {
-    return copies_ == copies_at_once && now < last_at_ + pause;
+    return copies_ == copies_per_burst && now < last_at_ + pause;
   }
   // A repair is about to give a peer many records. False: it must not do so now. It counts even if
   // the peer then ends it.
@@ -26,7 +26,7 @@ class BulkThrottle {
   }
 
  private:
-  static constexpr std::size_t copies_at_once = 3;
+  static constexpr std::size_t copies_per_burst = 3;
   static constexpr core::Duration pause = std::chrono::seconds{15};
   static constexpr core::Duration counted_for = std::chrono::minutes{5};  // After the last copy.
 

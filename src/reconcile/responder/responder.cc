@@ -401,7 +401,8 @@ core::Result<void> Responder::on(const PeerSession& asker, Seek seek, core::Inst
            std::holds_alternative<SeekJob>(one.work);
   });
   if (job == jobs_.end()) {
-    // Without keys it is complete at once: the search has ended while the question was on its way.
+    // Without keys it is complete immediately: the search has ended while the question was on its
+    // way.
     begin<SeekJob>(asker, effects, index_, std::move(seek), now);
     return {};
   }

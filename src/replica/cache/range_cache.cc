@@ -15,7 +15,7 @@ namespace {
 using core::limits::run_rows;
 
 constexpr std::size_t short_run_rows = run_rows / 4;
-constexpr std::size_t evictions_at_once_max = 4096;
+constexpr std::size_t evictions_per_step_max = 4096;
 constexpr std::size_t idle_calls_max = 4096;
 constexpr std::size_t hints_per_run = 4;  // At least; fewer than twice as many.
 constexpr std::size_t rows_prefetched_max = 16;
@@ -273,7 +273,7 @@ void RangeCache::limit(std::size_t bytes_max) {
   }
   if (bytes_ <= bytes_max) return;
   auto at = runs_.lower_bound(hand_);
-  auto steps = std::min(evictions_at_once_max, 2 * runs_.size());
+  auto steps = std::min(evictions_per_step_max, 2 * runs_.size());
   for (; steps > 0 && bytes_ > bytes_max; --steps) {
     if (at == runs_.end()) at = runs_.begin();
     auto& run = *at->second;

@@ -16,7 +16,7 @@ constexpr std::size_t rounding_bytes = 12;
 // A record larger than 1/64 of the cache is not cached: it would evict too many others.
 constexpr std::size_t share_max = 64;
 // Evicting this many bytes of small records holds up the event loop for some milliseconds.
-constexpr std::size_t evicted_at_once_max = 24 * 1024 * 1024;
+constexpr std::size_t evicted_bytes_per_step_max = 24 * 1024 * 1024;
 
 }
 
@@ -35,7 +35,7 @@ void RecentRecords::limit(std::size_t bytes_max) {
   const auto allowed = std::max(bytes_max, table) - table;
   const bool starts_afresh = bytes_max_ == 0 || allowed < bytes_ / 4 * 3;
   bytes_max_ = starts_afresh ? 0 : allowed;
-  const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_at_once_max);
+  const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_bytes_per_step_max);
   evict_to_fit(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
   if (bytes_ == 0) bytes_max_ = allowed;
 }

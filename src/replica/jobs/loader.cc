@@ -8,7 +8,7 @@ namespace {
 
 // Large enough that a million records take few turns, small enough that each turn takes a few
 // milliseconds.
-constexpr std::size_t loaded_at_once = 8 * 1024;
+constexpr std::size_t loaded_per_batch = 8 * 1024;
 constexpr std::size_t unbounded = std::numeric_limits<std::size_t>::max();
 constexpr std::chrono::milliseconds slow_listing{50};
 constexpr std::chrono::milliseconds split_pause{10};
@@ -23,7 +23,7 @@ void Loader::end_turn() {
 void Loader::count_next() {
   const auto range = storage_.index.take_count_request();
   if (!range) return;
-  storage_.list_heads(*range, loaded_at_once,
+  storage_.list_heads(*range, loaded_per_batch,
                       [this](core::BytesView covered_end, const auto& records) {
                         for (const auto& [key, head] : records) {
                           storage_.origins.note(head);
@@ -36,9 +36,9 @@ void Loader::count_next() {
 // After a large delete, one leaf may span millions of tombstones that have left the tree, but not
 // yet the store. Listings leave them out, and take at most a quarter of the time.
 void Loader::list_splits() {
-  const bool is_cluttered = storage_.records.passed_records() > loaded_at_once;
+  const bool is_cluttered = storage_.records.passed_records() > loaded_per_batch;
   const auto begun = clock_.instant();
-  const bool is_large = storage_.records.size() > loaded_at_once;
+  const bool is_large = storage_.records.size() > loaded_per_batch;
   if ((is_cluttered && splits_listing_ > 1) || (is_large && begun < splits_paused_until_)) return;
   const auto requests = storage_.index.take_split_requests();
   // Keys that arrive in order all split the same leaf. One listing then serves several turns.

@@ -153,7 +153,7 @@ void MaxTtlJob::begin_walk() {
     to_walk_.insert(to_walk_.end(), {bases, core::siblings_of(bases), core::elements_of(bases)});
   }
   // The listings must have all that was written before the limit was known. And a shortened record
-  // may leave this node at once, so its value must be durable.
+  // may leave this node immediately, so its value must be durable.
   is_busy_ = true;
   storage_.outbox.after_synced([this] { is_busy_ = false; });
 }

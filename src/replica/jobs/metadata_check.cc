@@ -14,7 +14,7 @@ namespace starling::replica {
 namespace {
 
 constexpr std::size_t checked_entries_max = 512;  // For one answer.
-constexpr std::size_t checked_rows_at_once = 2048;
+constexpr std::size_t checked_rows_per_batch = 2048;
 
 // A listing's callback holds the check weakly, so that its owner can end it at any time.
 class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
@@ -58,7 +58,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     }
     const auto prefix = core::metadata_prefix.size();
     elements_ = core::elements_of({range_.begin.substr(prefix), range_.end.substr(prefix)});
-    list(elements_, checked_rows_at_once, &MetadataCheck::on_elements);
+    list(elements_, checked_rows_per_batch, &MetadataCheck::on_elements);
   }
 
   void on_elements(const ports::Listing& listing) {
@@ -75,7 +75,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     } else if (keys_.size() > 2 * checked_entries_max) {
       end_before_last_key();  // Many keys lack their entries.
     } else {
-      return list(elements_, checked_rows_at_once, &MetadataCheck::on_elements);
+      return list(elements_, checked_rows_per_batch, &MetadataCheck::on_elements);
     }
     list(range_, 4 * checked_entries_max, &MetadataCheck::on_entries_again);
   }

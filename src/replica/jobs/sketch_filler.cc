@@ -4,7 +4,7 @@ namespace starling::replica {
 namespace {
 
 // Takes half a millisecond of the event loop.
-constexpr std::size_t sketched_at_once = 2 * 1024;
+constexpr std::size_t sketched_per_batch = 2 * 1024;
 
 }
 
@@ -18,7 +18,7 @@ void SketchFiller::end_turn() {
   const auto range = for_sketch ? for_sketch : stored_keys.unlisted();
   if (!range) return;
   is_listing_ = true;
-  storage_.list_heads(*range, sketched_at_once,
+  storage_.list_heads(*range, sketched_per_batch,
                       [this, is_for_sketch = for_sketch.has_value()](core::BytesView covered_end,
                                                                      const auto& records) {
                         is_listing_ = false;

@@ -44,7 +44,8 @@ bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core
   const bool was_held_by_all =
       !is_recent && is_covered &&
       stamp.hlc <= stability.held_by_all(winner.head.stamp.origin, stamp.origin);
-  // A node that joins passes at once what it has deleted before, although no other node knew that.
+  // A node that joins immediately passes what it has deleted before, although no other node knew
+  // that.
   const bool has_passed = is_covered && facts.has_passed(loser.head);
   return !was_held_by_all && !has_passed && !loser.head.is_expired(facts.now_ms);
 }

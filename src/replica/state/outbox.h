@@ -30,7 +30,7 @@ class Outbox {
   explicit Outbox(Emit emit, core::Duration sync_delay = core::limits::sync_delay_default)
       : emit_{std::move(emit)}, sync_delay_{sync_delay} {}
 
-  void at_once(Request request) { emit_(std::move(request)); }
+  void immediately(Request request) { emit_(std::move(request)); }
   // Performed before the changes of this turn reach the store.
   void before_batch(Request request) { first_.push_back(std::move(request)); }
   // The step runs when all changes made so far, this turn's included, are in the store.

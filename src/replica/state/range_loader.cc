@@ -10,8 +10,8 @@
 namespace starling::replica {
 namespace {
 
-constexpr std::size_t loads_at_once_max = 4;
-constexpr std::size_t ranges_at_once_max = 32;         // Of one load.
+constexpr std::size_t concurrent_loads_max = 4;
+constexpr std::size_t ranges_per_load_max = 32;        // Of one load.
 constexpr std::size_t doublings_max = 5;               // Of a listing: 4,096 records, 2 MiB.
 constexpr std::size_t short_listing_bytes = 8 * 1024;  // Most keys are smaller.
 
@@ -87,7 +87,7 @@ std::size_t RangeLoader::held_bytes_max() const {
 }
 
 void RangeLoader::end_turn() {
-  for (; !waiting_.empty() && running_ < loads_at_once_max; waiting_.pop_front()) {
+  for (; !waiting_.empty() && running_ < concurrent_loads_max; waiting_.pop_front()) {
     start(std::move(waiting_.front()));
   }
   for (auto& load : std::exchange(short_, {})) start_short(std::move(load));
@@ -112,7 +112,7 @@ void RangeLoader::start(Load started) {
   }
   const auto load = std::make_shared<Load>(std::move(started));  // Shared by its listings.
   const auto rest = std::span{load->ranges}.subspan(load->next);
-  const auto group = rest.first(std::min(rest.size(), ranges_at_once_max));
+  const auto group = rest.first(std::min(rest.size(), ranges_per_load_max));
   load->next += group.size();
   load->listings_out = group.size();
   const auto doublings = std::min(load->held->listings++, doublings_max);

@@ -121,18 +121,19 @@ void Storage::fetch(std::vector<core::Bytes> keys, ports::Want want) {
     for (auto& group : pending_reads_.by_operation(std::move(to_fetch)))
       fetch(std::move(group), ports::Want::values);
   };
-  outbox.at_once(FetchRecords{std::move(keys), want, on_found});
+  outbox.immediately(FetchRecords{std::move(keys), want, on_found});
 }
 
 void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) done) {
-  outbox.at_once(FetchRecords{std::move(keys), ports::Want::values,
-                              [this, done = std::move(done)](FetchRecords::Found found) mutable {
-                                for (auto& [key, result] : found) {
-                                  if (result.presence == ports::Presence::corrupt) look_again(key);
-                                  if (records.is_missing(key)) result = {};
-                                }
-                                done(std::move(found));
-                              }});
+  outbox.immediately(
+      FetchRecords{std::move(keys), ports::Want::values,
+                   [this, done = std::move(done)](FetchRecords::Found found) mutable {
+                     for (auto& [key, result] : found) {
+                       if (result.presence == ports::Presence::corrupt) look_again(key);
+                       if (records.is_missing(key)) result = {};
+                     }
+                     done(std::move(found));
+                   }});
 }
 
 void Storage::prefetch(core::BytesView base, crdt::Type type, core::BytesView name) {
@@ -259,7 +260,7 @@ void Storage::limit_cache() {
 void Storage::notice(core::Severity severity, std::string topic, std::string text) {
   outbox.after_written(
       [this, told = core::Notice{severity, std::move(topic), std::move(text)}]() mutable {
-        outbox.at_once(std::move(told));
+        outbox.immediately(std::move(told));
       });
 }
 

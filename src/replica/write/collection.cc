@@ -446,7 +446,7 @@ bool Collection::add_part(const crdt::Part& part) {
 
 void Collection::set_name_entry(const core::ElementKey& key, bool is_live) {
   if (!entry_.indexes.has_names || key.kind == Kind::number) return;
-  if (++names_written_ > limits::names_at_once_max) return entry_.indexes.drop_names();
+  if (++names_written_ > limits::names_per_call_max) return entry_.indexes.drop_names();
   entry_.indexes.has_entries = true;
   transaction_.set_derived(crdt::name_index_key(key_, entry_.indexes.epoch, key.element),
                            is_live ? std::optional{core::Bytes{}} : std::nullopt);

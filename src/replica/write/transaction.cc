@@ -85,7 +85,7 @@ void Transaction::begin(Role role) {
   has_read_unwritten_ = is_too_large_ = false;
   may_list_in_memory_ = true;
   work_ = rows_used_ = listed_ = 0;
-  rows_to_clear_ = limits::cleared_at_once_max;
+  rows_to_clear_ = limits::cleared_per_call_max;
   being_cleared_.clear();
 }
 
@@ -274,7 +274,7 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
     run = rest.begin < next && next < rest.end ? ranges.find(next, direction) : nullptr;
   }
   auto gap = ranges.gap(range_to_list(rest.begin, rest.end, direction), direction);
-  if (may_list_in_memory_ && listed_ < limits::listed_at_once_max) {
+  if (may_list_in_memory_ && listed_ < limits::listed_per_call_max) {
     const auto runs = records_.list_now(gap, direction);
     listed_ += 8;
     for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);

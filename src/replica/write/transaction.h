@@ -248,8 +248,8 @@ class Transaction {
   std::uint64_t rows_used_ = 0;
   std::uint64_t work_ = 0;
   bool may_list_in_memory_ = true;
-  std::size_t listed_ = 0;           // See limits::listed_at_once_max.
-  std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_at_once_max.
+  std::size_t listed_ = 0;           // See limits::listed_per_call_max.
+  std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_per_call_max.
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Kept> conflicts_;

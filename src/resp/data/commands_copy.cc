@@ -1,8 +1,8 @@
 // Commands that copy or move a key of any type, with its TTL. Increments arrive as a plain
 // number. Those that this node has not seen stay under the old name.
 //
-// A large key is copied in parts. Peers get each part at once, and must never miss an element that
-// is in the target before and after. So the old elements stay until the new ones are written:
+// A large key is copied in parts. Peers get each part immediately, and must never miss an element
+// that is in the target before and after. So the old elements stay until the new ones are written:
 //
 //   write the new elements ─▶ erase the other old ones ─▶ write the base record
 

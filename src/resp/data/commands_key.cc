@@ -45,7 +45,7 @@ void set_expiry(DataCall& call, ExpiryForm form) {
   if (!at && form == at_ms) at = *amount < 0 ? 0 : core::limits::expiry_ms_max;
   if (!at) return call.reply.error(invalid_expire_time(call.request.command->name));
   const auto state = call.describe(1);
-  // A time in the past makes the key expire at once; 0 would mean that it never does.
+  // A time in the past makes the key expire immediately; 0 would mean that it never does.
   const auto wanted = static_cast<std::uint64_t>(std::max<std::int64_t>(*at, 1));
   if (state.type == Type::none || !conditions->allow(state.expiry_ms, wanted)) {
     return call.reply.integer(0);

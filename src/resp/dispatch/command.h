@@ -138,7 +138,7 @@ enum Flag : Flags {
   flag_no_auth = 1 << 6,   // Works before AUTH.
   flag_no_multi = 1 << 7,  // Cannot be queued in a transaction.
   // Redis does not know the following flags; COMMAND does not show them.
-  flag_at_once = 1 << 8,     // Runs at once even between MULTI and EXEC.
+  flag_not_queued = 1 << 8,  // Runs immediately even between MULTI and EXEC.
   flag_per_node = 1 << 9,    // Reads before it writes, so two nodes may both succeed.
   flag_container = 1 << 10,  // Its subcommands are the rows that follow.
   flag_heads = 1 << 11,      // Looks at no stored value (exception: see want_of).

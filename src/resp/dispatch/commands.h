@@ -33,7 +33,7 @@ inline constexpr Flags flags_amends =
     flag_write | flag_fast | flag_per_node | flag_rewrites | flag_elements;
 inline constexpr Flags flags_anytime = flag_loading | flag_fast;
 inline constexpr Flags flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
-inline constexpr Flags flags_frames = flag_loading | flag_fast | flag_at_once;
+inline constexpr Flags flags_frames = flag_loading | flag_fast | flag_not_queued;
 inline constexpr Flags flags_tells = flag_loading | flag_readonly;
 inline constexpr Flags flags_steps = flag_no_multi;
 inline constexpr Flags flags_listens =

@@ -18,7 +18,7 @@ class AskingOperation : public Operation {
   // The most bytes that one step of a scan returns. Most scans end after two steps, so memory for
   // two is counted from the start.
   static constexpr std::size_t scan_step_bytes =
-      core::limits::scan_bytes_max / core::limits::scans_at_once_max;
+      core::limits::scan_bytes_max / core::limits::concurrent_scans_max;
   static std::size_t held_by_scan(std::size_t gathered) {
     return std::max(gathered, scan_step_bytes) + scan_step_bytes;
   }

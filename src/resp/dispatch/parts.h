@@ -15,7 +15,7 @@
 namespace starling::resp {
 
 // A command of a transaction. `made` is its reply if it does not access records: then EXEC has run
-// it at once.
+// it immediately.
 struct QueuedCommand {
   Request request{};
   core::Bytes made{};

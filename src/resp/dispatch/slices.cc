@@ -14,7 +14,7 @@ namespace starling::resp {
 namespace {
 
 // Reads of this many keys take some 10 ms, for which others wait.
-constexpr std::size_t keys_read_at_once_max = 4'000;
+constexpr std::size_t keys_read_per_call_max = 4'000;
 
 class SlicedCommand final : public AskingOperation {
  public:
@@ -83,7 +83,7 @@ class SlicedCommand final : public AskingOperation {
 
 bool needs_slices(const Request& request) {
   const auto keys_max =
-      request.command->has(flag_write) ? core::limits::slice_keys : keys_read_at_once_max;
+      request.command->has(flag_write) ? core::limits::slice_keys : keys_read_per_call_max;
   return request.command->has(flag_slices) && request.arguments.size() - 1 > keys_max;
 }
 

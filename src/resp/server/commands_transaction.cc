@@ -271,11 +271,11 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
 Rows transaction_rows() {
   return {
       {"multi", 1, flags_frames, no_keys, "transactions", "1.2.0", "Starts a transaction.", multi},
-      {"exec", 1, flag_loading | flag_at_once, no_keys, "transactions", "1.2.0",
+      {"exec", 1, flag_loading | flag_not_queued, no_keys, "transactions", "1.2.0",
        "Runs the queued commands, atomically on this node.", exec},
       {"discard", 1, flags_frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
        discard},
-      {"watch", -2, flag_fast | flag_at_once | flag_heads, only_keys, "transactions", "2.2.0",
+      {"watch", -2, flag_fast | flag_not_queued | flag_heads, only_keys, "transactions", "2.2.0",
        "Makes EXEC fail if a key changes, including through a write from another node.", watch},
       {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0", "Stops watching all keys.",
        unwatch},

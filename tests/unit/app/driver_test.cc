@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "core/key.h"
-#include "support/at_once.h"
 #include "support/memory_store.h"
+#include "support/run_immediately.h"
 #include "unit/net/until.h"
 
 namespace starling::app::driver_test {
@@ -57,7 +57,7 @@ bool is_written_by_loop(std::size_t bytes) {
   const auto key = core::encode_key("k");
   // An answer that shows the record may leave only when the node knows that the store has it.
   const auto can_read = [&] {
-    const auto ran = starling::testing::run_at_once(
+    const auto ran = starling::testing::run_immediately(
         node, {}, {}, [&](auto& records) { records.get(key); }, loop.now());
     return ran && ran->turn == 0;
   };
@@ -77,7 +77,7 @@ bool is_written_by_loop(std::size_t bytes) {
   driver.start();
   // Refused until the node is ready.
   std::function<void()> write = [&] {
-    const auto ran = starling::testing::run_at_once(
+    const auto ran = starling::testing::run_immediately(
         node, {&key, 1}, {.is_write = true},
         [&](node::RecordAccess& records) { records.put(key, core::Bytes(bytes, 'v'), 0); },
         loop.now());

@@ -31,7 +31,7 @@ class Story {
   std::optional<Rumours> take(core::NodeId peer = near) {
     return log.take(peer, at(1'000'000), noon);
   }
-  // Sends all messages to a peer that acknowledges each at once.
+  // Sends all messages to a peer that acknowledges each immediately.
   void take_and_answer(core::NodeId peer = near) {
     while (const auto rumours = take(peer)) CHECK(log.on_ack(peer, {rumours->through(), 0}));
   }

@@ -1,5 +1,5 @@
-// Keys with elements on real nodes: what two hosts get when they act at once, and what is left in
-// their stores afterwards.
+// Keys with elements on real nodes: what two hosts get when they act concurrently, and what is left
+// in their stores afterwards.
 
 #include <doctest/doctest.h>
 
@@ -729,7 +729,7 @@ TEST_CASE("a value that a list hides is journaled, and ends with it, unlike item
 TEST_CASE("a write of a field replaces all its expired increments, which a peer may revive") {
   std::size_t cleared_before = 0;
   SUBCASE("in the call") {}
-  SUBCASE("in a sweep") { cleared_before = replica::limits::cleared_at_once_max; }
+  SUBCASE("in a sweep") { cleared_before = replica::limits::cleared_per_call_max; }
   Hosts hosts;
   const auto count_for = [&](std::uint64_t ttl_ms) {
     rows_for(hosts.a, [&](auto& key, auto now_ms) {

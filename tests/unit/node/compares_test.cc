@@ -74,7 +74,7 @@ std::size_t entries_carried(const FakeTrio& trio) {
   return entries;
 }
 
-// Two hosts between which only comparisons pass at once. Rumours take a step, and repairs never
+// Two hosts between which only comparisons pass immediately. Rumours take a step, and repairs never
 // run.
 struct Lagging : FakePair {
   std::vector<Frame> rumours;  // Of a.

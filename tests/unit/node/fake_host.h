@@ -1,6 +1,6 @@
 #pragma once
-// A driver for one node under test. It performs effects at once, and keeps messages to peers and
-// replies to applications for the test to read.
+// A driver for one node under test. It performs effects immediately, and keeps messages to peers
+// and replies to applications for the test to read.
 
 #include <deque>
 #include <functional>

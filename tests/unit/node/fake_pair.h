@@ -1,5 +1,5 @@
 #pragma once
-// Two hosts on one perfect network: every message arrives at once, unless the network is cut.
+// Two hosts on one perfect network: every message arrives immediately, unless the network is cut.
 
 #include "fake_host.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Three hosts, each linked to the others. Every message arrives at once, unless the receiver is
+// Three hosts, each linked to the others. Every message arrives immediately, unless the receiver is
 // deaf.
 
 #include <set>

@@ -252,7 +252,7 @@ TEST_CASE(
         membership::all_parts);
   host.frames.clear();
   host.deliver(FrameReceived{{2}, {{}, theirs}});
-  CHECK(testing::last_word(host) == nullptr);  // It does not ask again at once.
+  CHECK(testing::last_word(host) == nullptr);  // It does not ask again immediately.
 
   hear(host, introduction(2, contents, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}});

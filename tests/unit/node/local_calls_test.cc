@@ -10,8 +10,8 @@
 #include "fake_host.h"
 #include "node/limits.h"
 #include "replica/limits.h"
-#include "support/at_once.h"
 #include "support/records.h"
+#include "support/run_immediately.h"
 #include "support/writes.h"
 
 namespace starling::node::local_calls_test {
@@ -197,15 +197,15 @@ TEST_CASE("few scans run at a time, the others follow in order") {
   FakeHost host{1};
   host.start();
   host.answers_listings = false;
-  constexpr auto at_once = core::limits::scans_at_once_max;
-  for (std::size_t i = 0; i < at_once + 2; ++i) {
+  constexpr auto scans_max = core::limits::concurrent_scans_max;
+  for (std::size_t i = 0; i < scans_max + 2; ++i) {
     host.deliver(LocalScan{host.make_reply_to(++host.tickets, 1 + i), core::all_keys(), 10});
   }
-  CHECK(host.unlisted_ranges.size() == at_once);
-  host.deliver(LocalCancel{{1 + at_once}});
+  CHECK(host.unlisted_ranges.size() == scans_max);
+  host.deliver(LocalCancel{{1 + scans_max}});
   host.answer(host.unlisted_ranges.front(), ports::Listing{});
   host.settle();
-  CHECK(host.unlisted_ranges.size() == at_once + 1);
+  CHECK(host.unlisted_ranges.size() == scans_max + 1);
   host.answer(host.unlisted_ranges.back(), ports::Listing{});
   host.settle();
   CHECK(host.reply_to(host.tickets));
@@ -263,7 +263,7 @@ TEST_CASE("a read that names no keys runs now if its records are in memory") {
       }
     };
     const auto before = seen;
-    if (starling::testing::run_at_once(host.node, {}, {}, body, host.now)) return true;
+    if (starling::testing::run_immediately(host.node, {}, {}, body, host.now)) return true;
     seen = before;  // What a read in vain has seen is to be dropped.
     return false;
   };
@@ -290,7 +290,7 @@ TEST_CASE("a read without a call does not overtake a write that waits for its re
   host.answers_fetches = false;
   CHECK_FALSE(host.call(keys, true, [](RecordAccess&) { return core::Bytes{}; }));
   const auto read_first = [&](RecordAccess& records) { records.get(keys[0]); };
-  CHECK_FALSE(starling::testing::run_at_once(host.node, {}, {}, read_first, host.now));
+  CHECK_FALSE(starling::testing::run_immediately(host.node, {}, {}, read_first, host.now));
 }
 
 TEST_CASE("while the store takes a batch, further writes share the next one, up to its limit") {
@@ -304,7 +304,8 @@ TEST_CASE("while the store takes a batch, further writes share the next one, up 
     const auto body = [&](RecordAccess& records) {
       records.put(key, std::string(replica::limits::next_batch_bytes_max, '3'), 0);
     };
-    return starling::testing::run_at_once(host.node, {&key, 1}, {.is_write = true}, body, host.now)
+    return starling::testing::run_immediately(host.node, {&key, 1}, {.is_write = true}, body,
+                                              host.now)
         .has_value();
   };
   CHECK(write());
@@ -544,7 +545,7 @@ TEST_CASE("a stopping node refuses writes") {
 auto set_now(FakeHost& host, const std::string& name, const std::string& value,
              Ack ack = Ack::fast) {
   const auto key = core::encode_key(name);
-  return starling::testing::run_at_once(
+  return starling::testing::run_immediately(
       host.node, {&key, 1}, {.is_write = true, .ack = ack},
       [&](RecordAccess& records) { records.put(key, value, 0); }, host.now);
 }
@@ -609,7 +610,7 @@ TEST_CASE("a call that runs now may name its keys in any order, and one of them 
   host.start();
   const std::vector<core::Bytes> keys{core::encode_key("b"), core::encode_key("a"),
                                       core::encode_key("b")};
-  const auto ran = starling::testing::run_at_once(
+  const auto ran = starling::testing::run_immediately(
       host.node, keys, {.is_write = true},
       [&](RecordAccess& records) {
         for (const auto& key : keys) records.put(key, "v", 0);
@@ -628,7 +629,7 @@ TEST_CASE("a read that runs now must wait for a write that is not in the store y
   // Whether its key is named makes no difference.
   const auto read = [&](std::span<const core::Bytes> keys) {
     const auto get = [&](RecordAccess& records) { records.get(key); };
-    return starling::testing::run_at_once(host.node, keys, {}, get, host.now).value().turn;
+    return starling::testing::run_immediately(host.node, keys, {}, get, host.now).value().turn;
   };
   CHECK(read({}) == 0);
   CHECK(read({&key, 1}) == 0);

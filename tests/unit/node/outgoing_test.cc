@@ -9,15 +9,15 @@ namespace {
 
 struct Fixture {
   replica::Outbox disk{
-      [this](replica::Request one) { out.at_once(Outgoing::effect_of(std::move(one))); }};
+      [this](replica::Request one) { out.immediately(Outgoing::effect_of(std::move(one))); }};
   Outgoing out{disk};
 };
 
 TEST_CASE("a frame for a broken link is not sent over the next one") {
   Fixture node;
-  node.out.at_once(SendFrame{{1}, {}});
-  node.out.at_once(DropLink{{1}, "it misbehaves"});
-  node.out.at_once(SendFrame{{2}, {}});
+  node.out.immediately(SendFrame{{1}, {}});
+  node.out.immediately(DropLink{{1}, "it misbehaves"});
+  node.out.immediately(SendFrame{{2}, {}});
   node.out.on_link_down({1});
   const auto effects = node.out.take({});
   REQUIRE(effects.size() == 1);
@@ -26,7 +26,7 @@ TEST_CASE("a frame for a broken link is not sent over the next one") {
 
 TEST_CASE("the batch of a turn precedes the other effects of that turn") {
   Fixture node;
-  node.out.at_once(SendFrame{{1}, {}});
+  node.out.immediately(SendFrame{{1}, {}});
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::frozen, "x");
   const auto effects = node.out.take(node.disk.end_turn(std::move(batch), {}));

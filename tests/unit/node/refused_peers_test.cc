@@ -87,7 +87,7 @@ TEST_CASE("nodes that dial this one from many addresses fill neither log, memory
   CHECK(listed[0].name == "edge-b");
   CHECK(listed[0].was_dialled);
   CHECK_FALSE(listed[1].was_dialled);
-  // A node that this one wants to reach is still reported at once.
+  // A node that this one wants to reach is still reported immediately.
   CHECK(peers.on_refused({"10.0.0.3:7381", {}, LinkRefusal::other_version}, "", noon + 50s));
 }
 

@@ -48,7 +48,7 @@ struct TestedOutbox : Outbox {
                 std::make_move_iterator(first.end()));
   }
   Continuation tells(const char* name) {
-    return [this, name] { at_once(named(name)); };
+    return [this, name] { immediately(named(name)); };
   }
   std::string take_story() { return story(std::exchange(left, {})); }
 
@@ -57,7 +57,7 @@ struct TestedOutbox : Outbox {
 
 TEST_CASE("the batch of a turn precedes everything else of that turn") {
   TestedOutbox outbox;
-  outbox.at_once(named("send"));
+  outbox.immediately(named("send"));
   outbox.before_batch(ListRange{});
   outbox.end_turn(some_batch(), noon);
   CHECK(outbox.take_story() == "LIST WRITE send ");
@@ -263,7 +263,7 @@ TEST_CASE("the store stalls if it takes much longer than usual for a batch") {
 
 TEST_CASE("a step may add further steps") {
   TestedOutbox outbox;
-  outbox.after_written([&outbox] { outbox.at_once(named("told")); });
+  outbox.after_written([&outbox] { outbox.immediately(named("told")); });
   outbox.end_turn(some_batch(), noon);
   outbox.on_written(1, noon);
   CHECK(outbox.take_story() == "WRITE told ");

@@ -59,7 +59,7 @@ TEST_CASE("the node knows the keys of a pipeline before their commands run") {
 
 TEST_CASE("a read without a call to the node is answered in order, too") {
   FakeServer server;
-  server.node.reads_at_once = true;
+  server.node.reads_immediately = true;
   server.node.put_user("cold", "value");
   server.node.cold.insert(core::encode_key("cold"));
   const auto pipeline = FakeServer::encode({"SET", "a", "1"}) + FakeServer::encode({"GET", "a"}) +

@@ -14,11 +14,11 @@ using testing::FakeServer;
 constexpr auto out_of_range = "-ERR DB index is out of range\r\n";
 
 struct Fixture {
-  explicit Fixture(bool is_at_once = false) {
+  explicit Fixture(bool is_immediate = false) {
     server.service.settings.allow_flush = true;
-    server.node.runs_now = is_at_once;
+    server.node.runs_now = is_immediate;
     server.service.due(node::Ack::fast) = server.node.turn;
-    server.node.reads_at_once = is_at_once;
+    server.node.reads_immediately = is_immediate;
   }
   std::string ask(const std::string& line) { return server.ask(line); }
   // Asks in this database, then returns to database 0.
@@ -35,8 +35,8 @@ struct Fixture {
 }
 
 TEST_CASE("a key belongs to the database that was selected") {
-  for (const bool is_at_once : {false, true}) {
-    Fixture test{is_at_once};
+  for (const bool is_immediate : {false, true}) {
+    Fixture test{is_immediate};
     test.ask("SET k zero");
     CHECK(test.ask_in(1, "GET k") == "$-1\r\n");
     test.ask_in(1, "SET k one");
@@ -52,8 +52,8 @@ TEST_CASE("a key belongs to the database that was selected") {
 }
 
 TEST_CASE("MOVE takes value and TTL to another database, unless the key exists there") {
-  for (const bool is_at_once : {false, true}) {
-    Fixture test{is_at_once};
+  for (const bool is_immediate : {false, true}) {
+    Fixture test{is_immediate};
     test.ask("SET k v PXAT 4102444800000");
     CHECK(test.ask("MOVE k 3") == ":1\r\n");
     CHECK(test.ask("EXISTS k") == ":0\r\n");
@@ -99,8 +99,8 @@ TEST_CASE("a watched key is watched in its database") {
 }
 
 TEST_CASE("an aborted transaction chooses nothing for its connection") {
-  for (const bool is_at_once : {false, true}) {
-    Fixture test{is_at_once};
+  for (const bool is_immediate : {false, true}) {
+    Fixture test{is_immediate};
     for (const auto* line : {"WATCH k", "SET k v", "MULTI", "SELECT 5", "CLIENT SETNAME me"}) {
       test.ask(line);
     }

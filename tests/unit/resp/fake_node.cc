@@ -20,7 +20,7 @@ core::Now FakeWorld::now() const {
 
 std::optional<node::Ran> FakeWorld::run(node::LocalCall& call) {
   bool is_cold = false;
-  if (auto ran = node_.run_at_once(call, is_cold)) return ran;
+  if (auto ran = node_.run_immediately(call, is_cold)) return ran;
   std::exchange(call.before_waiting, nullptr)(call, is_cold);
   node_.on_call(std::move(call));
   return std::nullopt;
@@ -52,8 +52,8 @@ std::string FakeWorld::show(View view) {
   return view == View::history ? R"({"type":"history"})" : R"({"type":"rules"})";
 }
 
-std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_cold) {
-  const bool is_free = reads_at_once && call.keys.empty() && !call.is_write;
+std::optional<node::Ran> FakeNode::run_immediately(node::LocalCall& call, bool& is_cold) {
+  const bool is_free = reads_immediately && call.keys.empty() && !call.is_write;
   if (call.must_wait || (!is_free && (!runs_now || (refuses && !call.asks_first)))) return {};
   is_cold = !call.keys.empty() && cold.contains(call.keys.front());
   if (is_cold) return {};

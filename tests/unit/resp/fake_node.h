@@ -30,12 +30,12 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t date_lead_ms = 0;
   std::optional<node::Refusal> refuses;
   bool refuses_only_growth = false;  // Of these, only changes that need disk space.
-  bool reads_at_once = false;
+  bool reads_immediately = false;
   bool runs_now = false;
   bool is_loading = false;
   bool has_caught_up = true;
   bool has_little_space = false;
-  std::uint64_t turn = 1;      // In which calls run at once.
+  std::uint64_t turn = 1;      // In which calls run immediately.
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
@@ -51,7 +51,7 @@ class FakeNode final : public node::RecordAccess {
   std::vector<core::Bytes> keys_ahead;  // Of the last LocalCall.
   std::vector<core::Bytes> expected;    // Keys that were announced, see node::Node::prefetch.
   std::uint64_t scanned_from = 0;       // The cursor of the last LocalScan.
-  std::size_t runs = 0;                 // Calls that ran at once.
+  std::size_t runs = 0;                 // Calls that ran immediately.
   node::Ack last_ack = node::Ack::fast;
   std::vector<node::LocalAdmin::Act> acts;
   bool obeys = true;                     // Whether JOIN, FORGET and BACKUP succeed.
@@ -120,7 +120,7 @@ class FakeNode final : public node::RecordAccess {
   void on_call(node::LocalCall call);
   void on_scan(const node::LocalScan& scan);
   void run(node::LocalCall call);
-  std::optional<node::Ran> run_at_once(node::LocalCall& call, bool& is_cold);
+  std::optional<node::Ran> run_immediately(node::LocalCall& call, bool& is_cold);
   // Runs the body, and takes its changes back if it has dropped them.
   void run_whole(node::LocalCall& call, core::Bytes& bytes);
   void remember(core::BytesView key);

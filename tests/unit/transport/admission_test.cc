@@ -37,7 +37,7 @@ TEST_CASE("an IPv6 network counts as one stranger") {
   HandshakeLimiter limiter{{}};
   for (std::uint64_t i = 0; i < 30; ++i) {
     CHECK(limiter.begin(i, "[2001:db8::" + std::to_string(i) + "]:1", false, {}) ==
-          (i < limits::stranger_handshakes_at_once_max));
+          (i < limits::stranger_handshake_burst_max));
   }
   CHECK(limiter.begin(30, "[2001:db8:0:1::1]:1", false, {}));
 }

@@ -176,7 +176,7 @@ TEST_CASE("if two nodes dial each other, the smaller id's connection stays: the 
   Talker crossing{loop, 2, a.text(), hello_of(2)};
   REQUIRE(run_until(loop, [&] { return peer.is_closed; }));
   CHECK(a.story == "up 2 ");
-  CHECK(a.pool.counters().handshakes_timed_out == 0);  // Closed at once, not by the timeout.
+  CHECK(a.pool.counters().handshakes_timed_out == 0);  // Closed immediately, not by the timeout.
   CHECK_FALSE(crossing.is_closed);
 }
 
@@ -519,7 +519,7 @@ TEST_CASE("connections without a hello are bounded in number and closed in time"
   auto options = options_for(1);
   options.times.handshake_timeout = 100ms;
   Node a{loop, options};
-  constexpr auto allowed = transport::limits::stranger_handshakes_at_once_max;
+  constexpr auto allowed = transport::limits::stranger_handshake_burst_max;
   std::vector<std::unique_ptr<Talker>> silent;
   while (silent.size() < allowed + 5)
     silent.push_back(std::make_unique<Talker>(loop, 9, a.text(), ""));

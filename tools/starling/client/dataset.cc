@@ -16,7 +16,7 @@ namespace starling::cli {
 namespace {
 
 // The first part of each is in memory, which has up to 1 MiB on a node.
-constexpr std::size_t collections_at_once = 16;
+constexpr std::size_t collections_per_batch = 16;
 
 std::unexpected<Failure> unknown_database(std::uint64_t number) {
   return failure("it has keys in database " + std::to_string(number) +
@@ -141,7 +141,7 @@ class ServerConnection {
       return {};
     };
     ElementReader reader{client_, ttl_form_};
-    for (const auto some : collections | std::views::chunk(collections_at_once)) {
+    for (const auto some : collections | std::views::chunk(collections_per_batch)) {
       if (auto done = reader.read({some.begin(), some.end()}, {on_part, on_miss}); !done)
         return done;
     }

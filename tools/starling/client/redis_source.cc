@@ -14,7 +14,7 @@ namespace {
 
 // Their strings are read in one transaction. Other clients of the server wait meanwhile, and their
 // values are in the memory of both sides.
-constexpr std::size_t keys_at_once = 100;
+constexpr std::size_t keys_per_batch = 100;
 // With more changed keys than this, the scan waits until they are read.
 constexpr std::size_t changed_keys_max = 200'000;
 constexpr int reads_of_a_key_max = 20;
@@ -272,7 +272,7 @@ Outcome<void> RedisSource::read(unsigned database, std::vector<std::string> keys
 
 Outcome<void> RedisSource::read_once(unsigned database, const std::vector<std::string>& keys,
                                      const Take& take) {
-  for (const auto some : keys | std::views::chunk(keys_at_once)) {
+  for (const auto some : keys | std::views::chunk(keys_per_batch)) {
     std::vector<std::vector<std::string>> commands{{"SELECT", std::to_string(database)}};
     for (const auto& key : some) commands.push_back({"TYPE", key});
     const auto types = ask_server_all(reader_, commands);

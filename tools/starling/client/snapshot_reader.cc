@@ -11,9 +11,9 @@
 namespace starling::cli {
 namespace {
 
-// Keys whose values are asked for at once. The server may hold all these values in memory. Their
-// names must fit into the buffers of a socket: a server that waits for us to read its replies may
-// stop reading our requests.
+// Keys whose values are asked for in one batch. The server may hold all these values in memory.
+// Their names must fit into the buffers of a socket: a server that waits for us to read its replies
+// may stop reading our requests.
 constexpr std::size_t asked_keys_max = 64;
 constexpr std::size_t asked_bytes_max = 16 << 10;
 // Other clients wait while a script runs: some milliseconds, or a tenth of a second.

@@ -27,7 +27,7 @@ struct Conflicts {
 constexpr std::size_t shown_to_people = 20;
 
 // Without a limit the journal is read page by page.
-constexpr std::size_t shown_at_once = 1000;
+constexpr std::size_t conflicts_per_page = 1000;
 
 struct Page {
   std::vector<std::string> texts;  // JSON, as the node wrote it.
@@ -83,7 +83,8 @@ Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, s
   std::string next;
   do {
     const auto left = wanted - totals.shown;
-    const auto reply = client.ask(words_of(command, std::min(left, shown_at_once), next, since_ms));
+    const auto reply =
+        client.ask(words_of(command, std::min(left, conflicts_per_page), next, since_ms));
     if (!reply) return std::unexpected(reply.error());
     auto page = page_of(*reply);
     if (!page) return std::unexpected(page.error());

@@ -1,5 +1,5 @@
 // import: writes the keys of a file that export has written, or of a running Redis server. Many
-// writes are on their way at once, and each one that is counted is safe on the node's disk.
+// writes are in flight together, and each one that is counted is safe on the node's disk.
 // Keys that may replace others are collected in batches and compared with those of the node first.
 
 #include <algorithm>

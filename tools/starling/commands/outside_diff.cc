@@ -23,7 +23,7 @@ namespace {
 constexpr std::size_t batch_keys_max = 256;
 constexpr std::size_t batch_name_bytes_max = 16 << 10;
 // So both sides and this program work at the same time.
-constexpr std::size_t batches_at_once = 4;
+constexpr std::size_t batches_in_flight_max = 4;
 constexpr int looks_max = 5;
 // Ten rounds of `import --follow`.
 constexpr std::chrono::seconds look_pause{1};
@@ -112,7 +112,7 @@ class OutsideComparison {
     rows->sort();
     std::deque<Batch> batches;
     for (std::uint64_t seen = 0;; batches.pop_front()) {
-      while (batches.size() < batches_at_once && rows->front() != nullptr)
+      while (batches.size() < batches_in_flight_max && rows->front() != nullptr)
         begin_batch(*rows, batches.emplace_back());
       if (batches.empty()) return rows->status();
       auto& [keys, fingerprints, awaited] = batches.front();

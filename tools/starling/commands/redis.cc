@@ -95,7 +95,7 @@ Outcome<Exit> run(const Redis& command, Context context) {
     words.push_back(*std::move(last));
   }
   const auto name = upper_case(words.front());
-  if (name == "WAIT") {  // It would succeed at once, and so confirm copies that may not exist.
+  if (name == "WAIT") {  // It would succeed immediately, and so confirm copies that may not exist.
     return failure(
         "WAIT only covers writes made on the same connection, and each call opens a new one",
         "starling check --all --within 30s");

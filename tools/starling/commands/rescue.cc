@@ -21,7 +21,7 @@ struct Rescue {
 };
 
 constexpr std::size_t rescued_rows_max = 20;
-constexpr std::size_t asked_at_once = 256;
+constexpr std::size_t entries_per_page = 256;
 
 bool takes_unmarked(const Rescue& command) {
   return !command.keys.empty() || (command.is_all && command.action != Rescue::Action::apply);
@@ -48,7 +48,7 @@ class Round {
     for (std::optional<std::string> after; all.shown == 0 || after;) {
       auto page = words;
       if (command_.keys.empty()) {
-        page.insert(page.end(), {"COUNT", std::to_string(asked_at_once)});
+        page.insert(page.end(), {"COUNT", std::to_string(entries_per_page)});
         if (after) page.insert(page.end(), {"AFTER", *after});
       }
       const auto reply = client_.ask(page);

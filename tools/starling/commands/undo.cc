@@ -98,7 +98,7 @@ struct UndoTotals {
 
 volatile std::sig_atomic_t is_undo_interrupted = 0;
 
-// A second signal ends the program at once.
+// A second signal ends the program immediately.
 void stop_undo_on_signal() {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
     std::signal(signal, [](int caught) {

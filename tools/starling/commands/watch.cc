@@ -46,7 +46,7 @@ using namespace std::chrono_literals;
 constexpr const char* page_of_keys = "1000";
 constexpr std::size_t state_bytes_max = 256 << 20;
 // The server may hold the values of this many keys in memory for us.
-constexpr std::size_t asked_at_once_max = 64;
+constexpr std::size_t asked_per_batch_max = 64;
 // A burst ends when nothing has changed for this long; but a command waits no longer than the
 // second.
 constexpr auto quiet = 100ms;
@@ -147,7 +147,7 @@ class Watcher {
     if (auto loaded = load(); !loaded) return std::unexpected(loaded.error());
     while (true) {
       const auto broken = follow();
-      // A wrong address or password is reported at once.
+      // A wrong address or password is reported immediately.
       if (!has_begun_) return std::unexpected(broken);
       // The node may be away for long.
       if (!is_away_) output_.note(broken.what + "; retrying until the node is back");
@@ -366,7 +366,8 @@ class Watcher {
   Outcome<void> read_keys(Client& data, const Burst& keys) {
     for (auto begin = keys.begin(); begin != keys.end();) {
       auto end = begin;
-      for (std::size_t asked = 0; end != keys.end() && asked < asked_at_once_max; ++end, ++asked) {
+      for (std::size_t asked = 0; end != keys.end() && asked < asked_per_batch_max;
+           ++end, ++asked) {
         if (auto sent = data.send({"GET", end->first}); !sent) return sent;
       }
       Burst collections;

@@ -1,5 +1,5 @@
 #pragma once
-// Tries a call at once, as a connection does.
+// Tries a call immediately, as a connection does.
 
 #include <expected>
 #include <functional>
@@ -12,7 +12,7 @@ namespace starling::testing {
 enum class Waits { for_its_turn, for_records };
 
 // If the call must wait, the node gets one that does nothing in its place.
-inline std::expected<node::Ran, Waits> run_at_once(
+inline std::expected<node::Ran, Waits> run_immediately(
     node::Node& node, std::span<const core::Bytes> keys, const node::CallTerms& terms,
     const std::function<void(node::RecordAccess&)>& body, core::Now now) {
   node::LocalCall call{terms, {}, {keys.begin(), keys.end()}};
