@@ -79,7 +79,7 @@ struct Assembly::Impl final : resp::World {
     return node->run(call, loop.now());
   }
   bool is_loading() const override { return node->is_loading(); }
-  std::vector<policy::PopRights> pop_rights_of_others() const override;
+  std::vector<policy::PopPermissions> pop_permissions_of_others() const override;
   bool has_caught_up() const override {
     return node->has_caught_up() && !secure_peers->credentials().restored_from;
   }
@@ -548,16 +548,16 @@ node::Status Assembly::Impl::status() const {
   return status;
 }
 
-std::vector<policy::PopRights> Assembly::Impl::pop_rights_of_others() const {
-  std::vector<policy::PopRights> rights;
+std::vector<policy::PopPermissions> Assembly::Impl::pop_permissions_of_others() const {
+  std::vector<policy::PopPermissions> permissions;
   const auto& published = rules->documents().pops;
-  if (published.empty()) return rights;
+  if (published.empty()) return permissions;
   const auto members = status().members;
   for (const auto& member : members) {
     if (member.is_in_roster && !member.is_self && published.contains(member.id))
-      rights.push_back(published.at(member.id));
+      permissions.push_back(published.at(member.id));
   }
-  return rights;
+  return permissions;
 }
 
 reports::Measurements Assembly::Impl::measure() const {
@@ -577,7 +577,7 @@ reports::Measurements Assembly::Impl::measure() const {
   daemon.rejected = {served.rejected.begin(), served.rejected.end()};
   daemon.unsupported = served.unsupported.recent(loop.now().instant);
   daemon.queues = served.queues;
-  reports::compare_pop_rights(rules->documents().pops, measured);
+  reports::compare_pop_permissions(rules->documents().pops, measured);
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = client_tls.certificate_ends();
   daemon.uncertified_address = client_tls.uncertified_address();

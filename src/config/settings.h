@@ -20,7 +20,7 @@
 #include "net/proxy.h"
 #include "node/api/local_api.h"
 #include "node/api/metering.h"
-#include "policy/pop_rights.h"
+#include "policy/pop_permissions.h"
 
 namespace starling::config {
 
@@ -44,7 +44,7 @@ struct RespOptions {
   bool insecure_clients = false;
   bool serve_while_loading = false;
   bool allow_flush = false;
-  policy::PopRights allow_pops{};  // With pop_databases.
+  policy::PopPermissions allow_pops{};  // With pop_databases.
   std::vector<std::string> shared_pops{};
   std::string sentinel_name;
   bool answer_cluster = false;

@@ -30,7 +30,7 @@
 #include "core/stamp.h"
 #include "history/query.h"
 #include "policy/member_report.h"
-#include "policy/pop_rights.h"
+#include "policy/pop_permissions.h"
 #include "policy/precedent.h"
 #include "policy/specification.h"
 
@@ -80,7 +80,7 @@ struct Documents {
   std::vector<Erasure> erasures{};
   // Specifications, precedents and erasures are those of a decision, not those of the records.
   bool is_governed = false;
-  std::map<core::NodeId, PopRights> pops{};
+  std::map<core::NodeId, PopPermissions> pops{};
 };
 
 // An operator's action on the documents.

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "policy/pop_rights.h"
+#include "policy/pop_permissions.h"
 #include "reports/monitor_json.h"
 
 namespace starling::reports {
@@ -68,8 +68,8 @@ void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& fi
 
 // Job queues (queue_findings.cc). The first fills in Daemon::pop_overlaps and
 // Daemon::member_for_refused_pop.
-void compare_pop_rights(const std::map<core::NodeId, policy::PopRights>& published,
-                        Measurements& measured);
+void compare_pop_permissions(const std::map<core::NodeId, policy::PopPermissions>& published,
+                             Measurements& measured);
 void add_queue_findings(const Measurements& from, core::Instant now,
                         std::vector<HealthFinding>& findings);
 

@@ -40,11 +40,11 @@ HealthFinding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::st
 
 }
 
-void compare_pop_rights(const std::map<core::NodeId, policy::PopRights>& published,
-                        Measurements& measured) {
+void compare_pop_permissions(const std::map<core::NodeId, policy::PopPermissions>& published,
+                             Measurements& measured) {
   struct Popper {
     const std::string& name;
-    const policy::PopRights& rights;
+    const policy::PopPermissions& permissions;
     bool overlaps = false;
   };
   auto& daemon = measured.daemon;
@@ -59,7 +59,7 @@ void compare_pop_rights(const std::map<core::NodeId, policy::PopRights>& publish
   }
   for (std::size_t one = 0; one < std::min(poppers.size(), poppers_compared_max); ++one) {
     for (auto other = one + 1; other < poppers.size(); ++other) {
-      if (poppers[one].rights.overlaps(poppers[other].rights))
+      if (poppers[one].permissions.overlaps(poppers[other].permissions))
         poppers[one].overlaps = poppers[other].overlaps = true;
     }
   }

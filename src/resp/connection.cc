@@ -15,7 +15,7 @@
 #include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/parts.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/dispatch/run.h"
 #include "resp/dispatch/slices.h"
 #include "resp/limits.h"
@@ -324,11 +324,11 @@ bool Connection::renew_user() {
   if (!session_.user) return true;
   const auto& old = *session_.user;
   auto fresh = service_.settings.users.find(old.name);
-  // What the client has begun was checked against its old rights.
+  // What the client has begun was checked against its old permissions.
   const bool is_busy = session_.transaction || session_.watched || waiter_ || blocked_by_ != 0 ||
                        service_.is_listening(session_);
   if (!fresh || !fresh->is_on || (fresh->needs_password && !old.needs_password) ||
-      (is_busy && fresh->rights() != old.rights())) {
+      (is_busy && fresh->permissions() != old.permissions())) {
     session_.is_closing = true;
     service_.waiters.end(session_.id);  // It must not pop an item before it is closed.
     return false;

@@ -36,7 +36,7 @@ TARGETS = {
                  "identity/invitation. identity/secure_stream. identity/datagram_cipher. node/api/greeting. wire/message. http/http_server.",
     "resp": "resp/protocol/ resp/connection.",
     "settings": "config/",
-    "users": "resp/dispatch/users. resp/dispatch/rights.",
+    "users": "resp/dispatch/users. resp/dispatch/permissions.",
 }
 # Stack traces of allocations are slow. The command that replays a finding prints them.
 SANITIZERS = {"ASAN_OPTIONS": "malloc_context_size=2:quarantine_size_mb=32", "UBSAN_OPTIONS": "print_stacktrace=1"}

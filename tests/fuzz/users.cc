@@ -6,7 +6,7 @@
 
 #include "fuzz/fuzzers.h"
 #include "fuzz/input.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/dispatch/service.h"
 
 namespace starling::fuzz {

@@ -92,7 +92,7 @@ void add(policy::Documents& documents, core::BytesView key, const core::Record& 
       documents.members.insert_or_assign(node_of(parts[1]), *std::move(state));
     }
   } else if (parts.size() == 2 && key == policy::key_of_pops(node_of(parts[1]))) {
-    documents.pops.emplace(node_of(parts[1]), policy::decode_pop_rights(record.value));
+    documents.pops.emplace(node_of(parts[1]), policy::decode_pop_permissions(record.value));
   } else if (parts.size() == 2 && parts[0] == "trial") {
     const auto opened = identity::read_signed_text(record.value, specification_use);
     if (!opened) return;
@@ -354,16 +354,20 @@ void FleetPolicy::publish(core::Now now) {
       });
 }
 
-void FleetPolicy::publish_pops(const policy::PopRights& rights, const node::Status& status,
-                               core::Now now) {
+void FleetPolicy::publish_pops(const policy::PopPermissions& permissions,
+                               const node::Status& status, core::Now now) {
   if (!status.is_serving() || status.roster_members < 2 || is_still_linking(status)) return;
   const auto stored = documents_.pops.find(self_);
-  if (stored == documents_.pops.end() ? rights.prefixes.empty() : stored->second == rights) return;
-  if (published_pops_ == rights && now.instant - pops_published_at_ < state_mended_after) return;
-  published_pops_ = rights;
+  if (stored == documents_.pops.end() ? permissions.prefixes.empty()
+                                      : stored->second == permissions)
+    return;
+  if (published_pops_ == permissions && now.instant - pops_published_at_ < state_mended_after)
+    return;
+  published_pops_ = permissions;
   pops_published_at_ = now.instant;
   std::optional<policy::GovernedDocument> document;
-  if (!rights.prefixes.empty()) document = policy::GovernedDocument{policy::encode(rights)};
+  if (!permissions.prefixes.empty())
+    document = policy::GovernedDocument{policy::encode(permissions)};
   write({{policy::key_of_pops(self_), document}}, [](const node::AdminResult&) {});
 }
 

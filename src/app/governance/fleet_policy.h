@@ -56,8 +56,9 @@ class FleetPolicy {
   core::Result<void> begin(core::Now now, core::NodeId self, core::BytesView welcomed);
   // About once a second.
   void on_time(const reports::Measurements& measured, core::Now now);
-  // Call about once a second. Publishes `rights` if they differ from the stored document.
-  void publish_pops(const policy::PopRights& rights, const node::Status& status, core::Now now);
+  // Call about once a second. Publishes `permissions` if they differ from the stored document.
+  void publish_pops(const policy::PopPermissions& permissions, const node::Status& status,
+                    core::Now now);
 
   using Answered = std::function<void(node::AdminResult)>;
   // `text` is a document or a document id. The reply is a message, or JSON for `test`, and is sent
@@ -130,7 +131,7 @@ class FleetPolicy {
   std::optional<std::uint64_t> next_end_ms_;  // When the next conflict rule expires.
   core::Bytes published_;
   core::Instant published_at_{};
-  std::optional<policy::PopRights> published_pops_;
+  std::optional<policy::PopPermissions> published_pops_;
   core::Instant pops_published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.
   std::uint64_t ids_made_ = 0;

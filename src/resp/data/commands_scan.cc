@@ -310,7 +310,8 @@ std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cur
 // Adds the next page to `found`, and moves the range behind it. False: the command cannot go on.
 bool take_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes>& found) {
   constexpr std::size_t count_least = 100;  // Each page takes a place among the cursors.
-  // The rights come first. Otherwise the end of a page would tell whether a hidden key matches.
+  // The permissions come first. Otherwise the end of a page would tell whether a hidden key
+  // matches.
   const auto may_match = [user = call.request.user](core::BytesView pattern, core::BytesView key) {
     const auto name = core::decode_key(key).value_or("");
     auto steps = limits::match_steps_free + 4 * key.size();

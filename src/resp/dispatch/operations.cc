@@ -4,7 +4,7 @@
 #include <variant>
 
 #include "core/hybrid_clock.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 
 namespace starling::resp {
 namespace {

@@ -177,7 +177,8 @@ std::vector<core::Bytes> keys_to_lock(const Request& request) {
 }
 
 // A description lists the commands, each with its database and its arguments, and the texts of the
-// scripts that they name: a restart forgets scripts. It also has the rights with which these run.
+// scripts that they name: a restart forgets scripts. It also has the permissions with which these
+// run.
 node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
   node::SplitPlan plan;
   std::vector<core::Bytes> described;
@@ -201,7 +202,7 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
   make_unique(plan.keys);
   make_unique(plan.isolated);
   plan.description = encode_meta_list(
-      {encode_meta_list(described), encode_meta_list(scripts), user ? user->rights() : ""});
+      {encode_meta_list(described), encode_meta_list(scripts), user ? user->permissions() : ""});
   plan.body = CommandsInParts{service, std::move(commands), std::move(scripts)};
   return plan;
 }
@@ -228,9 +229,9 @@ Request described_request(core::BytesView description, std::size_t value_bytes_m
 }
 
 // Without any right if the rules are malformed.
-SharedUser described_user(const std::string& rights) {
-  if (rights.empty()) return nullptr;
-  const auto users = Users::parse("user default " + rights);
+SharedUser described_user(const std::string& permissions) {
+  if (permissions.empty()) return nullptr;
+  const auto users = Users::parse("user default " + permissions);
   return users ? users->find(default_user) : std::make_shared<const User>(default_user);
 }
 

@@ -18,15 +18,15 @@
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
-#include "policy/pop_rights.h"
+#include "policy/pop_permissions.h"
 #include "reports/measurements.h"
 #include "resp/dispatch/client_budget.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/dispatch/rates.h"
 #include "resp/dispatch/refusals.h"
 #include "resp/dispatch/reservation.h"
-#include "resp/dispatch/rights.h"
 #include "resp/dispatch/session.h"
 #include "resp/dispatch/subscriptions.h"
 #include "resp/dispatch/tracking.h"
@@ -51,8 +51,8 @@ struct RespSettings {
   bool has_site = false;
   Users users{};
   bool allow_flush = false;
-  policy::PopRights pops{};   // Those of allow_pops and of shared_pops.
-  std::string sentinel_name;  // Empty: there is no command SENTINEL.
+  policy::PopPermissions pops{};  // Those of allow_pops and of shared_pops.
+  std::string sentinel_name;      // Empty: there is no command SENTINEL.
   bool answers_cluster = false;
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.

@@ -8,8 +8,8 @@
 #include "core/hex.h"
 #include "identity/node_key.h"
 #include "resp/dispatch/command_table.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/dispatch/refusals.h"
-#include "resp/dispatch/rights.h"
 #include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/numbers.h"
@@ -205,7 +205,7 @@ std::string User::channel_rules() const {
   return rules;
 }
 
-std::string User::rights() const {
+std::string User::permissions() const {
   std::string numbers;
   for (std::size_t at = 0; at < databases.size(); ++at) {
     if (databases[at]) numbers += (numbers.empty() ? "db=" : ",") + std::to_string(at);
@@ -221,7 +221,7 @@ std::string User::rights() const {
 std::string User::line() const {
   auto text = "user " + name + (is_on ? " on " : " off ") + (needs_password ? "" : "nopass ");
   for (const auto& hash : password_hashes) text += "#" + hash + " ";
-  return text + rights();
+  return text + permissions();
 }
 
 Users::Users(const std::optional<core::Bytes>& password) {

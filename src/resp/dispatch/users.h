@@ -1,6 +1,6 @@
 #pragma once
 // Client users, as defined in a Redis-style ACL file. Users are local to a node and are not
-// replicated. See rights.h for the permissions that each command requires.
+// replicated. See permissions.h for what each command requires.
 
 #include <bitset>
 #include <functional>
@@ -59,7 +59,7 @@ struct User {
   // These return rules, as the file has them.
   std::string key_rules() const;
   std::string channel_rules() const;
-  std::string rights() const;  // Keys, channels, databases and commands.
+  std::string permissions() const;  // Keys, channels, databases and commands.
   std::string line() const;
 };
 

@@ -15,7 +15,7 @@
 #include "policy/anchors.h"
 #include "policy/decision.h"
 #include "policy/documents.h"
-#include "policy/pop_rights.h"
+#include "policy/pop_permissions.h"
 #include "reports/measurements.h"
 
 namespace starling::resp {
@@ -34,7 +34,7 @@ class World {
   // False: the node is behind or has to join again, so it may hold items that were popped long ago.
   virtual bool has_caught_up() const = 0;
   // What the other members have published as their allow_pops.
-  virtual std::vector<policy::PopRights> pop_rights_of_others() const { return {}; }
+  virtual std::vector<policy::PopPermissions> pop_permissions_of_others() const { return {}; }
 
   virtual core::Now now() const = 0;
   virtual node::Status status() const = 0;

@@ -45,10 +45,10 @@ struct PastOptions {
 // See history::Query::is_popped_elsewhere.
 std::function<bool(core::BytesView)> make_queue_filter(const Service& service) {
   return [own = service.settings.pops,
-          others = service.world.pop_rights_of_others()](core::BytesView encoded) {
+          others = service.world.pop_permissions_of_others()](core::BytesView encoded) {
     const auto key = core::decode_key(encoded);
-    const auto covers = [&](const policy::PopRights& rights) {
-      return key && rights.covers(core::space_of(encoded), *key);
+    const auto covers = [&](const policy::PopPermissions& permissions) {
+      return key && permissions.covers(core::space_of(encoded), *key);
     };
     return !covers(own) && std::ranges::any_of(others, covers);
   };

@@ -12,7 +12,7 @@
 #include "identity/node_key.h"
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 

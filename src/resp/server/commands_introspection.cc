@@ -6,7 +6,7 @@
 
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"

@@ -14,7 +14,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
 #include "resp/protocol/numbers.h"

@@ -29,7 +29,8 @@ struct Restore {
 constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 
 // The daemon may write to its own directories only, and may see another /tmp. So it makes the
-// backup there, and `take` reads it with the rights of this program's user. Then it is removed.
+// backup there, and `take` reads it with the permissions of this program's user. Then it is
+// removed.
 Outcome<void> take_backup(const Backup& command, const Access& access,
                           const std::function<Outcome<void>(const std::string&)>& take) {
   struct stat daemon{};

@@ -17,21 +17,21 @@ namespace starling::policy {
 inline constexpr std::size_t pop_prefixes_max = 32;
 inline constexpr std::size_t pop_prefix_bytes_max = 128;
 
-struct PopRights {
+struct PopPermissions {
   std::vector<std::string> prefixes{};
   std::bitset<core::databases> databases = ~std::bitset<core::databases>{};
 
   // `key` is not encoded.
   bool covers(core::Space database, core::BytesView key) const;
   // Whether both cover some key.
-  bool overlaps(const PopRights& other) const;
+  bool overlaps(const PopPermissions& other) const;
 
-  friend bool operator==(const PopRights&, const PopRights&) = default;
+  friend bool operator==(const PopPermissions&, const PopPermissions&) = default;
 };
 
-// Requires rights within the limits above.
-core::Bytes encode(const PopRights& rights);
+// Requires permissions within the limits above.
+core::Bytes encode(const PopPermissions& permissions);
 // Stops at the first prefix that is cut off or beyond a limit.
-PopRights decode_pop_rights(core::BytesView bytes);
+PopPermissions decode_pop_permissions(core::BytesView bytes);
 
 }

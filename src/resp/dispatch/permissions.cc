@@ -1,4 +1,4 @@
-#include "resp/dispatch/rights.h"
+#include "resp/dispatch/permissions.h"
 
 #include <algorithm>
 #include <utility>
@@ -99,8 +99,8 @@ std::pair<KeyUse, KeyUse> key_uses_of(const Command& command) {
   return {KeyUse::both, KeyUse::both};
 }
 
-// Compares the needs of one command with the rights of a user, and keeps the first denial.
-struct RightsCheck {
+// Compares the needs of one command with the permissions of a user, and keeps the first denial.
+struct PermissionCheck {
   const User& user;
   const Command& command;
   CommandWords words;
@@ -139,39 +139,39 @@ struct RightsCheck {
 };
 
 // The needs that the positions of keys do not express.
-using FurtherNeeds = void (*)(RightsCheck&);
+using FurtherNeeds = void (*)(PermissionCheck&);
 
-void needs_of_set(RightsCheck& check) {
+void needs_of_set(PermissionCheck& check) {
   for (std::size_t at = 3; at < check.words.size(); ++at) {
     if (check.is_word(at, "get")) return check.need_key(1, KeyUse::read);
   }
 }
 
 // With the option INCR the reply is the score. Options end at the first number.
-void needs_of_zadd(RightsCheck& check) {
+void needs_of_zadd(PermissionCheck& check) {
   if (check.user.readable.matches(check.words[1])) return;
   for (std::size_t at = 2; at < check.words.size() && !parse_double(check.words[at]); ++at) {
     if (check.is_word(at, "incr")) return check.need_key(1, KeyUse::read);
   }
 }
 
-void needs_of_georadius(RightsCheck& check) {
+void needs_of_georadius(PermissionCheck& check) {
   for (std::size_t at = 5; at + 1 < check.words.size(); ++at) {
     if (check.is_word(at, "store") || check.is_word(at, "storedist"))
       check.need_key(at + 1, KeyUse::write);
   }
 }
 
-void needs_of_copy(RightsCheck& check) {
+void needs_of_copy(PermissionCheck& check) {
   for (std::size_t at = 3; at < check.words.size(); ++at) check.need_database_at(at);
 }
 
-void needs_of_subscribe(RightsCheck& check) {
+void needs_of_subscribe(PermissionCheck& check) {
   for (std::size_t at = 1; at < check.words.size(); ++at) check.need_channel(at);
 }
 
 // That one pattern matches the text of another says nothing about their channels.
-void needs_of_psubscribe(RightsCheck& check) {
+void needs_of_psubscribe(PermissionCheck& check) {
   for (const auto& pattern : check.words.subspan(1)) {
     if (!check.user.channels.contains(pattern)) check.deny(Reason::channel, pattern);
   }
@@ -185,11 +185,11 @@ FurtherNeeds further_needs_of(const Command& command) {
       {" zadd ", needs_of_zadd},
       {" georadius georadiusbymember ", needs_of_georadius},
       {" copy ", needs_of_copy},
-      {" move ", [](RightsCheck& check) { check.need_database_at(2); }},
-      {" select ", [](RightsCheck& check) { check.need_database_at(1); }},
-      {" flushdb ", [](RightsCheck& check) { check.need_all_keys(KeyUse::write); }},
-      {" flushall ", [](RightsCheck& check) { check.need_all_databases(KeyUse::write); }},
-      {" publish spublish ", [](RightsCheck& check) { check.need_channel(1); }},
+      {" move ", [](PermissionCheck& check) { check.need_database_at(2); }},
+      {" select ", [](PermissionCheck& check) { check.need_database_at(1); }},
+      {" flushdb ", [](PermissionCheck& check) { check.need_all_keys(KeyUse::write); }},
+      {" flushall ", [](PermissionCheck& check) { check.need_all_databases(KeyUse::write); }},
+      {" publish spublish ", [](PermissionCheck& check) { check.need_channel(1); }},
       {" subscribe ssubscribe ", needs_of_subscribe},
       {" psubscribe ", needs_of_psubscribe},
       {" monitor ", reads_all}};
@@ -223,7 +223,7 @@ const CommandNeeds& needs_of(const Command& command) {
   return all[command.index];
 }
 
-void check_rights(RightsCheck check, core::Space database) {
+void check_permissions(PermissionCheck check, core::Space database) {
   const auto& command = check.command;
   if (command.has(flag_no_auth)) return;
   if (!check.user.commands[command.index]) return check.deny(Reason::command, command.name);
@@ -281,7 +281,7 @@ Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings,
   found.has_arity = found.command != nullptr && found.command->takes(words.size());
   if (!found.has_arity || user == nullptr) return found;
   if (!reaches_everything(*user) || !user->commands[found.command->index])
-    check_rights({*user, *found.command, words, found.denial}, database);
+    check_permissions({*user, *found.command, words, found.denial}, database);
   return found;
 }
 
