@@ -90,11 +90,11 @@ inline constexpr std::size_t delayed_ack_bytes_max = 64 * 1024;
 inline constexpr std::uint64_t idle_heartbeat_cuts = 8;
 // A metered link compares roots once in this many cuts, also under writes. NAT routers may forget a
 // connection after 30 s, and a proof of equality counts for a minute.
-inline constexpr std::uint64_t quiet_heartbeat_cuts = 20;
+inline constexpr std::uint64_t metered_heartbeat_cuts = 20;
 // The follower waits this much longer, to allow for the leader's sync and for a lost packet.
-inline constexpr std::uint64_t quiet_follower_cuts = 3;
+inline constexpr std::uint64_t metered_follower_cuts = 3;
 // After this many heartbeats without an answer, a shorter interval would only fill the link's
 // queue.
-inline constexpr std::uint64_t quiet_unanswered_max = 8;
+inline constexpr std::uint64_t metered_unanswered_max = 8;
 
 }

@@ -140,8 +140,8 @@ bool MemberTable::may_remind(core::NodeId id, core::Instant now, core::Duration 
   return true;
 }
 
-void MemberTable::set_quiet(core::NodeId id, bool is_quiet) {
-  if (auto* row = row_of(id)) row->is_quiet = is_quiet;
+void MemberTable::set_metered(core::NodeId id, bool is_metered) {
+  if (auto* row = row_of(id)) row->is_metered = is_metered;
 }
 
 void MemberTable::measured(core::NodeId id, core::Duration rtt) {

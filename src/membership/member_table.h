@@ -51,7 +51,7 @@ struct Member {
   Role role = Role::unknown;
   core::Instant present_since{};  // When it was first known, or last returned from dead or left.
   core::Instant unequal_since{};  // When it began to report `differs` or `uncompared`.
-  bool is_quiet = false;          // See Membership::set_quiet.
+  bool is_metered = false;        // See Membership::set_metered.
 };
 
 const char* name_of(MemberState state);
@@ -82,7 +82,7 @@ class MemberTable {
   // Whether this node may now send the member the accusation against it. True at most once per
   // `pause`; a call that returns true starts the next pause.
   bool may_remind(core::NodeId id, core::Instant now, core::Duration pause);
-  void set_quiet(core::NodeId id, bool is_quiet);
+  void set_metered(core::NodeId id, bool is_metered);
   void measured(core::NodeId id, core::Duration rtt);
   // The member has answered a ping with our claim of this incarnation.
   void told(core::NodeId id, std::uint64_t incarnation);

@@ -16,7 +16,7 @@ constexpr auto correction_pause = 1min;
 // Longer than a member that is alive and linked keeps silent.
 constexpr core::Duration heard_now = 3s;
 constexpr core::Duration short_absence = 5min;
-// Two heartbeats of a quiet member. A node that is merely slow would have heard one of them.
+// Two heartbeats of a metered member. A node that is merely slow would have heard one of them.
 constexpr core::Duration long_silence = 45s;
 
 std::string describe(const Member& member) {
@@ -24,7 +24,7 @@ std::string describe(const Member& member) {
 }
 
 bool is_heard_now(const Member& member, core::Instant now) {
-  return now < member.heard_at + (member.is_quiet ? quiet_silence : heard_now);
+  return now < member.heard_at + (member.is_metered ? metered_silence : heard_now);
 }
 
 core::Notice notice_of(const Member& member, std::optional<MemberState> before) {
@@ -355,12 +355,13 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   } else {
     const auto due = heard_longest_ago(now) + silence_allowed() - (period - pause);
     if (due > now) next_period_ = due;
-    // Quiet members get no probes whose answers could restore the health.
-    const auto is_quietly_heard = [&](core::NodeId id) {
+    // Metered members get no probes whose answers could restore the health.
+    const auto is_metered_and_heard = [&](core::NodeId id) {
       const auto* const member = table_.find(id);
-      return member != nullptr && member->is_quiet && is_heard_now(*member, now);
+      return member != nullptr && member->is_metered && is_heard_now(*member, now);
     };
-    if (poor_health_ > 0 && std::ranges::any_of(neighbours_, is_quietly_heard)) change_health(-1);
+    if (poor_health_ > 0 && std::ranges::any_of(neighbours_, is_metered_and_heard))
+      change_health(-1);
   }
   ping_unreachable(effects);
 }
@@ -386,7 +387,7 @@ core::Instant Membership::heard_longest_ago(core::Instant now) const {
 bool Membership::needs_probe(const Member& member, core::Instant now) const {
   if (!is_probed(member)) return false;
   if (member.state == MemberState::suspect) return true;
-  if (member.is_quiet) return !is_heard_now(member, now);
+  if (member.is_metered) return !is_heard_now(member, now);
   return now >= member.heard_at + silence_allowed() * 3 / 4;
 }
 

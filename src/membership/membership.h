@@ -56,8 +56,8 @@ class Membership {
   core::Result<void> add(const MemberUpdate& update, core::Instant now, Effects& effects) {
     return add({&update, 1}, now, effects);
   }
-  // A quiet member sends little on purpose, so it is probed only after `quiet_silence`.
-  void set_quiet(core::NodeId id, bool is_quiet) { table_.set_quiet(id, is_quiet); }
+  // A metered member sends little on purpose, so it is probed only after `metered_silence`.
+  void set_metered(core::NodeId id, bool is_metered) { table_.set_metered(id, is_metered); }
   // A round trip that was measured without a probe.
   void on_round_trip(core::NodeId id, core::Duration rtt) { table_.measured(id, rtt); }
   // Removes the member for good: its row is deleted, and what it sends or others say about it is

@@ -21,9 +21,9 @@ struct MembershipOptions {
   core::Duration suspicion_floor = std::chrono::seconds{5};
 };
 
-// A quiet member sends a heartbeat every 20 to 23 s. If it cannot, a probe must cross the link
+// A metered member sends a heartbeat every 20 to 23 s. If it cannot, a probe must cross the link
 // before a NAT router forgets it, which may happen after 30 s.
-inline constexpr core::Duration quiet_silence = std::chrono::seconds{25};
+inline constexpr core::Duration metered_silence = std::chrono::seconds{25};
 
 // The LAN defaults of hashicorp/memberlist.
 inline constexpr std::int64_t suspicion_multiplier = 4;

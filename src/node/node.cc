@@ -185,24 +185,24 @@ void Node::watch() {
   sessions_.watch_sync_problems(members_);
   rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.needs_space());
   metered_links_.poll();
-  mark_quiet_members();
+  mark_metered_members();
   router_.try_datagrams();
   sync_replication_.on_members_changed();
   log_missing_links();
 }
 
 // The partner is probed as on a LAN while a client waits for it, or if all writes do by default.
-void Node::mark_quiet_members() {
+void Node::mark_metered_members() {
   const bool is_awaited = needs_second_host(options_.pairs.ack) || sync_replication_.is_waiting();
   const auto partner = is_awaited ? sync_replication_.partner() : core::NodeId{};
   for (const auto peer : shared_.links.up()) {
     const bool is_metered = shared_.links.is_metered(peer);
     if (is_metered) paths_.stop_testing(peer);
-    const bool is_quiet = is_metered && peer != partner;
-    members_.set_quiet(peer, is_quiet);
+    const bool counts_as_metered = is_metered && peer != partner;
+    members_.set_metered(peer, counts_as_metered);
     // Only as a first estimate: probes measure more, so the partner would always look the slowest.
     const auto* const member = members_.members().find(peer);
-    if (is_quiet && member != nullptr && !member->rtt)
+    if (counts_as_metered && member != nullptr && !member->rtt)
       members_.on_round_trip(peer, shared_.links.least_round_trip(peer));
   }
 }
@@ -293,7 +293,7 @@ void Node::on(LinkDown&& event) {
     link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
   shared_.links.on_down(event.peer);
-  members_.set_quiet(event.peer, false);
+  members_.set_metered(event.peer, false);
   sync_replication_.on_members_changed();
   paths_.on_link_down(event.peer);
   dial_tests_.on_link_down(event.peer);

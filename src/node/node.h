@@ -266,7 +266,7 @@ class Node {
                           const Datagram& datagram);
   void perform(membership::Effects effects);
   void watch();
-  void mark_quiet_members();
+  void mark_metered_members();
   void log_missing_links();
   void on_new_cut();
   void on_rules_changed();

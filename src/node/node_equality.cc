@@ -84,7 +84,7 @@ void Node::add_age(MemberStatus& row, const membership::Member& member, bool tru
       const auto& stability = storage_.stability;
       const auto hops = stability.member_count() - neighbours_.linked().size() - 1;
       const std::chrono::seconds transit{
-          row.is_tcp_blocked ? 0 : hops * gossip::limits::quiet_heartbeat_cuts};
+          row.is_tcp_blocked ? 0 : hops * gossip::limits::metered_heartbeat_cuts};
       const auto frontier = std::min(highest_frontier_of(row.id), cut_);
       const std::chrono::seconds age{
           std::min<std::uint64_t>(cut_.second - frontier.second, UINT32_MAX)};

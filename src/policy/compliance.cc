@@ -24,10 +24,10 @@ std::int64_t ms_of(core::Duration duration) {
 std::int64_t unequal_ms(const MemberStatus& member, core::WallTime now) {
   if (!member.differs) return 0;
   const auto equal = member.equal_at->second;
-  const auto since =
-      std::clamp(member.differs_since.second, equal, equal + gossip::limits::quiet_heartbeat_cuts);
+  const auto since = std::clamp(member.differs_since.second, equal,
+                                equal + gossip::limits::metered_heartbeat_cuts);
   const auto seen_ms = static_cast<std::int64_t>(member.differs_until.second) * 1000;
-  const auto due_ms = now.ms - std::int64_t{gossip::limits::quiet_heartbeat_cuts} * 1000;
+  const auto due_ms = now.ms - std::int64_t{gossip::limits::metered_heartbeat_cuts} * 1000;
   const auto until_ms = seen_ms == 0 ? now.ms : std::max(seen_ms, due_ms);
   return std::max<std::int64_t>(until_ms - static_cast<std::int64_t>(since) * 1000, 0);
 }

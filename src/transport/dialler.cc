@@ -16,13 +16,13 @@ Dialler::Dialler(net::EventLoop& loop, std::string address, const DialOptions& o
       timer_{loop, [this] { on_time(); }},
       start_proxied_{loop, [this] { start(proxied_, options_.proxy.server->address); }} {}
 
-void Dialler::set_frugal(std::optional<core::Duration> round_trip) {
-  frugal_round_trip_ = round_trip;
-  frugal_tries_ = 0;
+void Dialler::set_metered_retries(std::optional<core::Duration> round_trip) {
+  metered_round_trip_ = round_trip;
+  metered_tries_ = 0;
 }
 
 void Dialler::try_soon() {
-  frugal_tries_ = 0;
+  metered_tries_ = 0;
   if (direct_.is_active() || proxied_.is_active()) return;
   timer_.arm(std::max(loop_.now().instant, may_try_at_));
 }
@@ -31,7 +31,7 @@ void Dialler::try_later() {
   rest();
   auto pause = backoff_.next();
   if (is_hurried_)
-    pause = std::min(pause, frugal_round_trip_ ? limits::frugal_hurried_pause : options_.spacing);
+    pause = std::min(pause, metered_round_trip_ ? limits::metered_hurried_pause : options_.spacing);
   timer_.arm(std::max(loop_.now().instant + pause, may_try_at_));
 }
 
@@ -58,9 +58,9 @@ void Dialler::on_time() {
 }
 
 core::Duration Dialler::take_direct_timeout() {
-  if (!frugal_round_trip_ || frugal_tries_++ % limits::frugal_tries_per_full_try == 0)
+  if (!metered_round_trip_ || metered_tries_++ % limits::metered_tries_per_full_try == 0)
     return options_.timeout;
-  return std::max(options_.frugal_timeout, 3 * *frugal_round_trip_);
+  return std::max(options_.metered_timeout, 3 * *metered_round_trip_);
 }
 
 void Dialler::start(Route& route, const std::string& first_hop) {

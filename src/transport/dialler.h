@@ -38,7 +38,7 @@ struct DialOptions {
   pacing::BackoffOptions retry{limits::link_retry_least, limits::link_retry_most};
   core::Duration spacing = limits::link_try_spacing;  // Between the starts of two tries.
   core::Duration timeout = core::limits::link_handshake_timeout;
-  core::Duration frugal_timeout = limits::frugal_try_timeout;
+  core::Duration metered_timeout = limits::metered_try_timeout;
   net::StreamLimits limits{.queue_bytes_max = limits::connection_queue_bytes_max,
                            .segment_bytes_max = limits::segment_bytes_max};
   net::SocketAddress from{};  // The local host to connect from; any: the system's choice.
@@ -68,7 +68,7 @@ class Dialler {
   void set_hurried(bool hurried) { is_hurried_ = hurried; }
   // Saves traffic on a metered path with this round-trip time: most attempts send a single packet,
   // and hurried attempts are several seconds apart. Pass nullopt for an unmetered path.
-  void set_frugal(std::optional<core::Duration> round_trip);
+  void set_metered_retries(std::optional<core::Duration> round_trip);
   // The peer has asked this node to wait. Delays the next try, longer with each call.
   void hold_off();
   // Abandons a try in progress and waits for try_later().
@@ -105,8 +105,8 @@ class Dialler {
   core::Instant may_try_at_{};
   core::Duration hold_off_{};
   bool is_hurried_ = false;
-  std::optional<core::Duration> frugal_round_trip_;
-  std::size_t frugal_tries_ = 0;
+  std::optional<core::Duration> metered_round_trip_;
+  std::size_t metered_tries_ = 0;
   std::size_t tries_ = 0;  // A name may have several addresses: each is tried in turn.
   net::Timer timer_;
   net::Timer start_proxied_;

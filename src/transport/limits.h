@@ -71,7 +71,7 @@ inline constexpr auto link_metered_extra = 22s;
 // A link that is down keeps its state for this long: the next connection continues it, and nothing
 // is sent twice. Vehicles and ships have contacts of seconds with minutes between them.
 inline constexpr auto link_resume_timeout = 5min;
-// Below this contact length, frugal reconnection would waste too much of the contact.
+// Below this contact length, metered retries would waste too much of the contact.
 inline constexpr auto link_short_contact = 30s;
 // From this round trip on, a lost packet delays a write enough to justify follow-up packets.
 inline constexpr auto link_long_round_trip = 20ms;
@@ -96,12 +96,12 @@ inline constexpr auto hold_off_min = 15s;
 inline constexpr auto hold_off_max = 240s;
 // Least time between two attempts to connect to one address.
 inline constexpr auto link_try_spacing = 1s;
-// A frugal attempt ends before the kernel repeats its first packet, which it does after a second.
-inline constexpr auto frugal_try_timeout = 900ms;
-// One in this many frugal attempts has the full timeout, because the path may have become slower.
-inline constexpr std::size_t frugal_tries_per_full_try = 7;
+// A metered retry ends before the kernel repeats its first packet, which it does after a second.
+inline constexpr auto metered_try_timeout = 900ms;
+// One in this many metered retries has the full timeout, because the path may have become slower.
+inline constexpr std::size_t metered_tries_per_full_try = 7;
 // The longest pause while the link may resume. It is back within 10 s even if one attempt is lost.
-inline constexpr auto frugal_hurried_pause = 3s;
+inline constexpr auto metered_hurried_pause = 3s;
 // A firewall may drop packets silently, so the proxy is tried without waiting for the timeout of
 // the direct connection. This allows for one lost packet.
 inline constexpr auto proxy_fallback_after = 2s;

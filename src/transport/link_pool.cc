@@ -335,7 +335,7 @@ struct LinkPool::Impl final : LinkOwner {
     if (auto* const entry = dialled_by(link)) {
       entry->dialler->on_good();
       entry->dialler->set_hurried(false);
-      entry->dialler->set_frugal({});
+      entry->dialler->set_metered_retries({});
     }
     report_up(link, link.has_continued());
     note_resumption(link);
@@ -474,8 +474,8 @@ struct LinkPool::Impl final : LinkOwner {
       if (entry.link == old) entry.link = nullptr;
       if (!needs_redial(entry, peer)) continue;
       entry.dialler->set_hurried(true);
-      entry.dialler->set_frugal(old->is_frugal() ? std::optional{old->path().least_round_trip}
-                                                 : std::nullopt);
+      entry.dialler->set_metered_retries(
+          old->uses_metered_retries() ? std::optional{old->path().least_round_trip} : std::nullopt);
       entry.dialler->try_later();
     }
   }
@@ -558,7 +558,7 @@ struct LinkPool::Impl final : LinkOwner {
   // Another connection serves this address now.
   void stop_trying(Dialled& entry) {
     entry.dialler->set_hurried(false);
-    entry.dialler->set_frugal({});
+    entry.dialler->set_metered_retries({});
     entry.dialler->rest();
     if (entry.link != nullptr) bury(take(*entry.link));
   }

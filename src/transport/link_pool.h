@@ -8,7 +8,8 @@
 //
 // A sleeping link keeps its messages (link_buffer.h). If it merely went silent, it also keeps its
 // connection while the kernel retransmits. Meanwhile the pool tries to reconnect at least once a
-// second. A frugal link (PeerLink::is_frugal) closes its connection and retries less often.
+// second. A metered link (PeerLink::uses_metered_retries) closes its connection and retries less
+// often.
 //
 // If two nodes connect to each other concurrently, they keep the connection opened by the smaller
 // id. A new connection from an already linked peer replaces the link: a peer only sends its hello

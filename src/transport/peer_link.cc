@@ -612,7 +612,7 @@ void PeerLink::on_silence() {
     silence_ = Silence::noticed;
     silent_since_ = loop_.now().instant;
     packets_before_silence_ = stream().packets_received();
-  } else if (is_frugal() && stream().packets_received() == packets_before_silence_) {
+  } else if (uses_metered_retries() && stream().packets_received() == packets_before_silence_) {
     // The kernel retransmits a whole packet every second. A new handshake soon costs less.
     return fail("timed out waiting for data");
   } else {
@@ -621,7 +621,7 @@ void PeerLink::on_silence() {
   owner_.on_silent(*this);
 }
 
-bool PeerLink::is_frugal() const {
+bool PeerLink::uses_metered_retries() const {
   return is_metered_ && heard_at_ >= contact_began_at_ + terms_.times.short_contact;
 }
 

@@ -105,7 +105,7 @@ class LinkOwner {
   virtual void on_measured(PeerLink& link) = 0;
   virtual void on_drained(PeerLink& link) = 0;
   // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open,
-  // except that a frugal link calls on_closed instead of the second call.
+  // except that a link with metered retries calls on_closed instead of the second call.
   virtual void on_silent(PeerLink& link) = 0;
   virtual void on_heard_again(PeerLink& link) = 0;
   virtual void on_closed(PeerLink& link, const std::string& reason) = 0;
@@ -175,7 +175,7 @@ class PeerLink {
   bool is_stuck_on_sign();
   // Whether to save traffic during an outage, at the cost of reconnecting a few seconds later. True
   // for a metered link unless its last contact was short, since the next one may be short too.
-  bool is_frugal() const;
+  bool uses_metered_retries() const;
   // The bytes not written to the network yet.
   std::size_t queued_bytes() const;
 

@@ -57,7 +57,7 @@ bool World::is_large() const { return members_ > node::limits::small_cluster_mem
 // Frontiers and acknowledgements cross a metered link only with its heartbeats. A purge needs up to
 // five rounds, and a round takes two links where members are not all linked.
 core::Duration World::purge_delay_if_metered() {
-  constexpr std::chrono::seconds heartbeat{gossip::limits::quiet_heartbeat_cuts};
+  constexpr std::chrono::seconds heartbeat{gossip::limits::metered_heartbeat_cuts};
   bool has_metered = false;
   bool has_distant = false;
   for (const auto& status : statuses()) {

@@ -19,7 +19,7 @@
 
 #include "core/limits.h"
 #include "gossip/heartbeats.h"
-#include "gossip/quiet_schedule.h"
+#include "gossip/metered_schedule.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/horizon/frontier_gossip.h"
@@ -132,7 +132,7 @@ class HeartbeatExchange {
   std::uint64_t common_interval();
   std::uint64_t interval_for(core::NodeId peer, bool is_missing_its_writes) const;
   // Null unless the link is metered.
-  gossip::QuietSchedule* schedule_of(core::NodeId peer);
+  gossip::MeteredSchedule* schedule_of(core::NodeId peer);
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
@@ -152,7 +152,7 @@ class HeartbeatExchange {
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   Rest rest_;
   core::Hlc horizon_sent_;
-  core::IdMap<gossip::QuietSchedule> schedules_;
+  core::IdMap<gossip::MeteredSchedule> schedules_;
   std::uint64_t irregular_records_ = 0;  // See common_interval().
   core::Cut irregular_until_;
   core::Stamp horizon_heard_;  // The last NewHorizon, and the peer that has sent it.

@@ -13,10 +13,10 @@ namespace starling::node {
 
 void HeartbeatExchange::on_link_up(core::NodeId peer) {
   rest_.wake();
-  schedules_[peer] = gossip::QuietSchedule{shared_.options.id < peer};
+  schedules_[peer] = gossip::MeteredSchedule{shared_.options.id < peer};
 }
 
-gossip::QuietSchedule* HeartbeatExchange::schedule_of(core::NodeId peer) {
+gossip::MeteredSchedule* HeartbeatExchange::schedule_of(core::NodeId peer) {
   if (!shared_.links.is_metered(peer)) return nullptr;
   return &schedules_[peer];
 }
@@ -56,22 +56,22 @@ std::uint64_t HeartbeatExchange::common_interval() {
                            : gossip::limits::idle_heartbeat_cuts;
   if (std::exchange(irregular_records_, irregular) != irregular)
     irregular_until_ = {sent_cut_.second + limits::metered_hurry_cuts + hurried - 1};
-  if (shared_.is_frozen()) return gossip::limits::quiet_heartbeat_cuts;
+  if (shared_.is_frozen()) return gossip::limits::metered_heartbeat_cuts;
   if (sent_cut_ < irregular_until_ || readiness_.is_in_first_sync() || readiness_.is_catching_up())
     return hurried;
-  return storage_.stability.is_current() ? gossip::limits::quiet_heartbeat_cuts
+  return storage_.stability.is_current() ? gossip::limits::metered_heartbeat_cuts
                                          : gossip::limits::idle_heartbeat_cuts;
 }
 
 std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool is_missing_its_writes) const {
-  if (shared_.links.is_apart(peer)) return gossip::limits::quiet_heartbeat_cuts;
+  if (shared_.links.is_apart(peer)) return gossip::limits::metered_heartbeat_cuts;
   const auto* const known = heartbeats_.peer(peer);
   if (known == nullptr) return 1;
   const bool was_equal =
       known->heard && (known->early == known->heard || known->equal_at >= known->heard->cut);
   const bool is_in_step = was_equal && !is_missing_its_writes && !shared_.rumours.has_gap(peer);
   if (is_in_step || known->is_frozen || shared_.is_frozen())
-    return gossip::limits::quiet_heartbeat_cuts;
+    return gossip::limits::metered_heartbeat_cuts;
   return sessions_.is_stalled(peer) ? core::limits::cuts_kept : 1;
 }
 

@@ -49,14 +49,14 @@ TEST_CASE("frugal tries end early, but the first and every seventh have the full
   testing::set_packet_loss(listener->address().port(), true);
   auto options = quick;
   options.timeout = 200ms;
-  options.frugal_timeout = 1ms;
+  options.metered_timeout = 1ms;
   std::vector<core::Instant> times{loop.now().instant};
   Dialler dialler{loop,
                   listener->address().to_text(),
                   options,
                   core::Prng{1},
                   {[](auto) {}, [&](const auto&) { times.push_back(loop.now().instant); }}};
-  dialler.set_frugal(5ms);
+  dialler.set_metered_retries(5ms);
   dialler.try_soon();
   REQUIRE(run_until(loop, [&] { return times.size() > 8; }));
   CHECK(times[1] - times[0] >= options.timeout);

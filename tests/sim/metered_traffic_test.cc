@@ -9,15 +9,15 @@
 #include "sim/fleet.h"
 #include "sim/world.h"
 
-namespace starling::sim::quiet_links_test {
+namespace starling::sim::metered_traffic_test {
 namespace {
 
 using namespace std::chrono_literals;
 using membership::MemberState;
 
 // Host 0 is the office.
-struct QuietFleet {
-  explicit QuietFleet(std::size_t hosts = 3, std::size_t offices = 1, std::uint64_t loss = 0)
+struct MeteredFleet {
+  explicit MeteredFleet(std::size_t hosts = 3, std::size_t offices = 1, std::uint64_t loss = 0)
       : fleet{{.hosts = hosts, .loss_per_1000 = loss, .offices = offices, .is_metered = true}} {
     fleet.found(hosts);
     fleet.run_for(3min);
@@ -34,7 +34,7 @@ struct QuietFleet {
 TEST_CASE("a quiet link carries one heartbeat every 20 s, also under writes, and no datagram") {
   for (const std::size_t hosts : {2U, 5U, 12U}) {
     CAPTURE(hosts);
-    QuietFleet star{hosts};
+    MeteredFleet star{hosts};
     int heartbeats = 0;
     int others = 0;
     int datagrams = 0;
@@ -60,17 +60,18 @@ TEST_CASE("a silent host on a quiet link is suspected within 35 s, and dead with
     for (const std::size_t offices : {0U, 1U}) {
       CAPTURE(hosts);
       CAPTURE(offices);
-      QuietFleet quiet{hosts, offices};
+      MeteredFleet metered{hosts, offices};
       const auto last = hosts - 1;
-      const auto sent = quiet.fleet.traffic[last].bytes;
+      const auto sent = metered.fleet.traffic[last].bytes;
       // The worst moment is right after its heartbeat.
-      REQUIRE(quiet.fleet.run_until([&] { return quiet.fleet.traffic[last].bytes > sent; }, 21s));
-      quiet.fleet.run_for(500ms);
-      quiet.fleet.split(last);
-      const auto state = [&] { return quiet.view(0, last).state; };
-      const auto took = quiet.fleet.run_until([&] { return state() != MemberState::alive; }, 35s);
+      REQUIRE(
+          metered.fleet.run_until([&] { return metered.fleet.traffic[last].bytes > sent; }, 21s));
+      metered.fleet.run_for(500ms);
+      metered.fleet.split(last);
+      const auto state = [&] { return metered.view(0, last).state; };
+      const auto took = metered.fleet.run_until([&] { return state() != MemberState::alive; }, 35s);
       REQUIRE(took);
-      CHECK(quiet.fleet.run_until([&] { return state() == MemberState::dead; }, 60s - *took));
+      CHECK(metered.fleet.run_until([&] { return state() == MemberState::dead; }, 60s - *took));
     }
   }
 }
@@ -78,7 +79,7 @@ TEST_CASE("a silent host on a quiet link is suspected within 35 s, and dead with
 TEST_CASE("an office suspects all shops that fall silent together within a minute") {
   for (const std::size_t hosts : {9U, 30U}) {
     CAPTURE(hosts);
-    QuietFleet star{hosts};
+    MeteredFleet star{hosts};
     const auto count = [&](MemberState state) {
       return std::ranges::count(star.fleet.host(0).status()->members, state,
                                 &node::MemberStatus::state);
@@ -95,7 +96,7 @@ TEST_CASE("an office suspects all shops that fall silent together within a minut
 }
 
 TEST_CASE("outages do not slow down the detection of later ones") {
-  QuietFleet pair{2};
+  MeteredFleet pair{2};
   for (int outage = 0; outage < 5; ++outage) {
     pair.fleet.split(1);
     CHECK(pair.fleet.run_until([&] { return pair.view(0, 1).state == MemberState::dead; }, 33s));
@@ -104,7 +105,7 @@ TEST_CASE("outages do not slow down the detection of later ones") {
   }
 }
 
-TEST_CASE_FIXTURE(QuietFleet, "a clock that is set back adds no traffic to a quiet link") {
+TEST_CASE_FIXTURE(MeteredFleet, "a clock that is set back adds no traffic to a quiet link") {
   const auto bytes_in_two_minutes = [&] {
     fleet.traffic[0] = {};
     fleet.run_for(2min);
@@ -119,7 +120,7 @@ TEST_CASE_FIXTURE(QuietFleet, "a clock that is set back adds no traffic to a qui
 
 TEST_CASE("a dead member behind a quiet link gets no datagrams") {
   for (const std::size_t hosts : {2U, 3U}) {
-    QuietFleet star{hosts};
+    MeteredFleet star{hosts};
     star.fleet.split(1);
     star.fleet.run_for(70s);
     star.fleet.traffic[1] = {};
@@ -129,7 +130,7 @@ TEST_CASE("a dead member behind a quiet link gets no datagrams") {
 }
 
 TEST_CASE("quiet links that lose 5 % of their packets cause no suspicion") {
-  QuietFleet star{9, 1, 50};
+  MeteredFleet star{9, 1, 50};
   star.fleet.false_suspicions.clear();
   star.fleet.run_for(20min);
   CHECK(star.fleet.false_suspicions.empty());
@@ -150,7 +151,7 @@ TEST_CASE("meshes and stars of metered links keep all promises under ordinary fa
   }
 }
 
-TEST_CASE_FIXTURE(QuietFleet, "repaired records cross two quiet links without waiting for 20 s") {
+TEST_CASE_FIXTURE(MeteredFleet, "repaired records cross two quiet links without waiting for 20 s") {
   for (std::size_t round = 0; round < 3; ++round) {
     fleet.split(2);
     for (std::size_t key = 0; key < 500; ++key) fleet.write(2, key);

@@ -15,20 +15,20 @@
 
 namespace starling::gossip {
 
-class QuietSchedule {
+class MeteredSchedule {
  public:
-  QuietSchedule() = default;
+  MeteredSchedule() = default;
   // Exactly one end of a link leads.
-  explicit QuietSchedule(bool leads) : leads_{leads} {}
+  explicit MeteredSchedule(bool leads) : leads_{leads} {}
 
   // Whether to send `ours` now, if this end wants to compare roots every `interval` cuts.
   bool is_due(const Heartbeat& ours, std::uint64_t interval) const {
     if (ours.cut <= sent_.cut) return false;
     if (has_news(ours)) return true;
-    if (unanswered_ >= limits::quiet_unanswered_max) interval = limits::quiet_heartbeat_cuts;
-    const bool follows = !leads_ && interval == limits::quiet_heartbeat_cuts;
+    if (unanswered_ >= limits::metered_unanswered_max) interval = limits::metered_heartbeat_cuts;
+    const bool follows = !leads_ && interval == limits::metered_heartbeat_cuts;
     const auto next = (sent_.cut.second / interval + 1) * interval;
-    return ours.cut.second >= next + (follows ? limits::quiet_follower_cuts : 0);
+    return ours.cut.second >= next + (follows ? limits::metered_follower_cuts : 0);
   }
   // Whether this was the last heartbeat sent. Identical heartbeats that cross need no reply.
   bool has_sent(const Heartbeat& ours) const {
