@@ -148,10 +148,10 @@ class EvidenceMaker {
   // A value that has the right hash is the right value, whatever the history says of itself.
   core::Result<void> read_values() {
     const auto go_on = [this](std::size_t work) { return may_go_on(work); };
-    const auto take_past = [this](const history::LastingItem& one) {
+    const auto visit_past = [this](const history::LastingItem& one) {
       offer_value(one, identity::bytes_of(hasher_.inner(one)));
     };
-    const auto take_present = [this](const history::LastingItem& one) {
+    const auto visit_present = [this](const history::LastingItem& one) {
       const core::Bytes inner{identity::bytes_of(hasher_.inner(one))};
       offer_value(one, inner);
       const auto found = items_.find(one.position);
@@ -160,9 +160,10 @@ class EvidenceMaker {
         note_change(one.position, found->second.inner, inner);
     };
     auto read = history::read_lasting(*source_.store, range_, std::nullopt, source_.node,
-                                      {take_present, go_on});
+                                      {visit_present, go_on});
     if (read && request_.has_values && summary_.with_value < summary_.items)
-      read = history::read_lasting(*source_.store, range_, hour_, source_.node, {take_past, go_on});
+      read =
+          history::read_lasting(*source_.store, range_, hour_, source_.node, {visit_past, go_on});
     if (!read) return std::unexpected(read.error());
     for (const auto& [position, item] : items_) {
       if (!item.is_judged && range_.contains(position)) note_change(position, item.inner, {});

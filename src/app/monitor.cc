@@ -110,14 +110,14 @@ void Monitor::on_compared(const node::LocalReply& reply) {
   if (!comparison_) {
     return;  // It was cancelled.
   } else if (const auto* page = std::get_if<diff::Page>(&reply)) {
-    for (const auto& entry : page->entries) take(entry);
+    for (const auto& entry : page->entries) count_entry(entry);
     if (page->summary) end(*page, callbacks_.now());
   } else {
     comparison_.reset();  // The node has refused it.
   }
 }
 
-void Monitor::take(const diff::Entry& entry) {
+void Monitor::count_entry(const diff::Entry& entry) {
   auto& found = comparison_->found;
   if (entry.kind == diff::Kind::invisible) return;
   ++found.keys;

@@ -50,7 +50,7 @@ class Monitor {
   void survey_pairs(core::Instant now);
   void compare_next(const node::Status& status, core::Now now);
   void on_compared(const node::LocalReply& reply);
-  void take(const diff::Entry& entry);
+  void count_entry(const diff::Entry& entry);
   void end(const diff::Page& last, core::Now now);
 
   Callbacks callbacks_;

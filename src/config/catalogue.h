@@ -19,7 +19,7 @@ struct Setting {
   std::string_view allowed;   // Completes the error "VALUE is not …".
   std::string_view meaning;   // The help text. See is_hidden().
   // Stores a value, which must have the right shape. Returns false if the value is not allowed.
-  bool (*take)(const Written& value, Settings& settings);
+  bool (*assign)(const Written& value, Settings& settings);
   bool can_reload = false;  // Whether SIGHUP applies a new value. Others need a restart.
   // No error and no output shows the value, and white space around it is ignored. The manual and
   // tests/e2e/test_secrets.py read this mark, and the test holds the Helm chart to it.

@@ -152,12 +152,12 @@ std::string without_misplaced_secrets(std::string_view error) {
   return with_words_replaced(without_logins, " \"'`\\[]=:;,@", without_token);
 }
 
-core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
+core::Result<Settings> parse_all(const std::vector<Assignment>& effective) {
   Settings settings;
   for (std::size_t i = 0; i < effective.size(); ++i) {
     const auto& setting = catalogue()[i];
     const auto& [section, key, value, source, place] = effective[i];
-    if (value.shape == setting.shape && setting.take(value, settings)) continue;
+    if (value.shape == setting.shape && setting.assign(value, settings)) continue;
     const std::string allowed{setting.allowed};
     if (source == Source::standard) {
       return fail(Errc::bad_setting, title_of(section, key) + ": missing; specify " + allowed);
@@ -222,7 +222,7 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
 
   auto effective = gather(*flags, surroundings.environment);
   if (!effective) return std::unexpected(effective.error());
-  auto settings = take_all(*effective);
+  auto settings = parse_all(*effective);
   if (!settings) return std::unexpected(settings.error());
   auto warnings = validate(*settings, *effective, surroundings.environment);
   if (!warnings) return std::unexpected(warnings.error());
@@ -293,7 +293,7 @@ Changes reload(StartOptions& running, const StartOptions& fresh) {
       changes.need_restart.push_back(title);
       continue;
     }
-    setting.take(wanted.value, running.settings);  // load() has checked that it is allowed.
+    setting.assign(wanted.value, running.settings);  // load() has checked that it is allowed.
     if (is_password) password = new_password;
     has_new_certificate |= is_certificate;
     present = wanted;

@@ -50,7 +50,7 @@ class Reader {
   core::Result<Specification> read(const std::vector<Assignment>& assignments,
                                    const std::string& file) {
     for (const auto& assignment : assignments) {
-      if (auto taken = take(assignment); !taken) return std::unexpected(taken.error());
+      if (auto taken = parse_assignment(assignment); !taken) return std::unexpected(taken.error());
     }
     if (made_.id.empty()) return core::fail(core::Errc::bad_setting, file + ": id is missing");
     if (made_.rules.empty()) {
@@ -79,15 +79,15 @@ class Reader {
     return wrong(at, "no such entry" + suggestion(at.key, known));
   }
 
-  core::Result<void> take(const Assignment& at) {
-    if (at.section.empty()) return take_head(at);
-    if (at.section == "correct") return take_correct(at);
-    if (at.section == "anchors") return take_anchors(at);
-    if (at.section.starts_with(check_section)) return take_check(at);
+  core::Result<void> parse_assignment(const Assignment& at) {
+    if (at.section.empty()) return parse_head(at);
+    if (at.section == "correct") return parse_correct(at);
+    if (at.section == "anchors") return parse_anchors(at);
+    if (at.section.starts_with(check_section)) return parse_check(at);
     return wrong(at, "no such section; valid sections are [check.NAME], [correct] and [anchors]");
   }
 
-  core::Result<void> take_head(const Assignment& at) {
+  core::Result<void> parse_head(const Assignment& at) {
     const auto& [shape, text, items] = at.value;
     if (at.key == "id") {
       const bool is_word = std::ranges::all_of(text, [](char byte) {
@@ -121,14 +121,14 @@ class Reader {
     return {};
   }
 
-  core::Result<void> take_correct(const Assignment& at) {
+  core::Result<void> parse_correct(const Assignment& at) {
     if (at.key != "dry_run") return unknown(at, {"dry_run"});
     if (at.value.shape != Shape::boolean) return wrong(at, "it must be true or false");
     made_.is_dry_run = at.value.text == "true";
     return {};
   }
 
-  core::Result<void> take_anchors(const Assignment& at) {
+  core::Result<void> parse_anchors(const Assignment& at) {
     const auto& [shape, text, items] = at.value;
     auto& anchors = made_.anchors ? *made_.anchors : made_.anchors.emplace();
     if (at.key == "prefixes") {
@@ -161,7 +161,7 @@ class Reader {
     return {};
   }
 
-  core::Result<void> take_check(const Assignment& at) {
+  core::Result<void> parse_check(const Assignment& at) {
     const auto name = at.section.substr(check_section.size());
     const auto kinds = policy::check_kinds();
     const auto kind = std::ranges::find(kinds, name, &CheckKind::name);
@@ -176,10 +176,10 @@ class Reader {
     if (rule == made_.rules.end()) {
       rule = made_.rules.insert(rule, {.check = kind->check, .bound = kind->bound});
     }
-    return at.key.empty() ? core::Result<void>{} : take_rule(at, *kind, *rule);
+    return at.key.empty() ? core::Result<void>{} : parse_rule(at, *kind, *rule);
   }
 
-  static core::Result<void> take_rule(const Assignment& at, const CheckKind& kind, Rule& rule) {
+  static core::Result<void> parse_rule(const Assignment& at, const CheckKind& kind, Rule& rule) {
     const std::string bound = kind.has_least ? "min" : "max";
     if (at.key == bound) {
       const auto value = parse_bound(at.value, kind.unit);

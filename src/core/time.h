@@ -35,7 +35,7 @@ struct Now {
 
 // Sets `earliest` to the earlier of the two moments. An empty optional means "never".
 template <typename Moment>
-void take_earlier(std::optional<Moment>& earliest, const std::optional<Moment>& other) {
+void keep_earlier(std::optional<Moment>& earliest, const std::optional<Moment>& other) {
   if (other && (!earliest || *other < *earliest)) earliest = other;
 }
 

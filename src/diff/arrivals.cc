@@ -60,7 +60,7 @@ bool Arrivals::is_fresh(const core::RecordHead& head) const {
 }
 
 void Arrivals::advance() {
-  if (on_a_ && on_b_) take_answers();
+  if (on_a_ && on_b_) handle_answers();
   if (!looking_.empty()) return;
   if (due_.empty() && conversation_.host.instant() >= next_round_at_) due_.swap(later_);
   if (!due_.empty()) look();
@@ -104,7 +104,7 @@ void Arrivals::look() {
       conversation_.lifetime.guard([this](Looked looked) { on_a_ = std::move(looked); }));
 }
 
-void Arrivals::take_answers() {
+void Arrivals::handle_answers() {
   for (const auto& sought : std::exchange(looking_, {})) {
     sought.delta->has_arrived = has_arrived(sought);
     if (!sought.delta->has_arrived && may_arrive(sought)) later_.push_back(sought.delta);

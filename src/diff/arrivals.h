@@ -34,7 +34,7 @@ class Arrivals {
 
   bool is_fresh(const core::RecordHead& head) const;
   void look();
-  void take_answers();
+  void handle_answers();
   bool has_arrived(const Sought& sought) const;
   bool may_arrive(const Sought& sought) const;
 

@@ -51,7 +51,7 @@ void Comparison::advance() {
 std::optional<core::Instant> Comparison::next_deadline() const {
   std::optional<core::Instant> earliest;
   if (has_ended_) return earliest;
-  for (const auto& lane : lanes_) core::take_earlier(earliest, lane.deltas.next_deadline());
+  for (const auto& lane : lanes_) core::keep_earlier(earliest, lane.deltas.next_deadline());
   return earliest;
 }
 

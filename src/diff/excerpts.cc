@@ -42,12 +42,13 @@ struct ChunkReader {
     const ports::ListOptions part{ports::Want::values, options.records_max - chunk.records.size(),
                                   core::limits::listing_bytes_max};
     host.list(range, part, [self = std::move(*this)](ports::Listing listing) mutable {
-      self.take(std::move(listing)) ? std::move(self).list() : self.done(std::move(self.chunk));
+      self.handle_listing(std::move(listing)) ? std::move(self).list()
+                                              : self.done(std::move(self.chunk));
     });
   }
 
   // Returns whether to read on.
-  bool take(ports::Listing listing) {
+  bool handle_listing(ports::Listing listing) {
     for (auto& [key, record, value_bytes] : listing.records) {
       read_bytes += key.size() + value_bytes;
       const bool is_ruled = !core::is_element(key) &&

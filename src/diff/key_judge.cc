@@ -30,7 +30,7 @@ const Excerpt* KeyJudge::merge(const Excerpt* a, const Excerpt* b, Excerpt& join
     // A node that is behind gives up its old records for those of a current one.
     const auto& terms = options_.terms;
     if (a != nullptr && terms.is_peer_current && !terms.may_give(a->record.head)) return b;
-    if (b != nullptr && terms.are_we_current && !terms.may_take(b->record.head, false)) return a;
+    if (b != nullptr && terms.are_we_current && !terms.may_accept(b->record.head, false)) return a;
   }
   return b == nullptr || (a != nullptr && a->record.head > b->record.head) ? a : b;
 }

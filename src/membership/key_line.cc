@@ -59,11 +59,11 @@ void combine_keys(Contact& ours, const Contact& theirs) {
     changes[common].seen = std::min(changes[common].seen, theirs.key_changes[common].seen);
   }
   const bool has_two_branches = common < both;
-  const bool takes_theirs =
+  const bool prefers_theirs =
       ours.key.empty() ||
       (has_two_branches ? rank(theirs.key_changes[common]) < rank(changes[common])
                         : theirs.key_changes.size() > changes.size());
-  if (!takes_theirs) return;
+  if (!prefers_theirs) return;
   changes.resize(common);
   changes.insert(changes.end(), theirs.key_changes.begin() + static_cast<std::ptrdiff_t>(common),
                  theirs.key_changes.end());

@@ -47,7 +47,7 @@ struct Index::Impl {
       const core::Range& range, int level, core::Cut at, std::size_t pieces_max,
       const std::function<bool(const LeafIndex::Run&)>& is_wanted) const;
   // Changes the summaries of `pieces` from the newest records to the set as of cut `to`.
-  void take_back(const core::Range& range, std::vector<Segment>& pieces, core::Cut to) const;
+  void roll_back(const core::Range& range, std::vector<Segment>& pieces, core::Cut to) const;
 };
 
 }

@@ -83,11 +83,11 @@ std::optional<std::vector<Segment>> Index::Impl::cut(
     return true;
   });
   if (is_too_much) return std::nullopt;
-  take_back(range, pieces, at);
+  roll_back(range, pieces, at);
   return pieces;
 }
 
-void Index::Impl::take_back(const Range& range, std::vector<Segment>& pieces, Cut to) const {
+void Index::Impl::roll_back(const Range& range, std::vector<Segment>& pieces, Cut to) const {
   // Each piece consists of whole leaves, and these come in order.
   auto piece = pieces.begin();
   tree.visit_changes(range, settling.first_above(to), [&](const Change& change) {

@@ -141,17 +141,17 @@ Effects Node::end_turn(core::Now now) {
 
 std::optional<core::Instant> Node::next_deadline() const {
   auto earliest = replica_.next_deadline();
-  core::take_earlier(earliest, members_.next_deadline());
-  core::take_earlier(earliest, neighbours_.next_deadline());
-  core::take_earlier(earliest, roll_calls_.next_deadline());
-  core::take_earlier(earliest, surveys_.next_deadline());
-  core::take_earlier(earliest, joining_.next_deadline());
-  core::take_earlier(earliest, sessions_.next_deadline());
-  core::take_earlier(earliest, compares_.next_deadline());
-  core::take_earlier(earliest, rumours_.next_deadline());
-  core::take_earlier(earliest, local_calls_.next_deadline());
-  core::take_earlier(earliest, handover_.next_deadline());
-  core::take_earlier(earliest, std::optional{exchange_.next_deadline()});
+  core::keep_earlier(earliest, members_.next_deadline());
+  core::keep_earlier(earliest, neighbours_.next_deadline());
+  core::keep_earlier(earliest, roll_calls_.next_deadline());
+  core::keep_earlier(earliest, surveys_.next_deadline());
+  core::keep_earlier(earliest, joining_.next_deadline());
+  core::keep_earlier(earliest, sessions_.next_deadline());
+  core::keep_earlier(earliest, compares_.next_deadline());
+  core::keep_earlier(earliest, rumours_.next_deadline());
+  core::keep_earlier(earliest, local_calls_.next_deadline());
+  core::keep_earlier(earliest, handover_.next_deadline());
+  core::keep_earlier(earliest, std::optional{exchange_.next_deadline()});
   return earliest;
 }
 
@@ -220,12 +220,12 @@ void Node::on(DatagramReceived&& event) {
     rumours_.on_heard_unlinked();
     paths_.on_heard_unlinked(datagram.sender, clock_.instant());
   }
-  if (!take(event.from, datagram.sender, datagram)) ++counters_.protocol_errors;
+  if (!handle_datagram(event.from, datagram.sender, datagram)) ++counters_.protocol_errors;
 }
 
 // `from` is empty if the datagram came over the sender's link.
-core::Result<void> Node::take(const membership::Address& from, core::NodeId sender,
-                              const Datagram& datagram) {
+core::Result<void> Node::handle_datagram(const membership::Address& from, core::NodeId sender,
+                                         const Datagram& datagram) {
   const auto now = clock_.instant();
   if (shared_.links.is_up(sender)) paths_.on_told(sender, datagram.is_unanswered, now);
   membership::Effects effects;

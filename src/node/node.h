@@ -184,7 +184,7 @@ class Node {
   core::Result<void> on_body(core::NodeId peer, membership::Introduction&& theirs);
   core::Result<void> on_body(core::NodeId peer, gossip::FullHeartbeat&& full);
   core::Result<void> on_body(core::NodeId peer, Datagram&& datagram) {
-    return take({}, peer, datagram);
+    return handle_datagram({}, peer, datagram);
   }
   core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatRequest&& request);
   core::Result<void> on_body(core::NodeId peer, gossip::BoundsRequest&& request) {
@@ -262,8 +262,8 @@ class Node {
     return {};
   }
 
-  core::Result<void> take(const membership::Address& from, core::NodeId sender,
-                          const Datagram& datagram);
+  core::Result<void> handle_datagram(const membership::Address& from, core::NodeId sender,
+                                     const Datagram& datagram);
   void perform(membership::Effects effects);
   void watch();
   void mark_metered_members();

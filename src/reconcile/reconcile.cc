@@ -328,8 +328,8 @@ void Reconcile::on_time(core::Instant now, Effects& effects) {
 
 std::optional<core::Instant> Reconcile::next_deadline() const {
   auto next = scheduler_.next_deadline();
-  core::take_earlier(next, responder_.next_deadline());
-  for (const auto& [id, session] : sessions_) core::take_earlier(next, session->next_deadline());
+  core::keep_earlier(next, responder_.next_deadline());
+  for (const auto& [id, session] : sessions_) core::keep_earlier(next, session->next_deadline());
   return next;
 }
 

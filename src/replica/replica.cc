@@ -196,7 +196,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
        {storage.outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
         merger.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline(),
         max_ttl_job_.next_deadline(), prefix_waits.next_deadline()}) {
-    core::take_earlier(first, one);
+    core::keep_earlier(first, one);
   }
   return first;
 }

@@ -299,9 +299,9 @@ ParserLimits Connection::parser_limits() const {
           .command_bytes_max = std::min(service_.settings.command_bytes_max(), memory_bytes_max),
           .memory_bytes_max = memory_bytes_max,
           .is_trusted = session_.is_authenticated,
-          .takes_any_line = session_.via == Via::unix_socket,
+          .accepts_any_line = session_.via == Via::unix_socket,
           .keys_bytes_max = service_.settings.budget().long_commands(),
-          .takes_long = reservation_.may_read()};
+          .accepts_long = reservation_.may_read()};
 }
 
 void Connection::end_input() {
@@ -716,7 +716,7 @@ std::vector<core::Bytes> Connection::keys_ahead() {
 
 void Connection::block_for(node::LocalCall& call, const Caller& caller) {
   call.reply_to = caller.reply_to();
-  call.takes_ran = true;
+  call.accepts_ran = true;
   if (!session_.last_command->has(flag_fast)) measure_runs(call);
   open_slot(caller.ticket).ack = call.ack;
   blocked_by_ = caller.ticket;

@@ -265,9 +265,9 @@ struct RespServer::Impl {
       target = nullptr;
     auto& client = target != nullptr ? *target : *find(id.value);
     const auto& session = client.connection.session();
-    const bool takes_messages =
+    const bool accepts_messages =
         session.protocol == Protocol::resp3 || (target != nullptr && session.subscriptions > 0);
-    if (!takes_messages || client.is_finishing) return true;
+    if (!accepts_messages || client.is_finishing) return true;
     client.connection.set_undelivered(client.queued_bytes());
     if (client.connection.holds_up_messages()) return false;
     if (is_redirected && target == nullptr) {

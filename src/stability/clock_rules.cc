@@ -17,7 +17,7 @@ bool is_within(std::int64_t distance, std::int64_t one, std::int64_t other) {
   return std::abs(one - other) <= distance;
 }
 
-DateRule take_if(bool condition, DateRule rule) { return condition ? rule : DateRule::keep; }
+DateRule rule_if(bool condition, DateRule rule) { return condition ? rule : DateRule::keep; }
 
 bool is_no_delay(const OwnClock& ours, const HeardClock& theirs) {
   return theirs.date.ms >= ours.date.ms - clock_close_ms ||
@@ -60,24 +60,24 @@ DateRule decide_date(const OwnClock& ours, const HeardClock& theirs) {
   // Months of drift could add up to this much, too.
   const bool have_run_together =
       theirs.date.epoch_ms == ours.date.epoch_ms && theirs.has_agreed_lately;
-  if (have_run_together && std::abs(later_by) > clock_near_ms) return take_if(later_by > 0, pause);
+  if (have_run_together && std::abs(later_by) > clock_near_ms) return rule_if(later_by > 0, pause);
 
   if (have_source != has_source) {
     const bool is_plausible = ours.is_joiner || ahead_by <= limits::clock_source_jump_ms_max;
-    return take_if(has_source && is_plausible && is_no_delay(ours, theirs), source);
+    return rule_if(has_source && is_plausible && is_no_delay(ours, theirs), source);
   }
 
   if (have_source && std::abs(later_by) <= clock_close_ms) {
     if (ours.follows_ntp) return keep;
     // Of two messages with the same evidence, the later date was delayed less.
-    if (theirs.date.vouched_ms == ours.date.vouched_ms) return take_if(later_by > 0, fresher);
-    return take_if(theirs.date.vouched_ms > ours.date.vouched_ms, fresher);
+    if (theirs.date.vouched_ms == ours.date.vouched_ms) return rule_if(later_by > 0, fresher);
+    return rule_if(theirs.date.vouched_ms > ours.date.vouched_ms, fresher);
   }
 
   if (later_by > 0 && ahead_by <= clock_near_ms) return nearby;
   if (have_source) return keep;
-  if (later_by > 0) return take_if(may_catch_up(ours, theirs), catch_up);
-  return take_if(is_correction(ours, theirs), correction);
+  if (later_by > 0) return rule_if(may_catch_up(ours, theirs), catch_up);
+  return rule_if(is_correction(ours, theirs), correction);
 }
 
 // Such a member cannot go back. If it is only a little ahead, the others have to follow it.

@@ -110,7 +110,7 @@ void DateTracker::follow_wall_clock() {
   measure_wall_clock();
 }
 
-void DateTracker::take(const Date& theirs) {
+void DateTracker::adopt(const Date& theirs) {
   if (ntp_ == Ntp::followed) ntp_ = Ntp::outvoted;
   const bool is_far = std::abs(theirs.ms - date_.ms) > core::limits::clock_near_ms;
   date_ = {theirs.ms, theirs.vouched_ms,

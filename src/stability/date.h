@@ -72,7 +72,7 @@ class DateTracker {
   // Whether NTP vouches for the wall clock. A step or a long suspend withdraws that.
   void set_synchronised(bool is_synchronised);
   // Continues with the date of a member.
-  void take(const Date& theirs);
+  void adopt(const Date& theirs);
   // A member has the same date, and has kept it since then.
   void share_epoch(std::int64_t epoch_ms) { date_.epoch_ms = std::min(date_.epoch_ms, epoch_ms); }
 

@@ -39,10 +39,10 @@ struct RepairTerms {
     return may_move(horizon, head.stamp.hlc, are_we_current);
   }
   // `amends_ours`: the record amends the version that we hold.
-  bool may_take(const core::RecordHead& head, bool amends_ours) const {
+  bool may_accept(const core::RecordHead& head, bool amends_ours) const {
     return amends_ours || may_move(horizon, head.stamp.hlc, is_peer_current);
   }
-  // The part of may_take() that can be checked before the record has arrived.
+  // The part of may_accept() that can be checked before the record has arrived.
   bool may_ask_for(core::Hlc stamped) const { return may_move(horizon, stamped, is_peer_current); }
   // Whether we offer the records that we may not send, so that the peer can decide which of them to
   // remove from our tree.

@@ -28,7 +28,8 @@ namespace starling::stability {
 
 // Whether a rumour may be accepted. Its sender may have been away while deletes were purged.
 // `amends_ours`: it amends the version that the receiver holds.
-inline bool takes_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ours, bool is_covered) {
+inline bool accepts_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ours,
+                           bool is_covered) {
   return core::meets(core::Guard::rumour_horizon, stamped > horizon || amends_ours) &&
          core::meets(core::Guard::rumour_interval, is_covered);
 }

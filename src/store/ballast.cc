@@ -79,7 +79,7 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* context) override {
     auto status = target()->DeleteFile(name, options, context);
-    ballast_.take_back();
+    ballast_.regrow();
     return status;
   }
 
@@ -128,7 +128,7 @@ bool Ballast::grow_to(std::uint64_t size) const {
 }
 
 // If the file system cannot reserve, there is no ballast.
-void Ballast::take() const {
+void Ballast::allocate() const {
   const std::scoped_lock lock{resizing_};
   const auto full = full_bytes();
   if (bytes() < full && measure().free_bytes >= free_space_factor * full && !grow_to(full)) drop();
@@ -142,7 +142,7 @@ bool Ballast::lend(std::uint64_t wanted) const {
   return size > 0 && !error;
 }
 
-void Ballast::take_back() const {
+void Ballast::regrow() const {
   const std::scoped_lock lock{resizing_};
   const auto more = std::min(lent_bytes(), measure().free_bytes);
   if (more > 0) grow_to(bytes() + more);

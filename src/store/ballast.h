@@ -39,13 +39,13 @@ class Ballast {
   // Leaves `is_out_of_space` unset, which only the store knows.
   DiskUse measure() const;
   // Blocks. Gives the file its full size, if the disk has several times as much free.
-  void take() const;
+  void allocate() const;
   // Blocks. Deletes the file; false if there was none.
   bool drop() const;
   // Blocks. Shrinks the file by up to `bytes`; false if nothing is left.
   bool lend(std::uint64_t bytes) const;
   // Blocks. Grows a file that has lent space as far as the disk allows.
-  void take_back() const;
+  void regrow() const;
   // The present size of the file, and the part of its full size that it has lent.
   std::uint64_t bytes() const;
   std::uint64_t lent_bytes() const;

@@ -143,7 +143,8 @@ bool Reclaimer::has_space_for(std::uint64_t bytes) const {
   return bytes <= options_.free_bytes() / 4 * 3;
 }
 
-rocksdb::Status Reclaimer::take(rocksdb::ColumnFamilyHandle* family, const Compaction& step) {
+rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
+                                        const Compaction& step) {
   if (options_.is_cancelled || !has_space_for(step.space)) {
     has_left_some_ = true;
     return rocksdb::Status::OK();
@@ -191,7 +192,7 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
     } else {
       step.space += below;
     }
-    if (auto status = take(family, step); !status.ok()) return status;
+    if (auto status = compact_step(family, step); !status.ok()) return status;
   }
 }
 
@@ -207,7 +208,7 @@ rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level)
     const auto part = std::max(file.size / (needed / std::max(space, std::uint64_t{1}) + 1),
                                split_file_bytes_min);
     const Compaction step{{file.relative_filename}, level, file.size, part};
-    if (auto status = take(family, step); !status.ok()) return status;
+    if (auto status = compact_step(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
 }
@@ -222,7 +223,7 @@ rocksdb::Status Reclaimer::merge_down(rocksdb::ColumnFamilyHandle* family, int l
     const auto to = overlap.value_or(Overlap{level, 0});
     const Compaction step{
         {file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
-    if (auto status = take(family, step); !status.ok()) return status;
+    if (auto status = compact_step(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
 }
@@ -254,8 +255,8 @@ rocksdb::Status Reclaimer::rewrite_oldest(rocksdb::ColumnFamilyHandle* family, d
   for (const auto& level : found.levels) {
     for (const auto& file : level.files) {
       if (status.ok() && level.level > 0) {
-        status =
-            take(family, {{file.relative_filename}, level.level, file.size, options_.file_bytes});
+        status = compact_step(
+            family, {{file.relative_filename}, level.level, file.size, options_.file_bytes});
       }
     }
   }

@@ -51,7 +51,7 @@ class Reclaimer {
   rocksdb::Status merge_down(rocksdb::ColumnFamilyHandle* family, int level);
   std::uint64_t space_for_step() const;
   bool has_space_for(std::uint64_t bytes) const;
-  rocksdb::Status take(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
+  rocksdb::Status compact_step(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
 
   rocksdb::DB& db_;

@@ -688,7 +688,7 @@ DiskUse RocksStore::measure_disk() {
   }
   use.history = impl_->history->usage();
   use.stale = impl_->stale_values + impl_->stale_records;
-  if (!use.is_out_of_space) impl_->ballast.take();
+  if (!use.is_out_of_space) impl_->ballast.allocate();
   return use;
 }
 

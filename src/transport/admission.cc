@@ -77,7 +77,7 @@ HandshakeLimiter::HandshakeLimiter(core::Instant now)
           {rate_of_source, now},
           {limits::stranger_handshakes_per_second_max, limits::stranger_handshake_burst_max}} {}
 
-bool HandshakeLimiter::take_token(core::BytesView first, core::BytesView secret) {
+bool HandshakeLimiter::accept_token(core::BytesView first, core::BytesView secret) {
   const auto token = identity::DialToken::find(first);
   if (!token || !token->is_of_cluster(secret)) return false;
   const auto nonce = core::from_hex(token->nonce()).value_or(0);

@@ -59,7 +59,7 @@ class HandshakeLimiter {
   explicit HandshakeLimiter(core::Instant now);
 
   // Whether a connection's first bytes have a new dial token of the cluster with this secret.
-  bool take_token(core::BytesView first, core::BytesView secret);
+  bool accept_token(core::BytesView first, core::BytesView secret);
   // Whether the connection with this number may begin its handshake. `peer`: "host:port".
   bool begin(std::uint64_t connection, const std::string& peer, bool is_member, core::Instant now);
   // Call after begin(). Returns the handshake to evict, if any: the oldest from whichever stranger

@@ -57,7 +57,7 @@ void Dialler::on_time() {
   start(direct_, address_);
 }
 
-core::Duration Dialler::take_direct_timeout() {
+core::Duration Dialler::next_direct_timeout() {
   if (!metered_round_trip_ || metered_tries_++ % limits::metered_tries_per_full_try == 0)
     return options_.timeout;
   return std::max(options_.metered_timeout, 3 * *metered_round_trip_);
@@ -80,7 +80,7 @@ void Dialler::connect(Route& route, const net::SocketAddress& first_hop) {
   std::optional<net::TunnelRequest> tunnel;
   if (is_direct) {
     options.from = options_.from;
-    options.timeout = take_direct_timeout();
+    options.timeout = next_direct_timeout();
   } else {
     tunnel.emplace(address_, options_.proxy.server->request_for(address_),
                    options_.proxy.reply_timeout);

@@ -91,7 +91,7 @@ class Dialler {
   };
 
   void on_time();
-  core::Duration take_direct_timeout();
+  core::Duration next_direct_timeout();
   void start(Route& route, const std::string& first_hop);
   void connect(Route& route, const net::SocketAddress& first_hop);
   void fail(Route& route, std::string why);

@@ -76,7 +76,7 @@ void Enrolment::try_address() {
   dialler_->try_soon();
 }
 
-bool Enrolment::take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
+bool Enrolment::accept_incoming(std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
   if (!invitation() || outcome_ || !callback_ || is_connected_) return false;
   const auto token = identity::DialToken::find(first);
   if (!token || !token->is_of_key(invitation()->key)) return false;

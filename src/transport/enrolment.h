@@ -55,7 +55,7 @@ class Enrolment {
 
   // Takes an incoming connection if its `first` bytes have a dial token of the inviting member, and
   // no other connection is in use.
-  bool take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first);
+  bool accept_incoming(std::unique_ptr<net::ByteStream>& stream, core::BytesView first);
 
   // Where the inviting member has answered; if it has dialled, one of its addresses.
   const std::string& address() const { return addresses_[tried_]; }

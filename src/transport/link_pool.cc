@@ -122,9 +122,9 @@ struct LinkPool::Impl final : LinkOwner {
     using End = SilentConnections::End;
     const auto& security = terms.security;
     if (how == End::closed || !listener) return;
-    if (security.take_inviter && security.take_inviter(stream, first)) return;
-    const bool is_member =
-        handshakes.take_token(first, security.secret) || is_host_of_member(host_of(stream->peer()));
+    if (security.accept_inviter && security.accept_inviter(stream, first)) return;
+    const bool is_member = handshakes.accept_token(first, security.secret) ||
+                           is_host_of_member(host_of(stream->peer()));
     // A member's first bytes may come in its next short contact.
     if (how != End::spoke && !is_member) {
       ++(how == End::timed_out ? counters.handshakes_timed_out : counters.half_open_refused);

@@ -47,9 +47,9 @@ struct Security {
   // node sends no tokens.
   core::Bytes secret{};
   core::Bytes key{};
-  // Takes an incoming connection away if this node waits for that inviter: see Enrolment::take.
+  // Takes over a connection from an awaited inviter: see Enrolment::accept_incoming.
   std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
-      take_inviter{};
+      accept_inviter{};
   // Answers once, now or later.
   std::function<void(const TokenClaim& claim, OnWelcome answer)> answer_token =
       [](const TokenClaim&, OnWelcome answer) { answer({.refusal = "unknown token"}); };

@@ -70,7 +70,7 @@ class Intake {
 
 // All elements of a list of the schema, or none. `take(element, there)` reads each of them.
 template <typename T, typename List, typename Take>
-std::vector<T> take_list(const List& list, std::size_t max, std::string_view what, Intake& intake,
+std::vector<T> read_list(const List& list, std::size_t max, std::string_view what, Intake& intake,
                          Take take) {
   std::vector<T> taken;
   const auto count = intake.admit(list.size(), max, sizeof(T), what);

@@ -210,7 +210,7 @@ class Read {
   Read(const Reader& from, Intake& intake) : from_{from}, intake_{intake} {}
 
   void operator()(auto field, auto& value, const auto&... rules) {
-    take(value, field(To<Access::get>{}, from_), rules...);
+    read_value(value, field(To<Access::get>{}, from_), rules...);
   }
   void optional(auto field, auto& value, const auto&... rules) {
     if (!field(To<Access::has>{}, from_)) return;
@@ -242,7 +242,7 @@ class Read {
   }
   template <typename T>
   void columns(std::vector<T>& rows, const AtMost& at_most, const auto&... columns) {
-    take_columns(rows, at_most,
+    read_columns(rows, at_most,
                  std::pair{columns.field(To<Access::get>{}, from_), columns.member}...);
   }
   void negated(auto field, bool& value) { value = !field(To<Access::get>{}, from_); }
@@ -253,7 +253,7 @@ class Read {
 
  private:
   template <typename T>
-  void take(T& value, const auto& from, const auto&... rules) {
+  void read_value(T& value, const auto& from, const auto&... rules) {
     if constexpr (SentAsNumber<T>) {
       value = T{from};
     } else {
@@ -261,55 +261,60 @@ class Read {
       fields(inner, value, rules...);
     }
   }
-  void take(core::NodeId& value, std::uint64_t from) { value = intake_.node_id(from); }
-  void take(core::NodeId& value, std::uint64_t from, OrNone) { value = {from}; }
-  void take(core::Cut& value, std::uint64_t from) { value = intake_.cut(from); }
-  void take(core::Duration& value, std::uint64_t from) {
+  void read_value(core::NodeId& value, std::uint64_t from) { value = intake_.node_id(from); }
+  void read_value(core::NodeId& value, std::uint64_t from, OrNone) { value = {from}; }
+  void read_value(core::Cut& value, std::uint64_t from) { value = intake_.cut(from); }
+  void read_value(core::Duration& value, std::uint64_t from) {
     value = core::Duration{static_cast<std::int64_t>(from)};
     intake_.require(value >= core::Duration{}, "a duration out of range");
   }
   template <typename Enum>
-  void take(Enum& value, auto from, UpTo<Enum> up_to) {
+  void read_value(Enum& value, auto from, UpTo<Enum> up_to) {
     value = intake_.enumerator(static_cast<std::uint16_t>(from), up_to.last);
   }
 
-  void take(core::Bytes& value, const auto& from, const Blob& rule) {
+  void read_value(core::Bytes& value, const auto& from, const Blob& rule) {
     value = intake_.bytes(view_of(from), rule.bytes_max, rule.what);
   }
-  void take(std::string& value, const auto& from, const Text& rule) {
+  void read_value(std::string& value, const auto& from, const Text& rule) {
     value = intake_.text(view_of(from), rule.bytes_max, rule.what);
   }
-  void take(std::string& value, const auto& from, Address) {
+  void read_value(std::string& value, const auto& from, Address) {
     value = intake_.address(view_of(from));
   }
-  void take(core::Bytes& value, const auto& from, Key) { value = intake_.key(view_of(from)); }
-  void take(core::Record& value, const auto& from) { value = intake_.record(view_of(from)); }
-  void take(core::RecordHead& value, const auto& from) { value = intake_.head(view_of(from)); }
-  void take(node::LinkRefusal& value, const auto& from) {
+  void read_value(core::Bytes& value, const auto& from, Key) { value = intake_.key(view_of(from)); }
+  void read_value(core::Record& value, const auto& from) { value = intake_.record(view_of(from)); }
+  void read_value(core::RecordHead& value, const auto& from) {
+    value = intake_.head(view_of(from));
+  }
+  void read_value(node::LinkRefusal& value, const auto& from) {
     const auto reason = node::refusal_called(view_of(from));
     intake_.require(reason.has_value(), "an unknown reason");
     value = reason.value_or(node::LinkRefusal::none);
   }
 
   template <typename T>
-  void take(std::vector<T>& value, const auto& from, const AtMost& at_most, const auto&... rules) {
-    value = take_list<T>(from, at_most.count, at_most.what, intake_,
-                         [&](T& element, const auto& there) { take(element, there, rules...); });
+  void read_value(std::vector<T>& value, const auto& from, const AtMost& at_most,
+                  const auto&... rules) {
+    value =
+        read_list<T>(from, at_most.count, at_most.what, intake_,
+                     [&](T& element, const auto& there) { read_value(element, there, rules...); });
   }
-  void take(std::vector<ports::KeyedRecord>& value, const auto& from, const RecordList& rule) {
+  void read_value(std::vector<ports::KeyedRecord>& value, const auto& from,
+                  const RecordList& rule) {
     value = decode_record_list(view_of(from), rule.base, intake_);
   }
-  void take(gossip::SharedRecords& value, const auto& from, const RecordList& rule) {
+  void read_value(gossip::SharedRecords& value, const auto& from, const RecordList& rule) {
     value = decode_record_list(view_of(from), rule.base, intake_);
   }
   template <typename T>
-  void take_columns(std::vector<T>& rows, const AtMost& at_most, const auto& first,
+  void read_columns(std::vector<T>& rows, const AtMost& at_most, const auto& first,
                     const auto&... others) {
     const auto size = first.first.size();
     intake_.require(((others.first.size() == size) && ...), "lists of different lengths");
     rows.resize(intake_.admit(size, at_most.count, sizeof(T), at_most.what));
     const auto fill = [&](const auto& column) {
-      for (unsigned i = 0; auto& row : rows) take(row.*column.second, column.first[i++]);
+      for (unsigned i = 0; auto& row : rows) read_value(row.*column.second, column.first[i++]);
     };
     fill(first);
     (fill(others), ...);

@@ -148,8 +148,8 @@ class ListCursor {
   Intake& intake_;
 };
 
-ports::KeyedRecord take_record(ListCursor& heads, ListCursor& bodies, const core::Stamp& base,
-                               Intake& intake) {
+ports::KeyedRecord read_list_record(ListCursor& heads, ListCursor& bodies, const core::Stamp& base,
+                                    Intake& intake) {
   ports::KeyedRecord keyed;
   auto& [key, record] = keyed;
   auto& head = record.head;
@@ -237,7 +237,8 @@ std::vector<ports::KeyedRecord> decode_record_list(core::BytesView bytes, core::
   records.reserve(count);
   std::uint64_t checksum = 0;
   while (records.size() < count && !intake.refusal()) {
-    const auto& head = records.emplace_back(take_record(heads, rest, base, intake)).record.head;
+    const auto& head =
+        records.emplace_back(read_list_record(heads, rest, base, intake)).record.head;
     base = head.made();
     checksum = add_to_checksum(checksum, head);
   }

@@ -49,7 +49,7 @@ TEST_CASE("the sample configuration names every documented setting, with valid v
     if (setting == nullptr) continue;
     Settings settings;
     CHECK(assignment.value.shape == setting->shape);
-    CHECK(setting->take(assignment.value, settings));
+    CHECK(setting->assign(assignment.value, settings));
     // A setting without a default shows an example.
     const auto fallback = from_words(setting->shape, setting->fallback);
     const bool is_example = setting->fallback.empty();

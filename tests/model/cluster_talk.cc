@@ -27,7 +27,8 @@ void Cluster::rumour(Host& host, int version) {
   const bool amends_ours = amends(version, newest(host.held));
   const bool is_covered = (amends_ours || history.covers(head.stamp.origin, head.stamp.hlc)) &&
                           history.covers(head.made().origin, head.made().hlc);
-  if (stability::takes_rumour(host.stability.horizon(), head.stamp.hlc, amends_ours, is_covered)) {
+  if (stability::accepts_rumour(host.stability.horizon(), head.stamp.hlc, amends_ours,
+                                is_covered)) {
     merge(host, version);
   }
 }

@@ -126,7 +126,7 @@ class Chain {
     do repair_step(left);
     while (repairs_[left]);
   }
-  void take_newer_cut(std::size_t left) {
+  void use_newer_cut(std::size_t left) {
     if (repairs_[left]) repairs_[left]->cut = newest_cut();
   }
 
@@ -228,7 +228,7 @@ std::string walk(std::uint64_t seed) {
       chain.compare_roots(left + side, left + 1 - side,
                           {chain.newest_cut().second - prng.below(3)});
     } else if (dice < 40) {
-      chain.take_newer_cut(left);
+      chain.use_newer_cut(left);
     } else {
       chain.repair_step(left, dice < 43);
     }

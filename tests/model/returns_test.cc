@@ -164,7 +164,7 @@ class Shops {
   // Release 0.4 publishes nothing about removed hosts, and has no early purge.
   explicit Shops(bool is_upgraded, bool fetches_first = true)
       : is_upgraded_{is_upgraded}, fetches_first_{is_upgraded && fetches_first} {
-    for (auto& host : hosts_) take_new_id(host);
+    for (auto& host : hosts_) assign_new_id(host);
   }
 
   Effects run(const Steps& steps) {
@@ -444,7 +444,7 @@ class Shops {
 
   // ---- the horizon, removal and return ---------------------------------------------------------
 
-  void take_new_id(Host& host) {
+  void assign_new_id(Host& host) {
     host.id = {roster_.intervals().size() + 1};
     roster_.add({host.id});
   }
@@ -514,7 +514,7 @@ class Shops {
     host.is_joining = true;
     host.must_fetch_first = fetches_first_;
     host.horizon = hosts_[0].horizon;
-    take_new_id(host);
+    assign_new_id(host);
     sweep(host);
   }
 

@@ -56,7 +56,7 @@ struct Host {
     remove_replaced(record);
     if (!newest || core::wins_over(record, *newest)) newest = record;
   }
-  void take_sibling(const core::Record& record) {
+  void merge_sibling(const core::Record& record) {
     clock = std::max(clock, record.head.stamp.hlc.value);
     if (!core::survives(record, all())) return;
     remove_replaced(record);
@@ -139,7 +139,7 @@ void hear(State& state, std::size_t at, std::size_t which) {
 void repair(State& state, std::size_t a, std::size_t b) {
   const auto give = [&](const Host& from, Host& to) {
     if (from.newest) to.take(*from.newest);
-    for (const auto& [origin, record] : from.siblings) to.take_sibling(record);
+    for (const auto& [origin, record] : from.siblings) to.merge_sibling(record);
   };
   const auto before = state.all[a];
   give(state.all[b], state.all[a]);

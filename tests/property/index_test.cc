@@ -133,7 +133,7 @@ class Replica {
     return listed;
   }
 
-  void take_splits() {
+  void list_for_splits() {
     for (const auto& request : index.take_split_requests()) {
       listed_.emplace(request.id, list(request.range));
     }
@@ -146,7 +146,7 @@ class Replica {
     listed_.erase(at);
   }
 
-  void take_sketch() {
+  void list_for_sketch() {
     if (const auto range = index.take_sketch_request()) sketch_listed_ = list(*range);
   }
 
@@ -165,7 +165,7 @@ class Replica {
   void fill_sketch() {
     answer_sketch(unbounded);
     while (!index.has_sketch()) {
-      take_sketch();
+      list_for_sketch();
       RC_ASSERT(sketch_listed_.has_value());
       answer_sketch(7);
     }
@@ -174,7 +174,7 @@ class Replica {
   void settle_splits() {
     while (!listed_.empty()) answer_split(0);
     while (index.has_splits_pending()) {
-      take_splits();
+      list_for_splits();
       RC_ASSERT(!listed_.empty());
       while (!listed_.empty()) answer_split(0);
     }
@@ -314,7 +314,7 @@ void step(Replica& replica, core::Prng& prng) {
     case 1:
       return replica.pass(prng.below(700));
     case 2:
-      return replica.take_splits();
+      return replica.list_for_splits();
     case 3:
       return replica.answer_split(prng.below(4));
     case 4:
@@ -326,7 +326,7 @@ void step(Replica& replica, core::Prng& prng) {
     case 7:
       return replica.purge(key);
     case 8:
-      return prng.chance(1, 4) ? replica.take_sketch() : void();
+      return prng.chance(1, 4) ? replica.list_for_sketch() : void();
     case 9:
       return prng.chance(1, 4) ? replica.answer_sketch(prng.below(12)) : void();
     default:
@@ -400,7 +400,7 @@ TEST_CASE("equal sets give equal trees, whatever the order") {
     Replica b{ample_bytes};
     for (const auto& [key, head] : records) {
       b.hear(key, head);
-      if (prng.chance(1, 4)) b.take_splits();
+      if (prng.chance(1, 4)) b.list_for_splits();
       if (prng.chance(1, 4)) b.answer_split(prng.below(3));
     }
     a.settle_splits();

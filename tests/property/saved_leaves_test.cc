@@ -60,7 +60,7 @@ class Process {
   void step() {
     switch (prng_.below(12)) {
       case 0:
-        return take_listing();
+        return start_listing();
       case 1:
         return answer_listing();
       case 2:
@@ -81,7 +81,7 @@ class Process {
 
   void check() {
     while (!index_->is_counted()) {
-      take_listing();
+      start_listing();
       answer_listing();
     }
     while (index_->has_splits_pending()) answer_splits();
@@ -152,7 +152,7 @@ class Process {
     return listed;
   }
 
-  void take_listing() {
+  void start_listing() {
     const auto range = index_->take_count_request();
     if (!range) return;
     listed_ = {list(*range), range->end};

@@ -415,14 +415,14 @@ void Holdings::on_down(core::NodeId id, std::uint64_t batches_left, bool has_los
   if (has_lost_power) on_synced(id, batches_left);
 }
 
-void Holdings::take_out(Node& node, const core::Bytes& key, Exemption why) {
+void Holdings::give_up_key(Node& node, const core::Bytes& key, Exemption why) {
   if (const auto held = node.newest.extract(key)) node.given_up[key] = {held.mapped().rank, why};
   node.durable.erase(key);
   std::erase_if(node.unsynced, [&](const auto& change) { return change.key == key; });
 }
 
 void Holdings::on_rot(core::NodeId id, const core::Bytes& key) {
-  take_out(nodes_[id], key, Exemption::corrupt_record);
+  give_up_key(nodes_[id], key, Exemption::corrupt_record);
   nodes_[id].rotten.insert(key);
 }
 
@@ -430,7 +430,7 @@ bool Holdings::on_set_aside(core::NodeId id, const core::Bytes& key, const Rank&
   auto& node = nodes_[id];
   const auto newest = node.newest.find(key);
   if (newest == node.newest.end() || newest->second.rank != rank) return false;
-  take_out(node, key, Exemption::rescue_list);
+  give_up_key(node, key, Exemption::rescue_list);
   node.rescued[key] = rank;
   return true;
 }
@@ -499,7 +499,7 @@ void Holdings::forget_purged(core::NodeId id) {
   auto& node = nodes_[id];
   for (const auto& key : std::exchange(node.purged, {})) {
     if (node.newest.contains(key)) forgotten_.insert({key, {node.newest.at(key).rank, why}});
-    take_out(node, key, why);
+    give_up_key(node, key, why);
   }
 }
 

@@ -149,7 +149,7 @@ class Holdings {
   };
 
   static void cut_back(Node& node, std::uint64_t batches);
-  static void take_out(Node& node, const core::Bytes& key, Exemption why);
+  static void give_up_key(Node& node, const core::Bytes& key, Exemption why);
   void remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
               const ports::Batch& changes, core::Hlc now);
   void change(core::NodeId id, std::uint64_t batch, const testing::Write& change);

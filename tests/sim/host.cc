@@ -489,7 +489,7 @@ void Host::run(node::LocalCall& call) {
     return call.reply_to.answer(node::Refused{node::Refusal::first_sync});
   if (knobs_.pairs.is_on && call.ack == node::Ack::durable) ask_for_second_host(call);
   call.before_waiting = [](node::LocalCall&, bool) {};
-  call.takes_ran = true;
+  call.accepts_ran = true;
   call.reply_to.answer = [this, answer = call.reply_to.answer,
                           asked = call.ack](node::LocalReply heard) {
     const auto* const ran = std::get_if<node::Ran>(&heard);

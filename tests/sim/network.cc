@@ -143,7 +143,7 @@ void Network::try_later(const Pair& pair) {
     if ((trying.is_up && !trying.is_cut_off) || !is_wanted(pair)) return;
     const auto [one, other] = pair;
     const bool is_dialled = !trying.is_up || is_redialled(pair);
-    if (is_dialled && path_works(pair) && takes_handshake(pair) &&
+    if (is_dialled && path_works(pair) && accepts_handshake(pair) &&
         receiver_.is_link_admitted(one, other)) {
       trying.failed_tries = 0;
       trying.is_up ? go_on(pair) : connect(pair);
@@ -154,7 +154,7 @@ void Network::try_later(const Pair& pair) {
   });
 }
 
-bool Network::takes_handshake(const Pair& pair) {
+bool Network::accepts_handshake(const Pair& pair) {
   if (!knobs_.limits_handshakes) return true;
   const bool has_first_dialled = dialled_.contains(pair) && can_dial(pair.first, pair.second);
   constexpr pacing::BucketOptions allowance{transport::limits::handshakes_per_second_max,

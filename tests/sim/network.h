@@ -177,7 +177,7 @@ class Network {
   core::Duration between(core::Duration low, core::Duration high);
 
   void try_later(const Pair& pair);
-  bool takes_handshake(const Pair& pair);
+  bool accepts_handshake(const Pair& pair);
   void connect(const Pair& pair);
   void go_on(const Pair& pair);
   void report_paused(std::size_t host, const Pair& pair);

@@ -117,7 +117,7 @@ class CommandLine {
 
   Outcome<Parsed> parse() {
     const auto start = next_word(0);
-    if (start < words_.size() && words_[start] == "help") take_help(start);
+    if (start < words_.size() && words_[start] == "help") parse_help(start);
     const auto first = next_word(start);
     if (first < words_.size() && std::ranges::contains(alias_names(), words_[first]))
       return parse_alias(take(first));
@@ -169,7 +169,7 @@ class CommandLine {
     return word;
   }
 
-  void take_help(std::size_t at) {
+  void parse_help(std::size_t at) {
     take(at);
     wants_help_ = true;
   }
@@ -223,7 +223,7 @@ class CommandLine {
       if (is_known) {
         enter(take(at));
       } else if (word == "help") {
-        take_help(at);
+        parse_help(at);
       } else if (const auto names = new_spelling(word); path_.size() == 1 && !names.empty()) {
         take(at);
         for (const auto& name : names) enter(name);

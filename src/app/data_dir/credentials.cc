@@ -103,10 +103,10 @@ core::Bytes extended_chain(const core::Bytes& voucher, const core::Bytes& chain)
 
 // Gives the store the id of a new key, for which `old` vouches. Only a store that never had a
 // roster founds a cluster; any other enters its own roster.
-core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
-                               const node::StoredIdentity& stored,
-                               const std::optional<identity::NodeKey>& old,
-                               const KeyMaker& make_key) {
+core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
+                                 const node::StoredIdentity& stored,
+                                 const std::optional<identity::NodeKey>& old,
+                                 const KeyMaker& make_key) {
   const auto roster = read_roster(store);
   if (!roster) return std::unexpected(roster.error());
   const bool is_new = stored.phase == IdentityPhase::fresh && roster->size() == 0;
@@ -246,7 +246,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (*key && (*key)->hash() != stored->key) key->reset();  // It belongs to another store.
   const bool has_key = key->has_value();
   if (!has_key || stored->phase == IdentityPhase::retired) {
-    if (auto taken = take_new_id(store, folder, *stored, *key, make_key); !taken) {
+    if (auto taken = assign_new_id(store, folder, *stored, *key, make_key); !taken) {
       return std::unexpected(taken.error());
     }
     key = read_key(folder / key_name);

@@ -65,7 +65,7 @@ core::Result<TarHeader> parse_tar_header(std::string block) {
 core::Result<std::optional<TarReader::File>> TarReader::next() {
   while (++entries_ <= tar_entries_max) {
     if (auto finished = finish_entry(); !finished) return std::unexpected(finished.error());
-    const auto block = take(tar_block_bytes);
+    const auto block = read_exactly(tar_block_bytes);
     if (!block) return std::unexpected(block.error());
     if (is_padding(*block)) {
       if (auto finished = finish_archive(); !finished) return std::unexpected(finished.error());
@@ -88,7 +88,7 @@ core::Result<std::optional<TarReader::File>> TarReader::next() {
 core::Result<std::string> TarReader::read() {
   const auto bytes = std::min<std::uint64_t>(unread_bytes_, tar_part_bytes);
   unread_bytes_ -= bytes;
-  return take(bytes);
+  return read_exactly(bytes);
 }
 
 // Times and attributes can be ignored. With another name or size, tar would extract other files.
@@ -107,16 +107,17 @@ core::Result<void> TarReader::finish_entry() {
   while (unread_bytes_ > 0) {
     if (const auto skipped = read(); !skipped) return std::unexpected(skipped.error());
   }
-  const auto padding = take((tar_block_bytes - offset_ % tar_block_bytes) % tar_block_bytes);
+  const auto padding =
+      read_exactly((tar_block_bytes - offset_ % tar_block_bytes) % tar_block_bytes);
   if (!padding) return std::unexpected(padding.error());
   if (!is_padding(*padding)) return bad_tar("it is damaged before byte " + std::to_string(offset_));
   return {};
 }
 
 core::Result<void> TarReader::finish_archive() {
-  auto tail = take(tar_block_bytes);
+  auto tail = read_exactly(tar_block_bytes);
   const auto limit = offset_ + tar_tail_bytes_max;
-  for (; tail && !tail->empty(); tail = take_up_to(tar_part_bytes)) {
+  for (; tail && !tail->empty(); tail = read_up_to(tar_part_bytes)) {
     if (!is_padding(*tail) || offset_ > limit)
       return bad_tar("it is damaged, or other data follows it");
   }
@@ -124,15 +125,15 @@ core::Result<void> TarReader::finish_archive() {
   return {};
 }
 
-core::Result<std::string> TarReader::take(std::size_t bytes) {
-  auto taken = take_up_to(bytes);
+core::Result<std::string> TarReader::read_exactly(std::size_t bytes) {
+  auto taken = read_up_to(bytes);
   if (!taken || taken->size() == bytes) return taken;
   if (offset_ == 0) return bad_tar("the input is empty");
   return bad_tar("it is truncated after " + std::to_string(offset_) + " bytes");
 }
 
 // Returns less only at the end of the input.
-core::Result<std::string> TarReader::take_up_to(std::size_t bytes) {
+core::Result<std::string> TarReader::read_up_to(std::size_t bytes) {
   std::string taken(bytes, '\0');
   std::size_t filled = 0;
   while (filled < bytes) {

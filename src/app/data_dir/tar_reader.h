@@ -29,8 +29,8 @@ class TarReader {
   core::Result<std::string> read();
 
  private:
-  core::Result<std::string> take_up_to(std::size_t bytes);
-  core::Result<std::string> take(std::size_t bytes);
+  core::Result<std::string> read_up_to(std::size_t bytes);
+  core::Result<std::string> read_exactly(std::size_t bytes);
   core::Result<void> finish_entry();
   core::Result<void> finish_archive();
   core::Result<void> check_extended_header();

@@ -27,7 +27,7 @@ core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
   transport::SilentConnections incoming{join.loop, join.silent_connections_max,
                                         core::limits::link_handshake_timeout,
                                         [&](auto stream, auto, core::BytesView first) {
-                                          join.peers.security().take_inviter(stream, first);
+                                          join.peers.security().accept_inviter(stream, first);
                                         }};
   const auto listener =
       net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,

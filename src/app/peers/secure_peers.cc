@@ -61,10 +61,10 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                     },
                 .secret = credentials_.secret,
                 .key = credentials_.key.hash(),
-                .take_inviter =
+                .accept_inviter =
                     [this](std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
                       return attempt_ && attempt_->enrolment && attempt_->key &&
-                             attempt_->enrolment->take(stream, first);
+                             attempt_->enrolment->accept_incoming(stream, first);
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
                 .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),

@@ -313,7 +313,7 @@ struct LocalCall : CallTerms {
   bool must_wait = false;  // The caller has a reason of its own not to run it immediately.
   // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
   // next calls need not wait for the disk, too.
-  bool takes_ran = false;
+  bool accepts_ran = false;
   // The body reports its time with RecordAccess::note_time(), and takes turns with other such
   // calls.
   bool may_be_slow = false;

@@ -447,7 +447,7 @@ void LocalCalls::send_answer(const WaitingCall& call, Answer answer) {
                         std::move(whole->being_cleared));
   }
   if (call.is_write) {
-    if (call.takes_ran && being_cleared.empty()) {
+    if (call.accepts_ran && being_cleared.empty()) {
       const auto turn = notify_when_due(call, answer);
       return out_.immediately(Reply{call.reply_to.answer, Ran{std::move(answer), turn, true}});
     }
@@ -533,7 +533,7 @@ std::optional<core::Instant> LocalCalls::next_deadline() const {
     return clock_.next_turn();
   }
   auto earliest = split_call_.next_deadline();
-  core::take_earlier(earliest, calls_.next_timeout());
+  core::keep_earlier(earliest, calls_.next_timeout());
   return earliest;
 }
 

@@ -61,7 +61,7 @@ WaitingCall* WaitingCalls::next(WaitReason reason, CallId after) {
 std::optional<core::Instant> WaitingCalls::next_timeout() const {
   std::optional<core::Instant> earliest;
   for (const auto id : queue_of(WaitReason::second_host).ids) {
-    core::take_earlier(earliest, calls_.at(id).throttled_until);
+    core::keep_earlier(earliest, calls_.at(id).throttled_until);
   }
   return earliest;
 }

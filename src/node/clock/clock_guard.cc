@@ -95,7 +95,7 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
     return;
   }
   const auto rule = stability::decide_date(own_clock(), *theirs);
-  if (rule != DateRule::keep) take_date(peer, theirs->date, rule);
+  if (rule != DateRule::keep) adopt_date(peer, theirs->date, rule);
   if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
   rewind_if_due();
   confirm_if_in_step(peer, *theirs);
@@ -115,7 +115,8 @@ void ClockGuard::on_introduced(core::NodeId peer, core::Hlc reading, const Clock
   heard_.erase(peer);
   if (!theirs || theirs->time <= ours.time || theirs->time - ours.time > clock_near_ms) return;
   const auto rule = stability::decide_date(ours, *theirs);
-  if (rule != DateRule::keep && theirs->date.ms > ours.date.ms) take_date(peer, theirs->date, rule);
+  if (rule != DateRule::keep && theirs->date.ms > ours.date.ms)
+    adopt_date(peer, theirs->date, rule);
   if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
 }
 
@@ -182,7 +183,7 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
   return theirs;
 }
 
-void ClockGuard::take_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
+void ClockGuard::adopt_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
   const auto later_by = date.ms - clock_.date().ms;
   if (std::abs(later_by) > clock_jump_ms) {
     auto text = "this node now uses the date of " + name_of(peer) + ", which is " +
@@ -196,7 +197,7 @@ void ClockGuard::take_date(core::NodeId peer, const stability::Date& date, DateR
   auto taken = date;
   // The kernel of a paused machine still reports NTP, which must not undo this immediately.
   if (rule == DateRule::pause && clock_.date().has_source()) taken.vouched_ms = date.ms;
-  clock_.take_date(taken);
+  clock_.adopt_date(taken);
 }
 
 void ClockGuard::confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs) {
@@ -385,7 +386,7 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
     return {true, "this node's clock already agrees with " + member};
   const auto distance = span_text(std::abs(theirs.time - ours.time));
   if (theirs.time > ours.time) {
-    if (theirs.date.ms > ours.date.ms) clock_.take_date(theirs.date);
+    if (theirs.date.ms > ours.date.ms) clock_.adopt_date(theirs.date);
     clock_.follow(core::hlc_of({theirs.time}));
     return {true, "this node moved its clock " + distance + " forward to match " + member};
   }
@@ -394,7 +395,7 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
     return {false, "this host's date is " + span_text(ours.wall - theirs.time) + " ahead of " +
                        member + "; set this host's date first"};
   }
-  clock_.take_date(theirs.date);
+  clock_.adopt_date(theirs.date);
   shared_.replica.writer.save_time();
   go_back_to(theirs.time);
   auto text = "this node is moving its clock " + distance + " back to match " + member;

@@ -75,7 +75,7 @@ class ClockGuard {
   void remember(core::NodeId peer, core::Hlc reading, const ClockState& state);
   // As the peer's clock reads now. None if this node lacks the evidence for its date.
   std::optional<stability::HeardClock> clock_of(core::NodeId peer) const;
-  void take_date(core::NodeId peer, const stability::Date& date, stability::DateRule rule);
+  void adopt_date(core::NodeId peer, const stability::Date& date, stability::DateRule rule);
   void confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs);
   void rewind_if_due();
   void go_back_to(std::int64_t time_ms);

@@ -293,12 +293,12 @@ void Compares::hand_out(Job& job) {
 std::optional<core::Instant> Compares::next_deadline() const {
   std::optional<core::Instant> earliest;
   for (const auto& job : jobs_) {
-    core::take_earlier(earliest, job.channel.next_deadline());
+    core::keep_earlier(earliest, job.channel.next_deadline());
     if (job.comparison && host_.is_ready()) {
-      core::take_earlier(earliest, job.comparison->next_deadline());
+      core::keep_earlier(earliest, job.comparison->next_deadline());
     }
     if (job.is_page_wanted && job.is_paced) {
-      core::take_earlier(earliest, std::optional{job.asked_at + limits::compare_page_interval});
+      core::keep_earlier(earliest, std::optional{job.asked_at + limits::compare_page_interval});
     }
   }
   return earliest;

@@ -258,7 +258,7 @@ void Surveys::end_turn() {
 std::optional<core::Instant> Surveys::next_deadline() const {
   auto next = reply_at_;
   for (const auto& [series, awaited] : awaited_)
-    core::take_earlier(next, std::optional{awaited.until});
+    core::keep_earlier(next, std::optional{awaited.until});
   return next;
 }
 

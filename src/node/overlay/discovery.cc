@@ -43,7 +43,7 @@ void Discovery::on_time(bool misses_member, core::Instant now) {
 std::optional<core::Instant> Discovery::next_deadline() const {
   auto next = next_at_;
   for (const auto& [address, place] : dialled_)
-    core::take_earlier(next, std::optional{place.until});
+    core::keep_earlier(next, std::optional{place.until});
   return next;
 }
 

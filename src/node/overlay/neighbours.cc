@@ -57,10 +57,10 @@ void Neighbours::on_changed(const membership::Changed& change) {
   if (!is_large_) {
     must_update_ = true;
     if (!change.before) {
-      core::take_earlier(unwatched_due_at_,
+      core::keep_earlier(unwatched_due_at_,
                          std::optional{instant() + limits::spokes_return_within});
     } else if (is_gone(change.id) && (peers_.contains(change.id) || lost_.contains(change.id))) {
-      core::take_earlier(unwatched_due_at_, std::optional{instant() + limits::neighbour_timeout});
+      core::keep_earlier(unwatched_due_at_, std::optional{instant() + limits::neighbour_timeout});
     }
   }
   if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
@@ -227,14 +227,14 @@ bool Neighbours::is_of_site(core::NodeId id) const {
   return member != nullptr && member->site == shared_.options.site;
 }
 
-Neighbours::Choices Neighbours::choose_among_all(bool takes_any) const {
+Neighbours::Choices Neighbours::choose_among_all(bool accepts_any) const {
   return rings_.choose([&](core::NodeId id, bool is_last_ring) {
     if (is_last_ring && !shared_.options.site.empty())
       return is_of_site(id) ? fit_of(id) : Fit::is_unfit;
     const auto* const member = members_.members().find(id);
     // At first no member has a claim. Later, one without it has not been heard by anybody.
     const bool is_likely = member == nullptr ? skipped_.empty() : member->role != Role::spoke;
-    return is_likely || takes_any ? fit_of(id) : Fit::is_unfit;
+    return is_likely || accepts_any ? fit_of(id) : Fit::is_unfit;
   });
 }
 

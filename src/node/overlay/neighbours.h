@@ -137,8 +137,8 @@ class Neighbours {
   bool is_gone(core::NodeId id) const;
   membership::Rings::Fit fit_of(core::NodeId id) const;
   bool is_of_site(core::NodeId id) const;
-  // `takes_any`: also members that probably cannot be dialled.
-  Choices choose_among_all(bool takes_any) const;
+  // `accepts_any`: also members that probably cannot be dialled.
+  Choices choose_among_all(bool accepts_any) const;
   Choices choices() const;
   void choose();
   std::set<core::NodeId> wanted_links() const;

@@ -128,7 +128,7 @@ void Neighbours::look_for_other_site() {
     const auto* const member = members_.members().find(id);
     return member != nullptr && !member->is_gone() && !member->site.empty() && !is_of_site(id);
   };
-  const auto takes_writes = [&](core::NodeId id) {
+  const auto accepts_writes = [&](core::NodeId id) {
     namespace condition = membership::condition;
     constexpr auto refusing = condition::frozen | condition::disk_low | condition::disk_full;
     return is_elsewhere(id) && !bridge_.too_slow.contains(id) &&
@@ -138,11 +138,11 @@ void Neighbours::look_for_other_site() {
   const bool has_other_link = std::ranges::any_of(peers_, [&](const auto& one) {
     const auto& [id, peer] = one;
     return id != bridge_.member && links_.is_up(id) &&
-           (peer.ours.is_wanted || peer.theirs.is_wanted) && takes_writes(id) &&
+           (peer.ours.is_wanted || peer.theirs.is_wanted) && accepts_writes(id) &&
            !shared_.rumours.has_gap(id);
   });
   if (bridge_.member) {
-    const bool works = links_.is_up(bridge_.member) && takes_writes(bridge_.member);
+    const bool works = links_.is_up(bridge_.member) && accepts_writes(bridge_.member);
     if (works && !has_other_link) return;
     if (!works) bridge_.failed[bridge_.member] = instant() + limits::neighbour_skipped_for;
     bridge_.member = {};
@@ -160,7 +160,7 @@ void Neighbours::look_for_other_site() {
   // The last term spreads the hosts of a site over the candidates.
   bridge_.member = std::ranges::max(candidates, {}, [&](core::NodeId id) {
     const bool is_promising = links_.is_up(id) || !bridge_.failed.contains(id);
-    return std::tuple{is_promising && takes_writes(id),
+    return std::tuple{is_promising && accepts_writes(id),
                       links_.is_up(id),
                       !bridge_.failed.contains(id),
                       std::ranges::contains(reached_, id),

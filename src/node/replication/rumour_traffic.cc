@@ -101,16 +101,17 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
-  take(peer, std::move(rumours),
-       [this, receipt = arrival->receipt, is_refused = refuses()](std::uint64_t refused) {
-         if (is_refused) return intake_.on_kept(receipt, refused);
-         storage_.outbox.after_sync_of_written([this, receipt, refused] {
-           intake_.on_kept(receipt, refused);
-           // Otherwise end_turn() acknowledges the whole batch in one message.
-           if (!may_delay(receipt.peer) || intake_.is_awaited(receipt)) collect_acks();
-         });
-         if (intake_.is_awaited(receipt)) storage_.outbox.sync_soon();
-       });
+  merge_or_refuse(
+      peer, std::move(rumours),
+      [this, receipt = arrival->receipt, is_refused = refuses()](std::uint64_t refused) {
+        if (is_refused) return intake_.on_kept(receipt, refused);
+        storage_.outbox.after_sync_of_written([this, receipt, refused] {
+          intake_.on_kept(receipt, refused);
+          // Otherwise end_turn() acknowledges the whole batch in one message.
+          if (!may_delay(receipt.peer) || intake_.is_awaited(receipt)) collect_acks();
+        });
+        if (intake_.is_awaited(receipt)) storage_.outbox.sync_soon();
+      });
   return {};
 }
 
@@ -120,7 +121,7 @@ core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumour
   }
   auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours)](
                   std::uint64_t) { forwarding_.on_handled(peer, number, bytes); };
-  take(peer, std::move(rumours), std::move(done));
+  merge_or_refuse(peer, std::move(rumours), std::move(done));
   return {};
 }
 
@@ -132,8 +133,8 @@ bool RumourTraffic::refuses() const {
          deferred_bytes_ > limits::deferred_rumour_bytes_max;
 }
 
-void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
-                         std::move_only_function<void(std::uint64_t)> done) {
+void RumourTraffic::merge_or_refuse(core::NodeId peer, gossip::Rumours rumours,
+                                    std::move_only_function<void(std::uint64_t)> done) {
   const auto now = clock_.instant();
   const auto count = rumours.records->size();
   const bool has_late = is_late(rumours.records->front().record.head.made().hlc);
@@ -440,8 +441,8 @@ void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
 
 std::optional<core::Instant> RumourTraffic::next_deadline() const {
   auto earliest = waits_.next_deadline();
-  core::take_earlier(earliest, next_push_at_);
-  core::take_earlier(earliest, sync_replication_.next_deadline());
+  core::keep_earlier(earliest, next_push_at_);
+  core::keep_earlier(earliest, sync_replication_.next_deadline());
   return earliest;
 }
 
@@ -545,7 +546,7 @@ core::Hlc RumourTraffic::update_send_bound() {
   if (waits_.size() > 0 || sync_replication_.is_waiting()) unsent.stop_waiting();
   if (storage_.lifecycle() != replica::Lifecycle::serving) unsent.stop_waiting();
   unsent.on_time(clock_.instant());
-  core::take_earlier(next_push_at_, unsent.next_deadline());
+  core::keep_earlier(next_push_at_, unsent.next_deadline());
   return std::min(replica_.writer.durable_below(), unsent.send_bound());
 }
 
@@ -563,7 +564,7 @@ void RumourTraffic::push() {
     if (std::exchange(link.has_returned, false) && shared_.links.is_metered(peer))
       coalesce_backlog(peer);
     const auto until = delayed_until(peer, link);
-    core::take_earlier(next_push_at_, until);
+    core::keep_earlier(next_push_at_, until);
     if (!until) push_to(peer, link);
   }
   has_heard_awaited_ = false;
@@ -614,7 +615,7 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
   send(peer, link.window.on_burst_ended(is_blocked, now));
   if (link.window.is_coalescing(now)) {
     const core::Instant next_run = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
-    core::take_earlier(next_push_at_, std::optional{next_run});
+    core::keep_earlier(next_push_at_, std::optional{next_run});
   }
 }
 

@@ -160,8 +160,8 @@ class RumourTraffic {
   void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
   // `done` gets the number of records that were refused.
-  void take(core::NodeId peer, gossip::Rumours rumours,
-            std::move_only_function<void(std::uint64_t)> done);
+  void merge_or_refuse(core::NodeId peer, gossip::Rumours rumours,
+                       std::move_only_function<void(std::uint64_t)> done);
   void merge(core::NodeId writer, gossip::Rumours rumours, replica::Merger::OnMerged done);
   // Null: the writer is no member.
   gossip::RumourChain* chain_of(core::NodeId writer);

@@ -600,12 +600,12 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
                         (!next || next->expulsions() == rosters_.newest().expulsions()) &&
                         *before.find(id) == *met.membership_history.find(id) &&
                         before.forgotten() == met.membership_history.forgotten();
-  if (next) take_members(*std::move(next));
+  if (next) adopt_members(*std::move(next));
   tracker_.raise_horizon(met.horizon);
   may_wait ? commit_soon() : commit();
 }
 
-void Joining::take_members(membership::Roster next) {
+void Joining::adopt_members(membership::Roster next) {
   for (const auto& interval : next.membership_history().forgotten()) {
     if (!rosters_.newest().membership_history().is_forgotten(interval.id)) drop_member(interval.id);
     if (const auto* const member = rosters_.newest().find(interval.id)) {
@@ -807,11 +807,11 @@ void Joining::on_time() {
 
 std::optional<core::Instant> Joining::next_deadline() const {
   auto next = dial_places_at_;
-  if (meeting_) core::take_earlier(next, std::optional{meeting_->until});
-  core::take_earlier(next, discovery_.next_deadline());
-  core::take_earlier(next, save_places_at_);
-  if (!storage_.is_renewing()) core::take_earlier(next, rosters_.commit_due_at());
-  if (storage_.has_lost()) core::take_earlier(next, std::optional{next_loss_at_});
+  if (meeting_) core::keep_earlier(next, std::optional{meeting_->until});
+  core::keep_earlier(next, discovery_.next_deadline());
+  core::keep_earlier(next, save_places_at_);
+  if (!storage_.is_renewing()) core::keep_earlier(next, rosters_.commit_due_at());
+  if (storage_.has_lost()) core::keep_earlier(next, std::optional{next_loss_at_});
   return next;
 }
 

@@ -169,7 +169,7 @@ class Joining {
                                   membership::Effects& effects);
   // Adopts the merged membership history in `next`. `next` is none if this node has it already.
   void unite(const stability::MergedHistory& met, std::optional<membership::Roster> next);
-  void take_members(membership::Roster next);
+  void adopt_members(membership::Roster next);
   // Commits the newest roster, and then sends the introductions that have waited for that.
   void commit();
   // As commit(), but a large roster first collects the changes of the next seconds. Meanwhile this

@@ -267,9 +267,9 @@ std::optional<core::Instant> SyncReplication::next_deadline() const {
     const auto& oldest = lane.pending.front();
     // A call that has changed nothing needs no sync, and comes here after the review of its turn.
     if (oldest.stamp <= lane.held) return shared_.clock.next_turn();
-    core::take_earlier(earliest, std::optional{oldest.since + options_.timeout});
+    core::keep_earlier(earliest, std::optional{oldest.since + options_.timeout});
     if (lane.asks_all) continue;
-    core::take_earlier(earliest,
+    core::keep_earlier(earliest,
                        std::optional<core::Instant>{oldest.since + limits::partner_late_after});
   }
   return earliest;

@@ -24,7 +24,7 @@ bool Pairing::may_be_newer(const OurRecord& ours, std::size_t place) const {
   return !is_ambiguous(place) && ours.head.stamp.hlc >= theirs_[by_key_[place].second].hlc;
 }
 
-std::vector<Differing> Pairing::take(std::vector<OurRecord> ours) {
+std::vector<Differing> Pairing::compare(std::vector<OurRecord> ours) {
   std::vector<Differing> differing;
   for (auto& record : ours) {
     const auto found = std::ranges::lower_bound(by_key_, record.hash, {},

@@ -44,7 +44,7 @@ class Pairing {
   explicit Pairing(std::vector<Item> theirs);
 
   // Takes the next of our records, in key order, and returns those that differ.
-  std::vector<Differing> take(std::vector<OurRecord> ours);
+  std::vector<Differing> compare(std::vector<OurRecord> ours);
 
   // Call these after the last of our records. Returns, in key order, the keys of the peer's items
   // that we lack or hold in an older version, as far as the terms let us take them.

@@ -52,7 +52,7 @@ void Leaves::add_passed(const ports::Listing& listing, std::vector<OurRecord>& o
 }
 
 // Each side gets all that the other one stores now. So it does not matter which cuts are kept.
-Leaves::ComparedChunk Leaves::take_outline(Listings::Chunk chunk) {
+Leaves::ComparedChunk Leaves::compare_outline(Listings::Chunk chunk) {
   ComparedChunk step{.range = std::move(open_.front().range), .round = open_.front().round};
   open_.pop_front();
   if (!chunk.is_whole) listings_.drop_front();
@@ -88,7 +88,7 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   auto chunk = listings_.take();
   if (!chunk) return std::nullopt;
   auto& leaf = open_.front();
-  if (leaf.is_outline) return take_outline(*std::move(chunk));
+  if (leaf.is_outline) return compare_outline(*std::move(chunk));
   ComparedChunk step{.range = leaf.range, .round = leaf.round};
   if (!index_.is_kept(leaf.cut)) {
     step.is_lost = true;
@@ -105,7 +105,7 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
     open_.pop_front();
     return step;
   }
-  step.differing = leaf.pairing.take(ours_of(std::move(chunk->listing), leaf.cut));
+  step.differing = leaf.pairing.compare(ours_of(std::move(chunk->listing), leaf.cut));
   leaf.has_difference |= !step.differing.empty();
   if (!chunk->is_whole) return step;
   step.only_theirs = leaf.pairing.only_theirs();

@@ -56,7 +56,7 @@ class Leaves {
     bool has_difference = false;
   };
 
-  ComparedChunk take_outline(Listings::Chunk chunk);
+  ComparedChunk compare_outline(Listings::Chunk chunk);
   std::vector<OurRecord> ours_of(ports::Listing listing, core::Cut cut) const;
   void add_passed(const ports::Listing& listing, std::vector<OurRecord>& ours) const;
 

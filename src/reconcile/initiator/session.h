@@ -147,8 +147,8 @@ class Session {
   // ---- the walk -------------------------------------------------------------------------------
   core::Result<void> on(DescendReply reply, core::Instant now, Effects& effects);
   void on_listed(core::Instant now, Effects& effects);
-  void take(Leaves::ComparedChunk step);
-  void take(Differing differing, std::uint64_t round);
+  void handle_compared(Leaves::ComparedChunk step);
+  void handle_compared(Differing differing, std::uint64_t round);
 
   // ---- the exchange ---------------------------------------------------------------------------
   core::Result<void> on(PullReply reply, core::Instant now, Effects& effects);

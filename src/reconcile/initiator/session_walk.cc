@@ -86,18 +86,18 @@ void Session::on_listed(core::Instant now, Effects& effects) {
   while (state_ != State::finished) {
     auto step = leaves_.take_step();
     if (!step) return pump(now, effects);
-    take(std::move(*step));
+    handle_compared(std::move(*step));
   }
 }
 
-void Session::take(Leaves::ComparedChunk step) {
+void Session::handle_compared(Leaves::ComparedChunk step) {
   if (step.is_lost) {
     if (step.wish) pulls_.want(std::move(*step.wish));
     descent_.list_again(std::move(step.range), step.round);
     return;
   }
   for (auto& differing : step.differing) {
-    take(std::move(differing), step.round);
+    handle_compared(std::move(differing), step.round);
   }
   stats_.keys_differ += step.only_theirs;
   kept_back_ += step.kept_back;
@@ -105,7 +105,7 @@ void Session::take(Leaves::ComparedChunk step) {
   if (step.wish) pulls_.want(std::move(*step.wish));
 }
 
-void Session::take(Differing differing, std::uint64_t round) {
+void Session::handle_compared(Differing differing, std::uint64_t round) {
   auto& [ours, ahead] = differing;
   ++stats_.keys_differ;
   if (ahead == Ahead::theirs || ahead == Ahead::both ||
@@ -159,7 +159,7 @@ void Session::merge(std::vector<ports::KeyedRecord> records, core::Instant now, 
   if (!records.empty()) moved_at_ = now;
   // Checked again: the peer may send a version that is newer than the listed one.
   kept_back_ += std::erase_if(records, [&](const ports::KeyedRecord& one) {
-    return !terms_.may_take(one.record.head, one.record.head.is_amended());
+    return !terms_.may_accept(one.record.head, one.record.head.is_amended());
   });
   replacements_.hold_back(records, HeldSide::theirs, context_.present_cut);
   store(std::move(records), effects);

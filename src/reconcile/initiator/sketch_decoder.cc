@@ -35,7 +35,7 @@ void SketchDecoder::add(std::span<const SketchCell> difference, std::size_t keys
     cells_.push_back(cell);
     if (is_empty(cell)) ++empty_cells_;
   }
-  for (auto& single : found_) take_out(single);
+  for (auto& single : found_) subtract_key(single);
   peel(keys_max);
 }
 
@@ -65,7 +65,7 @@ void SketchDecoder::peel(std::size_t keys_max) {
     // Every key found empties a cell. More keys than cells can only come from an invalid sketch.
     is_senseless_ = found_.size() == cells_.size();
     if (is_senseless_) return;
-    take_out(*single);
+    subtract_key(*single);
     found_.push_back(*single);
   }
 }
@@ -79,7 +79,7 @@ std::optional<SketchDecoder::Single> SketchDecoder::single_in(std::uint32_t plac
   return Single{key, cell, SketchMapping{key}};
 }
 
-void SketchDecoder::take_out(Single& single) {
+void SketchDecoder::subtract_key(Single& single) {
   auto& mapping = single.mapping;
   for (; mapping.cell() < cells_.size(); mapping.advance()) {
     auto& cell = cells_[mapping.cell()];

@@ -60,7 +60,7 @@ class SketchDecoder {
   // The only key of a cell; none when the cell is empty or holds several.
   std::optional<Single> single_in(std::uint32_t place) const;
   // Removes the key from its cells, starting at the current position of its mapping.
-  void take_out(Single& single);
+  void subtract_key(Single& single);
 
   std::vector<merkle::SketchCell> cells_;
   std::size_t empty_cells_ = 0;

@@ -119,16 +119,16 @@ void ListJob::list(core::Range range, bool was_asked) {
   were_asked_.push_back(was_asked);
 }
 
-void ListJob::take_answers(core::Instant now) {
+void ListJob::handle_answers(core::Instant now) {
   if (!index_.is_kept(basis_.cut)) {
     reply_ = {.session = reply_.session, .request = reply_.request, .gone = true};
     while (!listings_.is_empty()) listings_.drop_front();
     return;
   }
-  while (auto chunk = listings_.take()) take_chunk(std::move(*chunk), now);
+  while (auto chunk = listings_.take()) handle_chunk(std::move(*chunk), now);
 }
 
-void ListJob::take_chunk(Listings::Chunk chunk, core::Instant now) {
+void ListJob::handle_chunk(Listings::Chunk chunk, core::Instant now) {
   std::vector<merkle::KeyHead> newest;
   newest.reserve(chunk.listing.records.size());
   for (auto& listed : chunk.listing.records) {

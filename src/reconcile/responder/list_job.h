@@ -24,7 +24,7 @@ class ListJob {
   static core::Result<void> check(const Descend& descend);
 
   void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
-  void take_answers(core::Instant now);
+  void handle_answers(core::Instant now);
   bool is_done() const { return listings_.is_empty(); }
   DescendReply take_reply() { return std::move(reply_); }
 
@@ -33,7 +33,7 @@ class ListJob {
   bool has_capacity() const;
   void list(core::Range range, bool was_asked);
   bool outline(const core::Range& range, bool was_asked);
-  void take_chunk(Listings::Chunk chunk, core::Instant now);
+  void handle_chunk(Listings::Chunk chunk, core::Instant now);
   void stop_listing();
 
   const merkle::Index& index_;

@@ -102,8 +102,8 @@ void OfferJob::decide_on_ttl_records() {
   }
 }
 
-void OfferJob::take_answers(core::Instant) {
-  while (auto chunk = listings_.take()) take_chunk(chunk->listing);
+void OfferJob::handle_answers(core::Instant) {
+  while (auto chunk = listings_.take()) handle_chunk(chunk->listing);
   while (auto chunk = elements_.take()) {
     for (const auto& [key, record, bytes] : chunk->listing.records) on_element(key, record);
     if (chunk->is_whole || chunk->listing.records.empty()) continue;
@@ -120,7 +120,7 @@ void OfferJob::take_answers(core::Instant) {
   }
 }
 
-void OfferJob::take_chunk(const ports::Listing& listing) {
+void OfferJob::handle_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     note_placeholder(key, record.head);
     if (index_.has_passed(key, record.head)) {

@@ -36,7 +36,7 @@ class OfferJob {
     elements_.ask(effects, go_on);
     ttl_records_.ask(effects, go_on);
   }
-  void take_answers(core::Instant now);
+  void handle_answers(core::Instant now);
   bool is_done() const {
     return listings_.is_empty() && elements_.is_empty() && ttl_records_.is_empty();
   }
@@ -45,7 +45,7 @@ class OfferJob {
  private:
   enum class Decision : std::uint8_t { leave, keep, send };
 
-  void take_chunk(const ports::Listing& listing);
+  void handle_chunk(const ports::Listing& listing);
   void on_held(core::BytesView key, const core::RecordHead& ours);
   void on_element(core::BytesView key, const core::Record& ours);
   void note_placeholder(core::BytesView key, const core::RecordHead& ours);

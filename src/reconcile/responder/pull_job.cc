@@ -52,11 +52,11 @@ void PullJob::ask(Effects& effects, const Done<>& go_on) {
   effects.push_back(Fetch{to_fetch_, lifetime_.guard(take)});
 }
 
-void PullJob::take_answers(core::Instant now) {
+void PullJob::handle_answers(core::Instant now) {
   while (!is_listed_) {
     auto chunk = listings_.take();
     if (!chunk) break;
-    take_chunk(std::move(*chunk));
+    handle_chunk(std::move(*chunk));
     if (!is_listed_ && !to_fetch_.empty() && now >= late_at_) stop(false);
   }
 }
@@ -66,7 +66,7 @@ bool PullJob::is_wanted(core::BytesView key) const {
   return std::ranges::binary_search(pull_.wanted[next_].keys, hash);
 }
 
-void PullJob::take_chunk(Listings::Chunk chunk) {
+void PullJob::handle_chunk(Listings::Chunk chunk) {
   auto& listed = chunk.listing.records;
   std::erase_if(listed, [&](const ports::Listed& one) { return !is_wanted(one.key); });
   for (auto& one : listed) {

@@ -24,13 +24,13 @@ class PullJob {
   static core::Result<void> check(const Pull& pull);
 
   void ask(Effects& effects, const Done<>& go_on);
-  void take_answers(core::Instant now);
+  void handle_answers(core::Instant now);
   bool is_done() const { return is_done_; }
   PullReply take_reply() { return std::move(reply_); }
 
  private:
   bool is_wanted(core::BytesView key) const;
-  void take_chunk(Listings::Chunk chunk);
+  void handle_chunk(Listings::Chunk chunk);
   bool may_give(core::BytesView key, const core::RecordHead& head) const;
   void pick(core::Bytes key, const core::RecordHead& head, std::uint64_t value_bytes);
   void stop(bool is_complete);

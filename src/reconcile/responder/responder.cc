@@ -433,7 +433,7 @@ void Responder::go_on(std::list<Job>::iterator job, Effects& effects) {
           return;
         }
         work.ask(effects, [this, job, &work](core::Instant now, Effects& next) {
-          work.take_answers(now);
+          work.handle_answers(now);
           go_on(job, next);
         });
       },

@@ -94,7 +94,7 @@ class Responder {
     Lifetime lifetime{};
 
     void ask(Effects& effects, const Done<>& go_on);
-    void take_answers(core::Instant) {}
+    void handle_answers(core::Instant) {}
     bool is_done() const { return taken.has_value(); }
     PushReply take_reply() const {
       return {.session = push.session, .request = push.request, .taken = *taken};

@@ -58,7 +58,7 @@ void SeekJob::begin_answer() {
   late_at_ = now_ + limits::answer_time;
 }
 
-void SeekJob::take_answers(core::Instant now) {
+void SeekJob::handle_answers(core::Instant now) {
   now_ = now;
   while (auto found = search_.take()) {
     for (auto& one : *found) found_.offer({std::move(one.key), one.value_bytes});

@@ -27,7 +27,7 @@ class SeekJob {
   core::Result<void> on_question(const Seek& seek, core::Instant now);
 
   void ask(Effects& effects, const Done<>& go_on);
-  void take_answers(core::Instant now);
+  void handle_answers(core::Instant now);
   // The answer to the first open question is ready.
   bool is_done() const;
   SeekReply take_reply();

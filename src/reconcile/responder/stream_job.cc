@@ -28,7 +28,7 @@ StreamJob::StreamJob(const merkle::Index& index, Pull pull, const stability::Rep
 
 void StreamJob::ask(Effects& effects, const Done<>& go_on) {
   const auto done = [this, go_on](core::Instant now, Effects& next, ports::Listing listing) {
-    take(std::move(listing));
+    handle_listing(std::move(listing));
     go_on(now, next);
   };
   const auto records_left = core::limits::batch_records_max - reply_.records.size();
@@ -36,7 +36,7 @@ void StreamJob::ask(Effects& effects, const Done<>& go_on) {
       ranges_.front(), {ports::Want::values, records_left, bytes_left_}, lifetime_.guard(done)});
 }
 
-void StreamJob::take(ports::Listing listing) {
+void StreamJob::handle_listing(ports::Listing listing) {
   if (!listing.corrupt.empty()) return withhold();
   auto& records = reply_.records;
   records.reserve(records.size() + listing.records.size());

@@ -21,12 +21,12 @@ class StreamJob {
   StreamJob(const merkle::Index& index, Pull pull, const stability::RepairTerms& terms);
 
   void ask(Effects& effects, const Done<>& go_on);
-  void take_answers(core::Instant) {}
+  void handle_answers(core::Instant) {}
   bool is_done() const { return ranges_.empty(); }
   PullReply take_reply() { return std::move(reply_); }
 
  private:
-  void take(ports::Listing listing);
+  void handle_listing(ports::Listing listing);
   void stop();
   void withhold();
 

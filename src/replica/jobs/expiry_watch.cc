@@ -60,7 +60,7 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
   }
   if (!has_ttl(key, after) || crdt::is_withdrawal(after)) return;
   if (is_listed_in_time(after) && !reported_->has_passed(key, after)) {
-    core::take_earlier(next_, core::purgeable_from(after));
+    core::keep_earlier(next_, core::purgeable_from(after));
   } else if (after.is_expired(since)) {
     if (core::is_ttl_record(key) ? !has_ended : was_live) on_expired_(key);
   } else {
@@ -128,7 +128,7 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     if (end.has_passed(key, head)) report(key, head);
   }
   reported_ = std::max(*reported_, end);
-  core::take_earlier(next_, listing.is_complete ? listing.next : core::Hlc{});
+  core::keep_earlier(next_, listing.is_complete ? listing.next : core::Hlc{});
 }
 
 }

@@ -67,7 +67,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
         keys_[core::Bytes{core::key_for_users(key)}].is_unreadable = true;
     }
     for (const auto& [key, record, bytes] : listing.records) {
-      if (!record.head.tombstone) take(key, record);
+      if (!record.head.tombstone) add_row(key, record);
     }
     elements_.begin = listing.covered.end;
     if (elements_.is_empty()) {
@@ -80,7 +80,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     list(range_, 4 * checked_entries_max, &MetadataCheck::on_entries_again);
   }
 
-  void take(core::BytesView encoded, const core::Record& record) {
+  void add_row(core::BytesView encoded, const core::Record& record) {
     const auto key = core::split_element(encoded);
     if (key.element != element_) end_element();
     element_ = key.element;

@@ -104,7 +104,7 @@ void PrefixWaits::on_time() {
 
 std::optional<core::Instant> PrefixWaits::next_deadline() const {
   std::optional<core::Instant> earliest;
-  for (const auto& [number, wait] : waits_) core::take_earlier(earliest, wait.deadline);
+  for (const auto& [number, wait] : waits_) core::keep_earlier(earliest, wait.deadline);
   return earliest;
 }
 

@@ -13,8 +13,8 @@
 namespace starling::replica {
 
 void StubJob::Cursor::note_value(std::optional<core::Hlc> expired) {
-  core::take_earlier(next, expired);
-  if (expired && *expired <= after.hlc) core::take_earlier(missed, expired);
+  core::keep_earlier(next, expired);
+  if (expired && *expired <= after.hlc) core::keep_earlier(missed, expired);
 }
 
 // A repair brings values in key order, so each of its batches would start the walk again.
@@ -27,7 +27,7 @@ void StubJob::Cursor::rewind(core::Instant now) {
 
 void StubJob::end_turn() {
   storage_.records.dead().set_has_element_stubs(storage_.are_all_upgraded);
-  if (!is_busy_) take_candidates();
+  if (!is_busy_) collect_candidates();
   // A clock that is far ahead would drop live values.
   if (!is_needed() || !clock_.is_trusted()) return;
   clock_.commit_to(core::Hlc::from_ms(present_ms()));
@@ -47,12 +47,12 @@ void StubJob::on_write() {
 }
 
 // A listing lacks the changes of the open batch, so candidates count from the next turn on.
-void StubJob::take_candidates() {
+void StubJob::collect_candidates() {
   const auto written = std::exchange(unwritten_, storage_.records.dead().take_stub_candidates());
   strings_.note_value(written.string);
   elements_.note_value(written.element);
   // Whatever arrives behind the cursor has its key swept anyway.
-  core::take_earlier(elements_.next, written.ttl_record);
+  core::keep_earlier(elements_.next, written.ttl_record);
 }
 
 bool StubJob::is_needed() const {

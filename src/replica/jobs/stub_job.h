@@ -53,7 +53,7 @@ class StubJob {
     bool has_work(core::Hlc up_to) const { return next && *next <= up_to; }
   };
 
-  void take_candidates();
+  void collect_candidates();
   bool is_needed() const;
   bool has_ample_space() const;
   bool must_wait() const;

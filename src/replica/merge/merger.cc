@@ -305,14 +305,16 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
     if (records.metadata_filter().may_have(of_users)) keys.push_back(core::metadata_key(of_users));
     bytes += key.size() + record.value.size();
   }
-  auto take_all = [this, work = std::move(work)]() mutable { take_slice(std::move(work)); };
+  auto merge_all = [this, work = std::move(work)]() mutable {
+    merge_loaded_slice(std::move(work));
+  };
   if (want == ports::Want::heads) {
-    return storage_.when_readable(std::move(keys), want, bytes, std::move(take_all));
+    return storage_.when_readable(std::move(keys), want, bytes, std::move(merge_all));
   }
-  sweeper_.when_available(std::move(needs), std::move(take_all));
+  sweeper_.when_available(std::move(needs), std::move(merge_all));
 }
 
-void Merger::take_slice(Work work) {
+void Merger::merge_loaded_slice(Work work) {
   bool must_wait = false;
   for (auto& record : std::exchange(work.records, {})) {
     must_wait = must_wait || (work.terms && awaits_measurement(storage_));
@@ -322,7 +324,7 @@ void Merger::take_slice(Work work) {
     }
     const auto collection = collection_of(record);
     const auto refused_before = work.merged.refused;
-    take(work, std::move(record));
+    merge_one(work, std::move(record));
     if (work.merged.refused > refused_before) work.merged.incomplete.add(collection);
   }
   if (must_wait) return sliced_.push_back(std::move(work));
@@ -332,7 +334,7 @@ void Merger::take_slice(Work work) {
   sliced_.push_back(std::move(work));
 }
 
-void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
+void Merger::merge_one(Work& work, ports::KeyedRecord&& incoming) {
   const auto& records = storage_.records;
   const auto is_pinned = [&](const core::Bytes& key) { return records.is_pinned(key); };
   const auto of_users = core::key_for_users(incoming.key);
@@ -356,12 +358,12 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   }
   if (!core::is_element(incoming.key) && keeps_stored_value(storage_.disk, incoming, stored))
     incoming.record.is_bare = true;
-  if (!may_take(work, incoming, stored)) {
+  if (!may_accept(work, incoming, stored)) {
     work.merged.is_locked_out |= storage_.isolated_keys.contains(of_users);
     if (work.terms || !is_obsolete(incoming, records, storage_.stability.horizon()))
       ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
-    take_sibling(work, std::move(incoming));
+    merge_sibling(work, std::move(incoming));
   } else if (!core::is_element(incoming.key) && !records.metadata_filter().may_have(incoming.key)) {
     merge_record(work, std::move(incoming));
   } else {
@@ -372,21 +374,21 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     // A delete of this node must not take increments that arrive after it.
     if (transaction_.collection(of_users).entry().sweep.is_clearing()) {
       work.misses.count = of_users;
-      return take_again(work, std::move(incoming));
+      return requeue(work, std::move(incoming));
     }
-    core::is_element(incoming.key) ? take_element(work, std::move(incoming))
-                                   : take_base(work, std::move(incoming));
+    core::is_element(incoming.key) ? merge_element(work, std::move(incoming))
+                                   : merge_base(work, std::move(incoming));
   }
 }
 
 // ---- keys with elements: each of these ends the transaction -------------------------------------
 
-void Merger::take_again(Work& work, ports::KeyedRecord&& incoming) {
+void Merger::requeue(Work& work, ports::KeyedRecord&& incoming) {
   transaction_.drop(&work.misses);
   work.records.push_back(std::move(incoming));
 }
 
-void Merger::take_base(Work& work, ports::KeyedRecord&& incoming) {
+void Merger::merge_base(Work& work, ports::KeyedRecord&& incoming) {
   auto& transaction = transaction_;
   auto& collection = transaction.collection(incoming.key);
   const auto& stored = storage_.records.pinned(incoming.key);
@@ -394,23 +396,23 @@ void Merger::take_base(Work& work, ports::KeyedRecord&& incoming) {
   if (!is_found || incoming.record.head > stored.record.head) {
     collection.stage(incoming.key, incoming.record);
   }
-  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  if (!transaction.finish()) return requeue(work, std::move(incoming));
   merge_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
 }
 
-void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
+void Merger::merge_element(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   auto& transaction = transaction_;
   const auto split = core::split_element(key);
   auto& collection = transaction.collection(split.base);
   const auto* const stored = transaction.hold(key, ports::Want::values);
-  if (transaction.has_cache_misses()) return take_again(work, std::move(incoming));
+  if (transaction.has_cache_misses()) return requeue(work, std::move(incoming));
   if (const auto ender = collection.ended_by(key, record)) {
     return refuse_dead(work, incoming, collection, *ender);
   }
   if (keeps_stored_value(storage_.disk, incoming, *stored)) record.value = stored->record.value;
   if (is_missing_needed_value(collection, incoming, *stored, transaction.now_ms())) {
-    if (transaction.has_cache_misses()) return take_again(work, std::move(incoming));
+    if (transaction.has_cache_misses()) return requeue(work, std::move(incoming));
     ++work.merged.refused;
     return transaction.drop();
   }
@@ -460,7 +462,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const auto waiting = collection.entry().stream.waiting;
   auto reinstated = wins ? collection.reinstate_ttl_of(key, record.head) : std::nullopt;
   if (wins) collection.stage(key, record);
-  if (!transaction.finish()) return take_again(work, std::move(incoming));
+  if (!transaction.finish()) return requeue(work, std::move(incoming));
   const bool must_wait = collection.entry().stream.waiting > waiting;
   if (must_wait && !work.terms && !has_space_to_wait(storage_.disk, waiting, incoming)) {
     ++work.merged.refused;
@@ -469,7 +471,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   if (shows_rollback) report_rollback(storage_, split);
   if (older) storage_.records.merge_in(key, *older);
   const auto gained_before = work.gained;
-  const bool is_stored = split.is_share ? wins && take_share(work, key, std::move(record))
+  const bool is_stored = split.is_share ? wins && merge_share(work, key, std::move(record))
                                         : merge_record(work, std::move(incoming), is_no_conflict);
   if (is_stored && reinstated)
     storage_.records.merge_in(reinstated->key, std::move(reinstated->record));
@@ -497,7 +499,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       ours.record.head < incoming.record.head) {
     collection.remove_deleted(incoming.key);
   }
-  if (!transaction.finish()) return take_again(work, ports::KeyedRecord{incoming});
+  if (!transaction.finish()) return requeue(work, ports::KeyedRecord{incoming});
   keep_row_of_dead(storage_.records.recorder(), incoming, ours, collection.entry().floor);
   transaction.commit();
   // A delete or TTL that the horizon has passed is hidden from the peer. If the current members
@@ -526,7 +528,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
-bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& record) {
+bool Merger::merge_share(Work& work, const core::Bytes& key, core::Record&& record) {
   // A share that has ended is part of a delete, which a full disk takes, too.
   const bool is_delete = record.head.is_expired(clock_.hlc().ms());
   if (!is_admitted(work, {.bytes = record.value.size(), .is_delete = is_delete})) return false;
@@ -648,7 +650,7 @@ void Merger::store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadR
 }
 
 // A sibling of a peer. This node may hold a write that has replaced it.
-void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
+void Merger::merge_sibling(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   auto& records = storage_.records;
   const auto of_users = core::key_for_users(key);
@@ -709,7 +711,7 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   ++siblings_made_;
   if (records.metadata_filter().may_have(key)) sweeper_.visit(key);  // Another type may hide it.
   const auto place = core::encode_sibling(key, record.head.stamp.origin);
-  // A place that is not pinned is empty: see take().
+  // A place that is not pinned is empty: see merge_one().
   const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)
                                             : records.pin(place, ports::ReadResult{});
   const auto& stored = pin->stored();
@@ -752,8 +754,8 @@ bool Merger::is_peer_authoritative(const Work& work) const {
          core::holds(core::Guard::hidden_tombstones);
 }
 
-bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
-                      const ports::ReadResult& stored) const {
+bool Merger::may_accept(const Work& work, const ports::KeyedRecord& incoming,
+                        const ports::ReadResult& stored) const {
   const auto& record = incoming.record;
   const auto& head = record.head;
   const auto& stability = storage_.stability;
@@ -786,11 +788,11 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
     const bool is_change_covered =
         head.kind == core::ChangeKind::ttl_limit || is_covered(head.made());
     if (is_fresh_amendment(incoming, stored) && is_change_covered) return true;
-    return stability::takes_rumour(stability.horizon(), head.stamp.hlc, amends_ours,
-                                   (amends_ours || is_covered(head.stamp)) && is_change_covered);
+    return stability::accepts_rumour(stability.horizon(), head.stamp.hlc, amends_ours,
+                                     (amends_ours || is_covered(head.stamp)) && is_change_covered);
   }
   if (is_requested(*work.terms, incoming, stored)) return true;
-  return terms_now(*work.terms).may_take(head, amends_ours);
+  return terms_now(*work.terms).may_accept(head, amends_ours);
 }
 
 // Whether this node may have asked a returning host for this record: see reconcile::OfferJob.

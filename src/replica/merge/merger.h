@@ -91,7 +91,7 @@ class Merger {
   void merge_slice(Work work);
   // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);
-  void take(Work& work, ports::KeyedRecord&& incoming);
+  void merge_one(Work& work, ports::KeyedRecord&& incoming);
   // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
   bool merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
   // The three steps of merge_record(). is_admitted() counts a refusal.
@@ -100,19 +100,19 @@ class Merger {
   bool is_admitted(Work& work, PeerChange change);
   void store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadResult& stored,
              const std::vector<core::Bytes>& sibling_keys, const MergeDecision& decision);
-  void take_base(Work& work, ports::KeyedRecord&& incoming);
-  void take_element(Work& work, ports::KeyedRecord&& incoming);
+  void merge_base(Work& work, ports::KeyedRecord&& incoming);
+  void merge_element(Work& work, ports::KeyedRecord&& incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                    const core::Bytes& ender);
-  bool take_share(Work& work, const core::Bytes& key, core::Record&& record);
-  void take_again(Work& work, ports::KeyedRecord&& incoming);
-  void take_slice(Work work);
-  void take_sibling(Work& work, ports::KeyedRecord&& incoming);
+  bool merge_share(Work& work, const core::Bytes& key, core::Record&& record);
+  void requeue(Work& work, ports::KeyedRecord&& incoming);
+  void merge_loaded_slice(Work work);
+  void merge_sibling(Work& work, ports::KeyedRecord&& incoming);
   void merge_in(Work& work, const core::Bytes& key, core::Record&& record);
   void keep_as_sibling(const core::Bytes& key, core::Record record);
   void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
-  bool may_take(const Work& work, const ports::KeyedRecord& incoming,
-                const ports::ReadResult& stored) const;
+  bool may_accept(const Work& work, const ports::KeyedRecord& incoming,
+                  const ports::ReadResult& stored) const;
   bool is_requested(const stability::RepairTerms& terms, const ports::KeyedRecord& incoming,
                     const ports::ReadResult& stored) const;
   bool is_fresh_amendment(const ports::KeyedRecord& incoming,

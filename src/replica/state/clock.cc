@@ -51,9 +51,9 @@ void Clock::set_synchronised(bool is_synchronised) {
   follow_date(before);
 }
 
-void Clock::take_date(const stability::Date& theirs) {
+void Clock::adopt_date(const stability::Date& theirs) {
   const auto before = node_time();
-  tracker_.take(theirs);
+  tracker_.adopt(theirs);
   follow_date(before);
 }
 

@@ -3,7 +3,7 @@
 //
 //   driver ──set_now──┬─▶ monotonic instant ─────────────────────▶ timeouts
 //                     └─▶ wall clock ──▶ date ──▶ node time ─────▶ stamps, cuts, TTLs, the horizon
-//   members ─────────────────take_date────┘          │
+//   members ─────────────────adopt_date───┘          │
 //           ─────────────────follow──────────────────┘
 //
 // See stability/date.h and core/hybrid_clock.h. node/clock/clock_guard.h decides whom to follow.
@@ -77,7 +77,7 @@ class Clock {
   bool follows_ntp() const { return tracker_.follows_ntp(); }
   bool expects_source() const { return tracker_.expects_source(); }
   void set_synchronised(bool is_synchronised);
-  void take_date(const stability::Date& theirs);
+  void adopt_date(const stability::Date& theirs);
   void share_epoch(std::int64_t epoch_ms) { tracker_.share_epoch(epoch_ms); }
   // Whether the date has jumped back since the last call.
   bool take_has_gone_back() { return std::exchange(has_gone_back_, false); }

@@ -72,8 +72,8 @@ void DeadRecords::count_bytes(const Version& version) {
   apply(heads_with_whole_elements_, is_droppable && !is_element ? 0 : value_bytes);
 
   if (move == Move::out || head.is_dead_when_made()) return;
-  if (is_droppable) core::take_earlier(is_element ? candidates_.element : candidates_.string, from);
-  if (core::is_ttl_record(key)) core::take_earlier(candidates_.ttl_record, from);
+  if (is_droppable) core::keep_earlier(is_element ? candidates_.element : candidates_.string, from);
+  if (core::is_ttl_record(key)) core::keep_earlier(candidates_.ttl_record, from);
 }
 
 void DeadRecords::count(const Version& version) {
@@ -92,7 +92,7 @@ void DeadRecords::count(const Version& version) {
 
 void DeadRecords::note_uncounted(const Version& version) {
   const auto from = core::purgeable_from(version.head);
-  if (version.move == Move::in) core::take_earlier(next_, from);
+  if (version.move == Move::in) core::keep_earlier(next_, from);
   if (!listing_ || *from > listing_->up_to) return;
   listing_->missed_bytes += sizeof(Missed) + version.key.size();
   if (listing_->missed_bytes > limits::expiry_missed_bytes_max) return;
@@ -115,7 +115,7 @@ void DeadRecords::end_listing(const ports::PurgeListing& listed) {
   STARLING_ASSERT(listing_.has_value());
   const auto listing = *std::exchange(listing_, std::nullopt);
   const bool is_usable = listing.missed_bytes <= limits::expiry_missed_bytes_max;
-  core::take_earlier(next_, is_usable && listed.is_complete ? listed.next : core::Hlc{});
+  core::keep_earlier(next_, is_usable && listed.is_complete ? listed.next : core::Hlc{});
   if (!is_usable) return;
 
   position_ = std::max(

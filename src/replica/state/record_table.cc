@@ -338,7 +338,7 @@ bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head,
   }
   recorder_.on_purged(key, head, !core::is_element(key) && metadata_filter_.may_have(key));
   batch_.removals.push_back({key, head});
-  take_out(known != nullptr ? *known : open_.open(hashed(key)), head, value_bytes, {});
+  remove_entry(known != nullptr ? *known : open_.open(hashed(key)), head, value_bytes, {});
   return true;
 }
 
@@ -348,8 +348,8 @@ bool RecordTable::is_any_on_its_way(const core::PurgeSpan& span) const {
   });
 }
 
-void RecordTable::take_out(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
-                           const core::Stamp& ended_by) {
+void RecordTable::remove_entry(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
+                               const core::Stamp& ended_by) {
   const auto& key = entry.key;
   const bool is_missing = missing_.erase(key) > 0;
   if (core::space_of(key) == core::siblings) siblings_.remove(key);
@@ -396,7 +396,8 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
                           ports::Ending::with_key);
   }
   if (before) batch_.removals.push_back({key, *before});
-  take_out(entry, head, stored.value_bytes(), core::is_element(key) ? replaced_by : core::Stamp{});
+  remove_entry(entry, head, stored.value_bytes(),
+               core::is_element(key) ? replaced_by : core::Stamp{});
 }
 
 void RecordTable::rescue(ports::Rescued entry) {
@@ -688,7 +689,7 @@ bool RecordTable::pass(const core::PurgePoint& point, std::vector<ports::Purgeab
 void RecordTable::finish_passing(std::optional<core::Hlc> next) {
   index_.finish_passing();
   oldest_waiting_ = next;
-  core::take_earlier(oldest_waiting_, oldest_added_);
+  core::keep_earlier(oldest_waiting_, oldest_added_);
 }
 
 // The tree knows the number of all records. Numbers of other databases are rarely needed, so only
@@ -731,8 +732,8 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {
-    core::take_earlier(oldest_waiting_, core::purgeable_from(head));
-    core::take_earlier(oldest_added_, core::purgeable_from(head));
+    core::keep_earlier(oldest_waiting_, core::purgeable_from(head));
+    core::keep_earlier(oldest_added_, core::purgeable_from(head));
   }
 }
 

@@ -230,8 +230,8 @@ class RecordTable {
   bool load(Entry& entry, ports::Want want);
   void mark_missing(Entry& entry) const;
   void release(Entry& entry);
-  void take_out(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
-                const core::Stamp& ended_by);
+  void remove_entry(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
+                    const core::Stamp& ended_by);
   std::optional<core::RecordHead> withdraw_writes(const Entry& entry);
   void change(Entry& entry, core::Record&& after, bool is_ours);
   void note_change(Entry& entry, const ports::Change& change);

@@ -60,10 +60,10 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
       (entry_.may_have_siblings || storage.conflict_rules().rule_for(key_) != nullptr) &&
       !siblings.of(key_).empty();
   // It may be unknown which epochs of the indexes are stored.
-  const bool takes_new_epoch = entry_.sweep.needs_recount();
-  if (takes_new_epoch) entry_.indexes.epoch = std::max(entry_.indexes.epoch, clock.hlc().value);
+  const bool needs_new_epoch = entry_.sweep.needs_recount();
+  if (needs_new_epoch) entry_.indexes.epoch = std::max(entry_.indexes.epoch, clock.hlc().value);
   follow_base();
-  if (takes_new_epoch && entry_.stream.ids_epoch != 0) {
+  if (needs_new_epoch && entry_.stream.ids_epoch != 0) {
     transaction.note_unused(
         crdt::begin_of_index(key_, entry_.indexes.epoch, crdt::StreamIndex::writers));
   }
@@ -94,12 +94,12 @@ void Collection::flush() {
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
     const auto end = crdt::index_key(begin, std::exchange(entry_.counts.last_expiry_ms, 0) + 1);
-    const auto take_last = [&](const Row& row) {
+    const auto note_last = [&](const Row& row) {
       entry_.counts.last_expiry_ms = crdt::split_index_entry(begin, row).rank;
       return false;
     };
     if (entry_.counts.expiring > 0)
-      transaction_.each({begin, end}, Direction::backwards, 0, take_last);
+      transaction_.each({begin, end}, Direction::backwards, 0, note_last);
   }
   transaction_.set_derived(metadata_key_,
                            is_dropped_ ? std::nullopt : std::optional{entry_.encode()},

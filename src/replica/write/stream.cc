@@ -103,7 +103,7 @@ core::Bytes Stream::payload_of(StreamId id) {
 }
 
 Stream::Undelivered Stream::undelivered() {
-  if (takes_ids()) return {};
+  if (accepts_ids()) return {};
   const auto& storage = collection_.storage_;
   const auto own = [&](std::uint64_t reading) {
     return place(StreamIndex::ids, crdt::entry_name({{reading}, storage.options.id}));
@@ -161,7 +161,7 @@ bool Stream::erase(StreamId id) {
 
 void Stream::trim(core::BytesView name) {
   const auto entry = crdt::entry_of_name(name).value_or(core::Stamp{});
-  if (entry.origin == collection_.storage_.options.id && !takes_ids() &&
+  if (entry.origin == collection_.storage_.options.id && !accepts_ids() &&
       !collection_.writer_.is_delivered(entry.hlc)) {
     ++collection_.entries_dropped_;
   }

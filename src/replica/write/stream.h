@@ -43,7 +43,7 @@ class Stream {
   bool exists() const { return collection_.entry().of(crdt::Type::stream).count > 0; }
   const crdt::StreamState& state() const { return state_; }
   // Whether clients may choose ids, which requires that this node is the only member.
-  bool takes_ids() const { return collection_.storage_.stability.member_count() <= 1; }
+  bool accepts_ids() const { return collection_.storage_.stability.member_count() <= 1; }
 
   // ---- entries that are shown -------------------------------------------------------------------
   void each(const IdRange& range, core::Direction direction, Visit visit);

@@ -129,7 +129,7 @@ std::optional<core::Instant> Sweeper::next_deadline() const {
   if (may_search() || has_new_roster() || is_wait_for_ttls_over()) return clock_.next_turn();
   if (queue_.empty()) {
     auto next = writer_waits_.next_deadline();
-    core::take_earlier(next, withdrawal_waits_.next_deadline());
+    core::keep_earlier(next, withdrawal_waits_.next_deadline());
     return next;
   }
   return must_wait() ? clock_.instant() + sweep_pause : clock_.next_turn();

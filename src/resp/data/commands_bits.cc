@@ -172,7 +172,7 @@ std::optional<BitField::Overflow> overflow_at(DataCall& call, std::size_t index)
 }
 
 // Parses GET TYPE OFFSET, or SET or INCRBY with a further number. Moves `at` behind them.
-std::optional<BitField> take_bit_field(DataCall& call, std::size_t& at) {
+std::optional<BitField> parse_bit_field(DataCall& call, std::size_t& at) {
   BitField field;
   if (is_word_at(call, at, "set")) field.act = BitField::Act::set;
   if (is_word_at(call, at, "incrby")) field.act = BitField::Act::increment;
@@ -208,7 +208,7 @@ std::optional<std::vector<BitField>> parse_bit_fields(DataCall& call) {
       overflow = overflow_at(call, at + 1);
       if (!overflow) return std::nullopt;
       at += 2;
-    } else if (const auto field = take_bit_field(call, at)) {
+    } else if (const auto field = parse_bit_field(call, at)) {
       fields.emplace_back(*field).overflow = *overflow;
     } else {
       return std::nullopt;

@@ -64,7 +64,7 @@ void expire_fields(DataCall& call, ExpiryForm form) {
   const auto wanted = hash != nullptr ? field_expiry_at(call, 2, form) : std::nullopt;
   if (!wanted) return;
   ExpireConditions conditions;
-  const std::size_t index = conditions.take(call.argument(3)) ? 4 : 3;
+  const std::size_t index = conditions.parse_option(call.argument(3)) ? 4 : 3;
   const auto expire_one = [&](core::BytesView name, const std::optional<Element>& field) {
     if (!field) return call.reply.integer(no_field);
     if (!conditions.allow(field->expiry_ms, *wanted)) return call.reply.integer(0);

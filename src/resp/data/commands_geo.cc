@@ -69,8 +69,8 @@ struct GeoSearch {
   Centre centre = Centre::missing;
   double unit = 0;  // In metres; 0: the size of the area is missing.
   Order order = Order::any;
-  std::uint64_t count = 0;  // At most; 0: all.
-  bool takes_any = false;   // The first that are found, not the nearest.
+  std::uint64_t count = 0;   // At most; 0: all.
+  bool accepts_any = false;  // The first that are found, not the nearest.
   bool with_distance = false;
   bool with_hash = false;
   bool with_place = false;
@@ -80,15 +80,15 @@ struct GeoSearch {
   std::size_t details() const { return std::size_t{with_distance} + with_hash + with_place; }
 };
 
-// The functions `take_…` parse the arguments from `index` on. False: the reply is an error.
-bool take_coordinates(DataCall& call, std::size_t index, GeoSearch& search) {
+// The functions `parse_…` read the arguments from `index` on. False: the reply is an error.
+bool parse_coordinates(DataCall& call, std::size_t index, GeoSearch& search) {
   const auto place = place_at(call, index);
   search.area.centre = place.value_or(geo::Place{});
   search.centre = GeoSearch::Centre::coordinates;
   return place.has_value();
 }
 
-bool take_member(DataCall& call, std::size_t index, GeoSearch& search) {
+bool parse_member(DataCall& call, std::size_t index, GeoSearch& search) {
   const auto place = find_place(*search.zset, call.argument(index));
   search.area.centre = place.value_or(geo::Place{});
   search.centre = GeoSearch::Centre::member;
@@ -97,7 +97,7 @@ bool take_member(DataCall& call, std::size_t index, GeoSearch& search) {
   return false;
 }
 
-bool take_size(DataCall& call, std::size_t index, bool is_circle, GeoSearch& search) {
+bool parse_size(DataCall& call, std::size_t index, bool is_circle, GeoSearch& search) {
   const auto width =
       double_at(call, index, is_circle ? "ERR need numeric radius" : "ERR need numeric width");
   const auto height =
@@ -116,7 +116,7 @@ bool take_size(DataCall& call, std::size_t index, bool is_circle, GeoSearch& sea
   return true;
 }
 
-bool take_count(DataCall& call, std::size_t index, GeoSearch& search) {
+bool parse_count(DataCall& call, std::size_t index, GeoSearch& search) {
   const auto count = integer_at(call, index);
   if (!count) return false;
   if (*count <= 0) call.reply.error("ERR COUNT must be > 0");
@@ -125,7 +125,7 @@ bool take_count(DataCall& call, std::size_t index, GeoSearch& search) {
 }
 
 // Takes an option that is one word, and that all searches have. False: it is none of these.
-bool take_switch(const DataCall& call, std::size_t index, GeoSearch& search) {
+bool parse_switch(const DataCall& call, std::size_t index, GeoSearch& search) {
   const auto takes = [&](std::string_view word, auto& option, auto value) {
     if (!is_word_at(call, index, word)) return false;
     option = value;
@@ -133,13 +133,13 @@ bool take_switch(const DataCall& call, std::size_t index, GeoSearch& search) {
   };
   return takes("withdist", search.with_distance, true) ||
          takes("withhash", search.with_hash, true) || takes("withcoord", search.with_place, true) ||
-         takes("any", search.takes_any, true) ||
+         takes("any", search.accepts_any, true) ||
          takes("asc", search.order, GeoSearch::Order::nearest_first) ||
          takes("desc", search.order, GeoSearch::Order::farthest_first);
 }
 
 // `has_area`: the command is GEORADIUS or one of its kin, whose area comes before the options.
-bool take_search_options(DataCall& call, std::size_t first, bool has_area, GeoSearch& search) {
+bool parse_search_options(DataCall& call, std::size_t first, bool has_area, GeoSearch& search) {
   using Centre = GeoSearch::Centre;
   const bool may_store = call.request.command->has(flag_write);
   for (auto at = first; at < call.arguments(); ++at) {
@@ -151,22 +151,22 @@ bool take_search_options(DataCall& call, std::size_t first, bool has_area, GeoSe
     };
     const bool has_size = search.unit != 0;
     bool is_good = true;
-    if (take_switch(call, at, search)) continue;
+    if (parse_switch(call, at, search)) continue;
     if (is_option("count", 1)) {
-      is_good = take_count(call, values, search);
+      is_good = parse_count(call, values, search);
     } else if (may_store && has_area && (is_option("store", 1) || is_option("storedist", 1))) {
       search.target = values;
       search.stores_distance = is_word_at(call, values - 1, "storedist");
     } else if (may_store && !has_area && is_option("storedist", 0)) {
       search.stores_distance = true;
     } else if (!has_area && search.centre != Centre::coordinates && is_option("frommember", 1)) {
-      is_good = take_member(call, values, search);
+      is_good = parse_member(call, values, search);
     } else if (!has_area && search.centre != Centre::member && is_option("fromlonlat", 2)) {
-      is_good = take_coordinates(call, values, search);
+      is_good = parse_coordinates(call, values, search);
     } else if (!has_area && (!has_size || search.area.is_circle) && is_option("byradius", 2)) {
-      is_good = take_size(call, values, true, search);
+      is_good = parse_size(call, values, true, search);
     } else if (!has_area && (!has_size || !search.area.is_circle) && is_option("bybox", 3)) {
-      is_good = take_size(call, values, false, search);
+      is_good = parse_size(call, values, false, search);
     } else {
       call.reply.error(texts::syntax);
       return false;
@@ -189,7 +189,8 @@ std::string geo_search_error(const DataCall& call, const GeoSearch& search) {
   if (search.unit == 0) {
     return "ERR exactly one of BYRADIUS and BYBOX can be specified for " + call.argument(0);
   }
-  if (search.takes_any && search.count == 0) return "ERR the ANY argument requires COUNT argument";
+  if (search.accepts_any && search.count == 0)
+    return "ERR the ANY argument requires COUNT argument";
   const bool is_too_large = call.argument(search.target).size() > core::limits::key_bytes_max;
   return is_too_large ? std::string{texts::key_too_large} : "";
 }
@@ -207,7 +208,7 @@ std::vector<Sighting> find_in_area(const GeoSearch& search, Gathered& found) {
     const auto metres = search.area.distance_within(place_of_score(member.score));
     if (!metres) return true;
     sightings.push_back({*metres / search.unit, nullptr});
-    goes_on = found.add(member) && !(search.takes_any && sightings.size() == search.count);
+    goes_on = found.add(member) && !(search.accepts_any && sightings.size() == search.count);
     return goes_on;
   };
   for (const auto& [begin, end] : geo::cover(search.area)) {
@@ -257,7 +258,7 @@ void run_search(DataCall& call, const GeoSearch& search) {
 
 void search_by_options(DataCall& call, std::size_t key) {
   GeoSearch search{.zset = call.open(key, Type::zset), .target = key - 1};
-  if (search.zset != nullptr && take_search_options(call, key + 1, false, search)) {
+  if (search.zset != nullptr && parse_search_options(call, key + 1, false, search)) {
     run_search(call, search);
   }
 }
@@ -323,16 +324,16 @@ void geodist(DataCall& call) {
 
 void georadius(DataCall& call) {
   GeoSearch search{call.open(1, Type::zset)};
-  if (search.zset != nullptr && take_coordinates(call, 2, search) &&
-      take_size(call, 4, true, search) && take_search_options(call, 6, true, search)) {
+  if (search.zset != nullptr && parse_coordinates(call, 2, search) &&
+      parse_size(call, 4, true, search) && parse_search_options(call, 6, true, search)) {
     run_search(call, search);
   }
 }
 
 void georadiusbymember(DataCall& call) {
   GeoSearch search{call.open(1, Type::zset)};
-  if (search.zset != nullptr && take_member(call, 2, search) && take_size(call, 3, true, search) &&
-      take_search_options(call, 5, true, search)) {
+  if (search.zset != nullptr && parse_member(call, 2, search) &&
+      parse_size(call, 3, true, search) && parse_search_options(call, 5, true, search)) {
     run_search(call, search);
   }
 }

@@ -20,7 +20,7 @@ namespace {
 std::optional<ExpireConditions> parse_conditions(DataCall& call) {
   ExpireConditions conditions;
   for (std::size_t at = 3; at < call.arguments(); ++at) {
-    if (conditions.take(call.argument(at))) continue;
+    if (conditions.parse_option(call.argument(at))) continue;
     call.reply.error("ERR Unsupported option " + call.argument(at));
     return std::nullopt;
   }

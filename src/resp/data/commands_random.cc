@@ -76,16 +76,16 @@ class Sampler {
   void fetch_by_jumps(std::span<const std::uint64_t> ranks) {
     std::set<core::Bytes, std::less<>> names;
     bool fits = true;
-    const auto take_next_new = [&](const Element& element) {
+    const auto choose_next_new = [&](const Element& element) {
       if (!names.emplace(element.name).second) return true;
       fits = chosen_.add(element);
       return false;
     };
     for (const auto rank : ranks) {
       const auto before = chosen().size();
-      collection_.each(type_, {}, rank, take_next_new);
+      collection_.each(type_, {}, rank, choose_next_new);
       if (chosen().size() == before && chosen_.is_complete()) {
-        collection_.each(type_, {}, 0, take_next_new);
+        collection_.each(type_, {}, 0, choose_next_new);
       }
       if (!fits) return;
     }

@@ -308,7 +308,7 @@ std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cur
 // ---- in scripts ---------------------------------------------------------------------------------
 
 // Adds the next page to `found`, and moves the range behind it. False: the command cannot go on.
-bool take_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes>& found) {
+bool add_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes>& found) {
   constexpr std::size_t count_least = 100;  // Each page takes a place among the cursors.
   // The permissions come first. Otherwise the end of a page would tell whether a hidden key
   // matches.
@@ -362,7 +362,7 @@ void keys_in_script(DataCall& call) {
       .type = {}};
   std::vector<core::Bytes> found;
   while (!options.range.is_empty()) {
-    if (!take_key_page(call, options, found)) return;
+    if (!add_key_page(call, options, found)) return;
   }
   reply_existing(call, options, found);
 }
@@ -375,7 +375,7 @@ void scan_in_script(DataCall& call) {
   if (!options) return;
   const auto& rest = options->range;
   std::vector<core::Bytes> found;
-  if (!rest.is_empty() && !take_key_page(call, *options, found)) return;
+  if (!rest.is_empty() && !add_key_page(call, *options, found)) return;
   call.reply.array(2);
   call.reply.bulk(std::to_string(rest.is_empty() ? 0 : call.service.cursors.remember(rest)));
   reply_existing(call, *options, found);

@@ -21,7 +21,7 @@ struct ZaddOptions : ScoreRules {
   std::size_t first = 2;  // Index of the first score.
 };
 
-bool take_zadd_option(const DataCall& call, ZaddOptions& options) {
+bool parse_zadd_option(const DataCall& call, ZaddOptions& options) {
   const auto takes = [&](std::string_view word, bool& option) {
     return is_word_at(call, options.first, word) && (option = true);
   };
@@ -32,7 +32,7 @@ bool take_zadd_option(const DataCall& call, ZaddOptions& options) {
 
 std::optional<ZaddOptions> parse_zadd_options(DataCall& call) {
   ZaddOptions options;
-  while (take_zadd_option(call, options)) ++options.first;
+  while (parse_zadd_option(call, options)) ++options.first;
   const auto rest = call.arguments() - options.first;
   if (rest == 0 || rest % 2 != 0) return reply_error(call, texts::syntax);
   if (options.only_new && options.only_present) {

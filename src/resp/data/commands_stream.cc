@@ -153,7 +153,7 @@ std::optional<StreamId> chosen_id(DataCall& call, const Stream& stream, core::By
   if (id == StreamId{} && !counts_on) {
     return reply_error(call, "ERR The ID specified in XADD must be greater than 0-0");
   }
-  if (!stream.takes_ids())
+  if (!stream.accepts_ids())
     return reply_error(call,
                        "ERR each host assigns its own stream IDs; use * instead of an explicit ID");
   const auto last = stream.state().last_id;
@@ -334,7 +334,7 @@ void xackdel(DataCall& call) {
 // Empty: the ids fit the stream.
 std::string_view stream_ids_error(Stream& stream, const crdt::StreamState& ids) {
   if (!stream.exists()) return "ERR no such key";
-  if (!stream.takes_ids())
+  if (!stream.accepts_ids())
     return "ERR each host assigns its own stream IDs, so XSETID works only in a single-node "
            "cluster";
   if (ids.last_id < stream.state().max_deleted_id)

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t record_bytes = 700;  // Of a changed record: see replica::memory_for.
 
-bool take_bytes(PartBudget& budget, std::size_t bytes) {
+bool charge_bytes(PartBudget& budget, std::size_t bytes) {
   if (budget.bytes > 0 && budget.bytes + bytes > budget.bytes_max) return false;
   budget.bytes += bytes;
   return true;
@@ -83,12 +83,12 @@ bool charge_change(DataCall& call, Type type, const Element& element) {
   // The bytes of an element are also in the cache, in the copy, in the batch and in a rumour.
   const auto bytes = records * (record_bytes + 6 * (key_bytes + name.size()) +
                                 4 * (element.name.size() + element.value.size()));
-  return take_bytes(*budget, bytes);
+  return charge_bytes(*budget, bytes);
 }
 
 bool charge_read(DataCall& call, const Element& element) {
   const auto bytes = call.argument(1).size() + element.name.size() + element.value.size();
-  return call.budget == nullptr || take_bytes(*call.budget, record_bytes / 2 + 4 * bytes);
+  return call.budget == nullptr || charge_bytes(*call.budget, record_bytes / 2 + 4 * bytes);
 }
 
 void stop_call(DataCall& call, core::BytesView error) {

@@ -39,7 +39,7 @@ std::optional<std::int64_t> expiry_at(const DataCall& call, std::int64_t amount,
   return at;
 }
 
-bool ExpireConditions::take(core::BytesView option) {
+bool ExpireConditions::parse_option(core::BytesView option) {
   const auto takes = [&](std::string_view word, bool& condition) {
     return core::equals_ignoring_case(option, word) && (condition = true);
   };

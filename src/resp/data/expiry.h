@@ -46,7 +46,7 @@ struct ExpireConditions {
   bool if_earlier = false;  // LT
 
   // False: the word is none of these options.
-  bool take(core::BytesView option);
+  bool parse_option(core::BytesView option);
   // No expiry (`current` 0) counts as one that is infinitely late.
   bool allow(std::uint64_t current, std::uint64_t wanted) const;
 };

@@ -91,7 +91,7 @@ void Tracking::on_read(node::ClientId client, core::BytesView name) {
   table_bytes_ += reader_bytes + (is_new ? name.size() + tracked_name_bytes : 0);
   while (table_bytes_ > table_bytes_max_) {
     const auto evicted = table_.lower_bound(hand_);
-    const auto next = take_out(evicted == table_.end() ? table_.begin() : evicted);
+    const auto next = drop_key(evicted == table_.end() ? table_.begin() : evicted);
     hand_ = next == table_.end() ? core::Bytes{} : next->first;
   }
 }
@@ -119,7 +119,7 @@ void Tracking::on_changed(const node::KeysChanged& changed, MayRead may_read) {
     const auto name = core::decode_key(key);
     if (!name) continue;
     const auto skipped = skipping_writer(written_here);
-    if (const auto at = table_.find(*name); at != table_.end()) take_out(at, skipped);
+    if (const auto at = table_.find(*name); at != table_.end()) drop_key(at, skipped);
     for (const auto& [prefix, readers] : by_prefix_) {
       if (!name->starts_with(prefix)) continue;
       for (const auto reader : readers) {
@@ -131,7 +131,7 @@ void Tracking::on_changed(const node::KeysChanged& changed, MayRead may_read) {
 }
 
 // The key stays tracked for `skipped`, which may have cached its own write, or read it again.
-Tracking::Readers::iterator Tracking::take_out(Readers::iterator key, node::ClientId skipped) {
+Tracking::Readers::iterator Tracking::drop_key(Readers::iterator key, node::ClientId skipped) {
   auto& [name, readers] = *key;
   for (const auto reader : readers) {
     const auto* const options = options_of(reader);

@@ -81,7 +81,7 @@ class Tracking {
 
   void remove_prefixes(node::ClientId client);
   node::ClientId skipping_writer(core::Hlc stamp);
-  Readers::iterator take_out(Readers::iterator key, node::ClientId skipped = {});
+  Readers::iterator drop_key(Readers::iterator key, node::ClientId skipped = {});
   void invalidate(node::ClientId client, const core::Bytes& name);
   void invalidate_all(node::ClientId client);
 

@@ -242,7 +242,7 @@ class ConflictsOperation final : public AskingOperation {
   }
 
   bool may_restore() {
-    if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
+    if (options_.value) return !core::is_element(lost_->key) || set_value_of_element();
     const auto& loser = lost_->record;
     if (loser.is_bare)
       summary_.failure = "the lost value was unreadable when the conflict was recorded";
@@ -259,7 +259,7 @@ class ConflictsOperation final : public AskingOperation {
            crdt::is_well_formed(core::split_element(lost_->key), lost_->record);
   }
 
-  bool take_value_of_element() {
+  bool set_value_of_element() {
     const auto key = core::split_element(lost_->key);
     const auto name = options_.element && key.kind != core::Kind::item
                           ? *options_.element

@@ -63,7 +63,7 @@ class RescueOperation final : public AskingOperation {
       summary_.failure = failure_of(answer);  // Earlier chunks are done; the summary counts them.
       return finish(reply);
     }
-    take(*chunk, reply);
+    handle_chunk(*chunk, reply);
     const bool is_long = !options_.names_keys && ++chunks_ >= page_chunks_max;
     const bool is_enough =
         looked_at_ >= options_.records_max || ((is_full() || is_long) && options_.act == Act::list);
@@ -80,7 +80,7 @@ class RescueOperation final : public AskingOperation {
   // The reply should not grow further.
   bool is_full() const { return 2 * bytes_ >= service_.settings.reply_bytes_max(); }
 
-  void take(const node::RescueChunk& chunk, Reply& reply) {
+  void handle_chunk(const node::RescueChunk& chunk, Reply& reply) {
     for (const auto& entry : chunk.entries) {
       ++looked_at_;
       summary_.count(entry.outcome);

@@ -100,7 +100,7 @@ bool pass_whole(core::BytesView& input, Take take) {
 
 RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits& limits) {
   was_inline_ = false;
-  if (take_whole(input, limits)) return Outcome::command;
+  if (parse_whole(input, limits)) return Outcome::command;
   while (state_ != State::broken) {
     if (state_ == State::payload) {
       if (!read_payload(input)) return Outcome::hungry;
@@ -110,7 +110,7 @@ RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits&
       }
       state_ = State::bulk_header;
     }
-    if (input.empty() || (!limits.takes_long && is_long())) return Outcome::hungry;
+    if (input.empty() || (!limits.accepts_long && is_long())) return Outcome::hungry;
     const auto step =
         state_ == State::between ? begin_command(input, limits) : begin_bulk(input, limits);
     if (step == Outcome::command || step == Outcome::broken) return step;
@@ -120,7 +120,7 @@ RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits&
 }
 
 // Most commands arrive whole and are small. The steps below read all others.
-[[gnu::flatten]] bool RespParser::take_whole(core::BytesView& input, const ParserLimits& limits) {
+[[gnu::flatten]] bool RespParser::parse_whole(core::BytesView& input, const ParserLimits& limits) {
   if (state_ != State::between || !partial_line_.empty()) return false;
   auto rest = input;
   std::size_t taken = 0;
@@ -149,7 +149,7 @@ RespParser::Outcome RespParser::begin_command(core::BytesView& input, const Pars
     return Outcome::hungry;
   }
   const bool is_multibulk = first == '*';
-  const bool may_be_foreign = !is_multibulk && !limits.takes_any_line;
+  const bool may_be_foreign = !is_multibulk && !limits.accepts_any_line;
   const bool has_lone_return = partial_line_.ends_with('\r') && input[0] != '\n';
   if (may_be_foreign && (has_lone_return || has_control_byte(input)))
     return fail(std::string{control_bytes});

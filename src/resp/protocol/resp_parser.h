@@ -30,11 +30,11 @@ struct ParserLimits {
   std::size_t memory_bytes_max;   // The same with the memory that each argument needs.
   bool is_trusted;                // False before AUTH: then much smaller limits hold.
   // False: the line may be of another protocol, and is refused if it looks like one.
-  bool takes_any_line;
+  bool accepts_any_line;
   // Instead of `command_bytes_max`, if larger, as long as no argument is larger than a key may be.
   std::size_t keys_bytes_max = 0;
   // False: next() is `hungry` as soon as is_long(), and leaves the rest of the input.
-  bool takes_long = true;
+  bool accepts_long = true;
 };
 
 class RespParser {
@@ -75,7 +75,7 @@ class RespParser {
  private:
   enum class State { between, bulk_header, payload, broken };
 
-  bool take_whole(core::BytesView& input, const ParserLimits& limits);
+  bool parse_whole(core::BytesView& input, const ParserLimits& limits);
   bool take_line(core::BytesView& input, core::BytesView& line, const char* when_too_long);
   Outcome begin_command(core::BytesView& input, const ParserLimits& limits);
   Outcome begin_bulk(core::BytesView& input, const ParserLimits& limits);

@@ -12,7 +12,7 @@ TEST_CASE("every default is allowed, except that the name has none") {
     Settings settings;
     const auto value = from_words(setting.shape, setting.fallback);
     CHECK(value.shape == setting.shape);
-    CHECK(setting.take(value, settings) == (setting.key != "name"));
+    CHECK(setting.assign(value, settings) == (setting.key != "name"));
   }
 }
 
@@ -50,7 +50,7 @@ TEST_CASE("values at a bound are allowed, and those beyond it are not") {
     const auto* const setting = find_setting(section, key);
     REQUIRE(setting != nullptr);
     Settings settings;
-    return setting->take(from_words(setting->shape, words), settings);
+    return setting->assign(from_words(setting->shape, words), settings);
   };
   CHECK(is_allowed("", "memory", "32MiB"));
   CHECK_FALSE(is_allowed("", "memory", "31MiB"));

@@ -46,8 +46,8 @@ void listen(FakeHost& host, bool to_changes = true) {
   host.deliver(Listen{.to_changes = to_changes});
 }
 
-void take_stalled(FakeHost& host) {
-  host.takes_batches = true;
+void write_stalled(FakeHost& host) {
+  host.accepts_batches = true;
   while (!host.stalled.empty()) {
     const auto batch = std::move(host.stalled.front());
     host.stalled.pop_front();
@@ -147,11 +147,11 @@ TEST_CASE("a key that is renewed in time does not end, even if the store takes t
   listen(host);
   set_for(host, "key", 1'000);
   host.pass(995ms);
-  host.takes_batches = false;
+  host.accepts_batches = false;
   set_for(host, "other", 60'000);
   set_for(host, "key", 1'000);
   host.pass(10ms);
-  take_stalled(host);
+  write_stalled(host);
   host.pass(100ms);
   CHECK(events_of(host, "key") == std::vector{How::created, How::written});
 }
@@ -159,11 +159,11 @@ TEST_CASE("a key that is renewed in time does not end, even if the store takes t
 TEST_CASE("a key that ends before the store has it is told of all the same") {
   Host host;
   listen(host);
-  host.takes_batches = false;
+  host.accepts_batches = false;
   set_for(host, "other", 60'000);
   set_for(host, "key", 5);
   host.pass(10ms);
-  take_stalled(host);
+  write_stalled(host);
   host.pass(100ms);
   CHECK(events_of(host, "key") == std::vector{How::created, How::expired});
 }
@@ -184,10 +184,10 @@ TEST_CASE("a hash that expires while a peer's field is being stored is not repor
   end_at(pair.a, "key", static_cast<std::uint64_t>(pair.a.now.wall.ms) + 1'000);
   pair.pass(500ms);
   listen(pair.b);
-  pair.b.takes_batches = false;
+  pair.b.accepts_batches = false;
   write_field("second");
   pair.b.now = testing::after(pair.b.now, 500ms);
-  take_stalled(pair.b);
+  write_stalled(pair.b);
   pair.b.pass(1s);
   CHECK(events_of(pair.b, "key") == std::vector{How::element_written, How::expired});
 }
@@ -219,7 +219,7 @@ TEST_CASE("listeners hear of each of many keys that end before their stamps") {
   });
   for (int turn = 0; turn < 20; ++turn) host.pass(1ms);
   // The keys end after their batch was opened, but before they are written.
-  host.takes_batches = false;
+  host.accepts_batches = false;
   set_for(host, "in flight", 60'000);
   set_for(host, "opens the batch", 60'000);
   host.pass(10ms);
@@ -227,7 +227,7 @@ TEST_CASE("listeners hear of each of many keys that end before their stamps") {
     for (const auto& key : keys) records.put(key, "v", records.now_ms() - 5);
     return core::Bytes{};
   });
-  take_stalled(host);
+  write_stalled(host);
   for (int turn = 0; turn < 20; ++turn) host.pass(1s);
   CHECK(count_expired(host) == 5'000);
   CHECK(std::ranges::none_of(host.changed, &KeysChanged::has_more));
@@ -236,7 +236,7 @@ TEST_CASE("listeners hear of each of many keys that end before their stamps") {
 TEST_CASE("a key that ends before its stamp, but after its batch began, is written and then ends") {
   Host host;
   listen(host);
-  host.takes_batches = false;
+  host.accepts_batches = false;
   set_for(host, "in flight", 60'000);
   set_for(host, "opens the batch", 60'000);
   host.pass(10ms);
@@ -245,7 +245,7 @@ TEST_CASE("a key that ends before its stamp, but after its batch began, is writt
     records.put(key, "v", records.now_ms() - 5);
     return core::Bytes{};
   });
-  take_stalled(host);
+  write_stalled(host);
   host.pass(5s);
   CHECK(events_of(host, "key") == std::vector{How::created, How::expired});
 }

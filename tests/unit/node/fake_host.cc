@@ -161,7 +161,7 @@ void FakeHost::perform(Undial& effect) {
 }
 
 void FakeHost::perform(WriteBatch& effect) {
-  if (takes_batches) {
+  if (accepts_batches) {
     write_now(effect);
   } else {
     stalled.push_back(std::move(effect));

@@ -72,7 +72,7 @@ class FakeHost {
   core::Now now = noon;
   Node node;
   bool answers_fetches = true;
-  bool takes_batches = true;
+  bool accepts_batches = true;
   bool answers_syncs = true;
   std::vector<SendFrame> frames;
   std::vector<SendDatagram> datagrams;

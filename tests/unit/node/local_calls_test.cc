@@ -57,7 +57,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
   host.start();
   host.set("a", "x");
   host.set("b", "x");
-  host.takes_batches = false;
+  host.accepts_batches = false;
   const auto a = core::encode_key("a");
   const auto b = core::encode_key("b");
   const auto c = core::encode_key("c");
@@ -240,7 +240,7 @@ TEST_CASE("a durable write is answered after its sync, a fast write before") {
 TEST_CASE("a read of a changed record waits until the change is in the store") {
   FakeHost host{1};
   host.start();
-  host.takes_batches = false;
+  host.accepts_batches = false;
   CHECK(answer(host.set("k", "v")) == "(no reply)");
   CHECK(answer(host.get("k")) == "(no reply)");
   host.write_now(host.stalled.at(0));
@@ -276,7 +276,7 @@ TEST_CASE("a read that names no keys runs now if its records are in memory") {
   CHECK_FALSE(read({"k"}));
   host.store.corrupt.clear();
   CHECK(seen == "v (none) v ");
-  host.takes_batches = false;
+  host.accepts_batches = false;
   host.set("k", "newer");
   CHECK(read({"k"}));
   CHECK(seen == "v (none) v newer ");
@@ -296,7 +296,7 @@ TEST_CASE("a read without a call does not overtake a write that waits for its re
 TEST_CASE("while the store takes a batch, further writes share the next one, up to its limit") {
   FakeHost host{1};
   host.start();
-  host.takes_batches = false;
+  host.accepts_batches = false;
   host.set("k", "1");
   host.set("k", "2");
   const auto key = core::encode_key("k");
@@ -320,12 +320,12 @@ TEST_CASE("while the store takes a batch, further writes share the next one, up 
 TEST_CASE("writes pause while the store takes much longer than usual, and continue in order") {
   FakeHost host{1};
   host.start();
-  host.takes_batches = false;
+  host.accepts_batches = false;
   host.set("k", "1");
   host.pass(2 * replica::limits::write_timeout);
   host.set("k", "2");
   host.set("k", "3");
-  host.takes_batches = true;
+  host.accepts_batches = true;
   host.write_now(host.stalled.at(0));
   host.settle();
   CHECK(host.replies.size() == 3);
@@ -483,7 +483,7 @@ TEST_CASE("while the store takes no batch, reads are answered and pending writes
   FakeHost host{1};
   host.start();
   host.set("k", "v");
-  host.takes_batches = false;
+  host.accepts_batches = false;
   CHECK(answer(host.set("in vain", "v")) == "(no reply)");
   host.pass(2 * replica::limits::write_timeout);
   CHECK(answer(host.set("paused", "v")) == "(no reply)");
@@ -494,7 +494,7 @@ TEST_CASE("while the store takes no batch, reads are answered and pending writes
   CHECK(answer(host.del("k")) == refused(Refusal::disk_full));
   CHECK(answer(host.get("k")) == "v");
 
-  host.takes_batches = true;
+  host.accepts_batches = true;
   while (!host.stalled.empty()) {
     host.write_now(host.stalled.front());
     host.stalled.pop_front();
@@ -581,7 +581,7 @@ TEST_CASE("a write that has waited hands its answer over when it has run, if its
   host.store.evicted.insert(key);
   host.answers_syncs = false;
   LocalCall call{{.is_write = true, .ack = Ack::durable}, host.make_reply_to(77), {key}};
-  call.takes_ran = true;
+  call.accepts_ran = true;
   call.body = [&](RecordAccess& records) {
     records.put(key, "v", 0);
     return core::Bytes{"OK"};

@@ -168,7 +168,7 @@ TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
 
 TEST_CASE("power loss leaves a record either on the list or in the store") {
   Place place{{{"b", record(early, "new")}}};
-  place.host.takes_batches = false;
+  place.host.accepts_batches = false;
   CHECK_FALSE(place.ask(Act::apply));
   REQUIRE(place.host.stalled.size() == 1);
   const auto& changes = place.host.stalled.front().changes;
@@ -272,11 +272,11 @@ TEST_CASE("apply is refused while writes are refused, and waits while the disk i
   CHECK(std::get<Refused>(*reply).why == Refusal::new_id);
 
   Place place{{{"a", record(early, "1")}}};
-  place.host.takes_batches = false;
+  place.host.accepts_batches = false;
   place.host.set("other", "x");
   CHECK_FALSE(place.ask(Act::apply));
   CHECK(place.waiting() == 1);
-  place.host.takes_batches = true;
+  place.host.accepts_batches = true;
   place.host.write_now(place.host.stalled.front());
   place.host.settle();
   CHECK(place.waiting() == 0);

@@ -84,11 +84,11 @@ TEST_CASE("a key that is written all the time is sent once for each sync") {
 TEST_CASE("a rumour is not refused while the store is busy, but waits") {
   FakePair pair;
   pair.start();
-  pair.a.takes_batches = false;
+  pair.a.accepts_batches = false;
   pair.a.set("mine", "v");
   hear(pair, 1, from(2, pair.a.now.wall.ms));
   CHECK(acks(pair.a).empty());
-  pair.a.takes_batches = true;
+  pair.a.accepts_batches = true;
   while (!pair.a.stalled.empty()) {
     pair.a.write_now(pair.a.stalled.front());
     pair.a.stalled.pop_front();

@@ -120,14 +120,14 @@ TEST_CASE_FIXTURE(Fixture, "a leaf that changes during its check is not reported
 }
 
 TEST_CASE_FIXTURE(Fixture, "one check runs at a time, and it ends when its client has gone") {
-  host.takes_batches = false;  // Nothing is listed while a batch is out.
+  host.accepts_batches = false;  // Nothing is listed while a batch is out.
   host.set("k", "v");
   host.deliver(LocalVerify{host.make_reply_to(9001), core::all_keys()});
   host.deliver(LocalVerify{host.make_reply_to(9002, 2), core::all_keys()});
   CHECK(std::get<Refused>(host.reply_to(9002).value()).why == Refusal::overloaded);
   host.deliver(LocalCancel{{1}});
   host.deliver(LocalVerify{host.make_reply_to(9003, 2), core::all_keys()});
-  host.takes_batches = true;
+  host.accepts_batches = true;
   host.write_now(host.stalled.at(0));
   host.settle();
   CHECK_FALSE(host.reply_to(9001));

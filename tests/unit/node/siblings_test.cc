@@ -92,7 +92,7 @@ void write(FakeHost& host, const core::Bytes& key, auto change) {
 
 // The store takes no batch until this is called again, so later changes collect in one batch.
 void set_stalled(FakeHost& host, bool is_stalled) {
-  host.takes_batches = !is_stalled;
+  host.accepts_batches = !is_stalled;
   if (is_stalled) host.set("in flight", "value");
   while (!is_stalled && !host.stalled.empty()) {
     host.write_now(host.stalled.front());

@@ -166,11 +166,11 @@ TEST_CASE("a peer never gets a withheld value, even if other messages lie before
 TEST_CASE("a withheld value is not sent if it becomes durable before its TTL is stored") {
   Hosts hosts;
   hosts.set(1);
-  hosts.a.takes_batches = false;
+  hosts.a.accepts_batches = false;
   hosts.expire();
   hosts.pass(20ms, 10ms);
   CHECK_FALSE(hosts.record_on(hosts.b).head.stamp.origin);
-  hosts.a.takes_batches = true;
+  hosts.a.accepts_batches = true;
   hosts.a.write_now(hosts.a.stalled.front());
   hosts.carry_and_watch();
   CHECK(ttl_records_of(hosts.b) == 0);

@@ -103,7 +103,7 @@ TEST_CASE("a full disk gets its stubs in batches that fit, however long the keys
   const auto dead_bytes = node.status().dead_bytes;
 
   constexpr std::uint64_t free_bytes = 400'000;
-  host.takes_batches = false;
+  host.accepts_batches = false;
   host.deliver(DiskMeasured{.free_bytes = free_bytes, .total_bytes = 100'000'000});
   node.pass(1s);
   REQUIRE(node.status().dead_bytes < dead_bytes);

@@ -83,7 +83,7 @@ reconcile::Effects serve(Job& job, const Side& side, core::Instant now) {
     for (const auto& list : asked) {
       auto listing = side.list(list.range, list.options);
       answer(list, listing);
-      job.take_answers(now);
+      job.handle_answers(now);
     }
   }
 }

@@ -113,7 +113,7 @@ TEST_CASE("the answer is `gone` if the cut is dropped while the store is read") 
   const auto list = only<List>(effects).at(0);
   auto listing = ours.side.list(list.range, list.options);
   testing::answer(list, listing);
-  job.take_answers(noon);
+  job.handle_answers(noon);
   REQUIRE(job.is_done());
   CHECK(job.take_reply() == DescendReply{.request = 3, .gone = true});
 }

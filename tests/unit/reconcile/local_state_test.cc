@@ -21,7 +21,7 @@ TEST_CASE("a node that is behind gives only records from above the horizon") {
   CHECK_FALSE(terms.may_give(head(400, 1)));
   CHECK(terms.may_give(head(401, 1)));
   CHECK(terms.may_drop());
-  CHECK(terms.may_take(head(1, 1), false));
+  CHECK(terms.may_accept(head(1, 1), false));
 }
 
 TEST_CASE("both sides decide the same about a record") {
@@ -32,8 +32,8 @@ TEST_CASE("both sides decide the same about a record") {
       CAPTURE(origin);
       CAPTURE(stamped);
       const auto one = head(stamped, origin);
-      CHECK(joiner.may_give(one) == host.may_take(one, false));
-      CHECK(host.may_take(one, true));
+      CHECK(joiner.may_give(one) == host.may_accept(one, false));
+      CHECK(host.may_accept(one, true));
       CHECK(joiner.may_give(one) != host.may_decide_on(one));
     }
   }

@@ -223,7 +223,7 @@ TEST_CASE("a record leaves the peer's tree if the stamp of ours is unreadable") 
     for (const auto& one : listing.records) listing.corrupt.push_back(one.key);
     listing.records.clear();
     testing::answer(list, listing);
-    job.take_answers(noon);
+    job.handle_answers(noon);
   }
   REQUIRE(job.is_done());
   CHECK(job.take_reply().leave == std::vector<std::uint32_t>{0, 1});
@@ -239,7 +239,7 @@ TEST_CASE("a version that is older than our unreadable one leaves the peer's tre
     for (const auto& one : listing.records) listing.corrupt.push_back(one.key);
     listing.corrupt_heads.swap(listing.records);
     testing::answer(list, listing);
-    job.take_answers(noon);
+    job.handle_answers(noon);
   }
   CHECK(job.take_reply().leave == std::vector<std::uint32_t>{1});
 }
@@ -257,7 +257,7 @@ TEST_CASE("the keys of one leaf are read with one listing") {
       ++listings;
       auto listing = ours.side.list(list.range, list.options);
       testing::answer(list, listing);
-      job.take_answers(noon);
+      job.handle_answers(noon);
     }
   }
   CHECK(listings < 40);

@@ -123,7 +123,7 @@ TEST_CASE("reading stops when every wanted key has been found") {
   auto listing = ours.side.list(list.range, list.options);
   REQUIRE(listing.covered.end < list.range.end);
   testing::answer(list, listing);
-  job.take_answers(noon);
+  job.handle_answers(noon);
   effects.clear();
   job.ask(effects, testing::no_next_step);
   CHECK(only<List>(effects).empty());

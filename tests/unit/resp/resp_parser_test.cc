@@ -16,19 +16,19 @@ constexpr ParserLimits loopback{.arguments_max = 65'536,
                                 .command_bytes_max = 2 * 1024 * 1024,
                                 .memory_bytes_max = 4 * 1024 * 1024,
                                 .is_trusted = true,
-                                .takes_any_line = false};
+                                .accepts_any_line = false};
 constexpr ParserLimits unix_socket{.arguments_max = 65'536,
                                    .argument_bytes_max = 1024 * 1024,
                                    .command_bytes_max = 2 * 1024 * 1024,
                                    .memory_bytes_max = 4 * 1024 * 1024,
                                    .is_trusted = true,
-                                   .takes_any_line = true};
+                                   .accepts_any_line = true};
 constexpr ParserLimits stranger{.arguments_max = 65'536,
                                 .argument_bytes_max = 1024 * 1024,
                                 .command_bytes_max = 2 * 1024 * 1024,
                                 .memory_bytes_max = 4 * 1024 * 1024,
                                 .is_trusted = false,
-                                .takes_any_line = false};
+                                .accepts_any_line = false};
 
 struct Parsed {
   std::vector<Arguments> commands;

@@ -102,7 +102,7 @@ TEST_CASE("a long suspend ends the source") {
 TEST_CASE("the later date of another time server holds for an hour, or until our NTP steps") {
   Host host;
   host.correct();
-  host.tracker.take(host.date_ahead_by(3min));
+  host.tracker.adopt(host.date_ahead_by(3min));
   host.pass(59min);
   host.tracker.set_synchronised(true);
   CHECK(host.date_error() == 3min);
@@ -138,7 +138,7 @@ TEST_CASE("a clock that was fast at one boot is expected to be fast at the next"
 TEST_CASE("an error of hours is expected again only after two boots in a row") {
   Host host{8h};
   // A rewind restarts the process, which is not a second boot.
-  host.tracker.take(host.date_ahead_by(0s));
+  host.tracker.adopt(host.date_ahead_by(0s));
   host.restart(1s, 8h);
   host.correct();
   SUBCASE("NTP has corrected the hardware clock") {
@@ -169,7 +169,7 @@ TEST_CASE("a quick reboot with the correct time ends the expectation of an error
 
 TEST_CASE("an error of over a day is remembered only while it lasts") {
   Host host{72h};
-  host.tracker.take(host.date_ahead_by(0s));
+  host.tracker.adopt(host.date_ahead_by(0s));
   host.restart(1s, 72h);
   CHECK(host.date_error() == 0s);
   host.correct();

@@ -10,14 +10,14 @@ constexpr core::Hlc below{100};
 constexpr core::Hlc above{101};
 
 TEST_CASE("a rumour is accepted if it is above the horizon and its origin was a member") {
-  CHECK(takes_rumour(horizon, above, false, true));
-  CHECK(!takes_rumour(horizon, above, false, false));
-  CHECK(!takes_rumour(horizon, below, false, true));
+  CHECK(accepts_rumour(horizon, above, false, true));
+  CHECK(!accepts_rumour(horizon, above, false, false));
+  CHECK(!accepts_rumour(horizon, below, false, true));
 }
 
 TEST_CASE("a new TTL of a value that is held here is accepted, however old the value is") {
-  CHECK(takes_rumour(horizon, below, true, true));
-  CHECK(!takes_rumour(horizon, below, true, false));
+  CHECK(accepts_rumour(horizon, below, true, true));
+  CHECK(!accepts_rumour(horizon, below, true, false));
 }
 
 TEST_CASE("a node that is behind sends nothing from at or below the horizon") {

@@ -15,10 +15,10 @@ using namespace std::chrono_literals;
 TEST_CASE("a dial token counts once, and only in its cluster") {
   HandshakeLimiter limiter{{}};
   const auto first = "before" + identity::DialToken::make("secret", "key") + "after";
-  CHECK_FALSE(limiter.take_token(first, "another secret"));
-  CHECK_FALSE(limiter.take_token(first.substr(7), "secret"));
-  CHECK(limiter.take_token(first, "secret"));
-  CHECK_FALSE(limiter.take_token(first, "secret"));
+  CHECK_FALSE(limiter.accept_token(first, "another secret"));
+  CHECK_FALSE(limiter.accept_token(first.substr(7), "secret"));
+  CHECK(limiter.accept_token(first, "secret"));
+  CHECK_FALSE(limiter.accept_token(first, "secret"));
 }
 
 TEST_CASE("a stranger displaces a handshake only of a network that has several") {

@@ -645,8 +645,8 @@ TEST_CASE(
                       [&](auto result) { outcome = std::move(result); },
                       60s};
   int taken = 0;
-  host.security.take_inviter = [&](auto& stream, auto first) {
-    return enrolment.take(stream, first) && ++taken > 0;
+  host.security.accept_inviter = [&](auto& stream, auto first) {
+    return enrolment.accept_incoming(stream, first) && ++taken > 0;
   };
   inviter.security.secret = impostor.security.secret = "secret";
   inviter.security.key = impostor.security.key = inviter.key.hash();

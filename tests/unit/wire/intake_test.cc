@@ -11,8 +11,8 @@ namespace {
 using core::Errc;
 using Numbers = std::vector<std::uint64_t>;
 
-Numbers take_numbers(const Numbers& list, std::size_t max, Intake& intake) {
-  return take_list<std::uint64_t>(list, max, "numbers", intake,
+Numbers read_numbers(const Numbers& list, std::size_t max, Intake& intake) {
+  return read_list<std::uint64_t>(list, max, "numbers", intake,
                                   [](auto& taken, auto number) { taken = number; });
 }
 
@@ -21,9 +21,9 @@ Numbers take_numbers(const Numbers& list, std::size_t max, Intake& intake) {
 TEST_CASE("a list is taken completely or not at all") {
   const Numbers list{1, 2, 3};
   Intake generous{1000};
-  CHECK(take_numbers(list, 3, generous) == list);
+  CHECK(read_numbers(list, 3, generous) == list);
   CHECK_FALSE(generous.refusal());
-  CHECK(take_numbers(list, 2, generous).empty());
+  CHECK(read_numbers(list, 2, generous).empty());
   CHECK(generous.refusal() == core::Error{Errc::over_limit, "too many numbers"});
 }
 
@@ -42,7 +42,7 @@ TEST_CASE("a list stops at the element that is refused") {
     ++taken;
     intake.require(number != 2, "a two");
   };
-  static_cast<void>(take_list<std::uint64_t>(Numbers{1, 2, 3}, 10, "numbers", intake, take));
+  static_cast<void>(read_list<std::uint64_t>(Numbers{1, 2, 3}, 10, "numbers", intake, take));
   CHECK(taken == 2);
 }
 

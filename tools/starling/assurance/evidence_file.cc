@@ -201,7 +201,7 @@ class EvidenceReader {
   }
 
   // An anchor that vouches for the items themselves.
-  Outcome<void> take_signer(const AnchorText& anchor) {
+  Outcome<void> accept_signer(const AnchorText& anchor) {
     if (auto fine = check_anchor(anchor, true); !fine) return fine;
     if (anchor.word("hour") != anchor_.word("hour")) return wrong("the anchor is for another hour");
     if (anchor.word("root") != anchor_.word("root") ||
@@ -219,7 +219,7 @@ class EvidenceReader {
     if (!is_at("anchor")) return wrong("the anchor is missing");
     auto last = anchor_ = {text_field(line_, "text")};
     proven_.cluster = anchor_.word("cluster");
-    if (auto fine = take_signer(anchor_); !fine) return fine;
+    if (auto fine = accept_signer(anchor_); !fine) return fine;
     bool is_signed = true;
     for (; is_at("anchor"); advance()) {
       const AnchorText next{text_field(line_, "text")};
@@ -241,7 +241,7 @@ class EvidenceReader {
 
   Outcome<void> read_confirmations() {
     while (is_at("confirmation")) {
-      if (auto fine = take_signer({text_field(line_, "text")}); !fine) return fine;
+      if (auto fine = accept_signer({text_field(line_, "text")}); !fine) return fine;
     }
     return {};
   }

@@ -81,16 +81,16 @@ class ServerConnection {
   Outcome<void> list_database(unsigned database, const KeyFilter& filter,
                               const Dataset::Take& take) {
     if (auto selected = select(database); !selected || !has_database_) return selected;
-    const auto take_all = [&](std::vector<std::string> names) -> Outcome<void> {
+    const auto visit_all = [&](std::vector<std::string> names) -> Outcome<void> {
       for (auto& name : names) {
         if (!filter.admits(database, name)) continue;
         if (auto taken = take({database, std::move(name)}); !taken) return taken;
       }
       return {};
     };
-    if (filter.prefixes.empty()) return scan_keys(client_, "", take_all);
+    if (filter.prefixes.empty()) return scan_keys(client_, "", visit_all);
     for (const auto& prefix : filter.prefixes) {
-      if (auto done = scan_keys(client_, prefix, take_all); !done) return done;
+      if (auto done = scan_keys(client_, prefix, visit_all); !done) return done;
     }
     return {};
   }

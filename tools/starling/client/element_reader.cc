@@ -120,7 +120,7 @@ std::vector<std::string> ElementReader::Page::question() const {
   return {command, part.key, cursor, "COUNT", std::to_string(part_elements_max)};
 }
 
-void ElementReader::Page::take_range(Reply& listed) {
+void ElementReader::Page::add_range(Reply& listed) {
   part.elements = elements_in(listed.elements, *part.type);
   taken += part.elements.size();
   is_done = part.elements.size() < count;
@@ -193,7 +193,7 @@ Outcome<void> ElementReader::scan(std::span<Page> pages) {
     } else if (says_gone(ttl)) {
       page.miss = "";
     } else if (page.has_ranges()) {
-      page.take_range(listed);
+      page.add_range(listed);
     } else if (listed.elements.size() != 2) {
       return failure("cannot parse the reply to " + std::string{part.type->scans});
     } else {

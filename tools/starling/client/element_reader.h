@@ -74,7 +74,7 @@ class ElementReader {
 
     bool has_ranges() const { return part.type == &list_type || part.type == &stream_type; }
     std::vector<std::string> question() const;
-    void take_range(Reply& listed);
+    void add_range(Reply& listed);
   };
 
   Outcome<void> ask_groups(Page& page);

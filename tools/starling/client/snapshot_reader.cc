@@ -181,13 +181,13 @@ auto SnapshotReader::read_by_script(std::vector<Key> keys) -> Outcome<std::vecto
       others.push_back(std::move(key));
       continue;
     }
-    const auto done = key.may_be_mixed(whole[4]) ? postpone(key) : take_whole(key.name, whole);
+    const auto done = key.may_be_mixed(whole[4]) ? postpone(key) : handle_whole(key.name, whole);
     if (!done) return std::unexpected(done.error());
   }
   return others;
 }
 
-Outcome<void> SnapshotReader::take_whole(const std::string& name, std::vector<Reply>& reply) {
+Outcome<void> SnapshotReader::handle_whole(const std::string& name, std::vector<Reply>& reply) {
   KeyPart whole{.key = name, .type = collection_type(reply[0].text), .ttl = ttl_in(reply[1])};
   whole.elements = elements_in(reply[2].elements, *whole.type);
   if (whole.type == &stream_type) {

@@ -51,7 +51,7 @@ class SnapshotReader {
   // Both return the keys that must be read with the next method.
   Outcome<std::vector<Key>> read_strings(std::vector<Key> keys);
   Outcome<std::vector<Key>> read_by_script(std::vector<Key> keys);
-  Outcome<void> take_whole(const std::string& name, std::vector<Reply>& reply);
+  Outcome<void> handle_whole(const std::string& name, std::vector<Reply>& reply);
   Outcome<void> read_in_parts(Key key);
   Outcome<void> postpone(Key key);
 

@@ -575,17 +575,18 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
     if (auto done = mirror.enter(database); !done) return done;
   }
   const RedisSource::Take take = std::bind_front(&Mirror::take, &mirror);
-  const RedisSource::Take take_until_signal = [&](SourceKey found) -> Outcome<void> {
+  const RedisSource::Take import_until_signal = [&](SourceKey found) -> Outcome<void> {
     if (is_told_to_end == 0 || (found.part && !found.part->is_first)) return take(std::move(found));
     return failure("it was interrupted", "the same command with --overwrite");
   };
   defer_signals(SA_RESTART);
-  if (auto done = source->read_all(take_until_signal); !done) return done;
+  if (auto done = source->read_all(import_until_signal); !done) return done;
   if (auto flushed = importer.flush(); !flushed) return flushed;
   if (command.follows) {
     if (auto done = follow(*source, take, importer, context.output); !done) return done;
   }
-  if (auto done = catch_up(*source, command.follows ? take : take_until_signal); !done) return done;
+  if (auto done = catch_up(*source, command.follows ? take : import_until_signal); !done)
+    return done;
   if (auto flushed = importer.flush(); !flushed) return flushed;
   context.output.end_progress();
   if (!command.follows)

@@ -119,7 +119,7 @@ class OutsideComparison {
       auto verdicts = awaited.get();
       if (!verdicts) return std::unexpected(verdicts.error());
       for (std::size_t at = 0; at < keys.size(); ++at)
-        take(keys[at], (*verdicts)[at], fingerprints[at]);
+        handle_verdict(keys[at], (*verdicts)[at], fingerprints[at]);
       seen += keys.size();
       compared_ = std::max(compared_, seen);
       printer_.progress(grouped(seen) + (look_ > 1 ? " differing keys rechecked"
@@ -139,7 +139,7 @@ class OutsideComparison {
                             .has_values = command_.has_values});
   }
 
-  void take(const ListedKey& key, KeyVerdict& verdict, std::uint64_t fingerprint_before) {
+  void handle_verdict(const ListedKey& key, KeyVerdict& verdict, std::uint64_t fingerprint_before) {
     auto& difference = verdict.difference;
     if (!difference && !verdict.is_torn) {
       end_.in_flight += look_ > 1 || verdict.is_expiring;

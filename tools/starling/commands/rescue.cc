@@ -23,7 +23,7 @@ struct Rescue {
 constexpr std::size_t rescued_rows_max = 20;
 constexpr std::size_t entries_per_page = 256;
 
-bool takes_unmarked(const Rescue& command) {
+bool includes_unmarked(const Rescue& command) {
   return !command.keys.empty() || (command.is_all && command.action != Rescue::Action::apply);
 }
 
@@ -41,7 +41,7 @@ class Round {
     if (!command_.keys.empty()) {
       words.push_back("KEYS");
       words.insert(words.end(), command_.keys.begin(), command_.keys.end());
-    } else if (takes_unmarked(command_)) {
+    } else if (includes_unmarked(command_)) {
       words.push_back("ALL");
     }
     RescueTotals all;
@@ -55,7 +55,8 @@ class Round {
       if (!reply) return std::unexpected(reply.error());
       RescueTotals totals;
       for (const auto& element : reply->elements) {
-        if (auto taken = take(element.text, totals); !taken) return std::unexpected(taken.error());
+        if (auto taken = handle_item(element.text, totals); !taken)
+          return std::unexpected(taken.error());
       }
       all.shown += totals.shown;
       all.newer_here += totals.newer_here;
@@ -66,7 +67,7 @@ class Round {
       after = shown_ < shown_max_ || command_.action != Rescue::Action::list ? totals.next
                                                                              : std::nullopt;
       if (!after) break;
-      show_progress(all.left + (takes_unmarked(command_) ? all.left_unmarked : 0));
+      show_progress(all.left + (includes_unmarked(command_) ? all.left_unmarked : 0));
     }
     context_.output.end_progress();
     return all;
@@ -86,7 +87,7 @@ class Round {
       const auto reply = client_.receive([&] { show_progress(expected); });
       if (!reply) return std::unexpected(reply.error());
       if (reply->kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply->text));
-      const auto is_last = take(reply->text, totals);
+      const auto is_last = handle_item(reply->text, totals);
       if (!is_last) return std::unexpected(is_last.error());
       if (!*is_last) continue;
       context_.output.end_progress();
@@ -105,7 +106,7 @@ class Round {
 
  private:
   // Returns true for the last item.
-  Outcome<bool> take(const std::string& json, RescueTotals& totals) {
+  Outcome<bool> handle_item(const std::string& json, RescueTotals& totals) {
     const auto item = parse_rescue_item(json);
     if (!item) return std::unexpected(item.error());
     if (item->totals) {
@@ -184,7 +185,7 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   const bool is_list = command.action == Rescue::Action::list || command.is_dry_run;
   const auto waiting =
       number_field(asked->object, "rescued_records") +
-      (takes_unmarked(command) ? number_field(asked->object, "rescued_unmarked") : 0);
+      (includes_unmarked(command) ? number_field(asked->object, "rescued_unmarked") : 0);
   if (!is_list && waiting > 0) {
     const auto meant = agreed(command.has_yes, question_of(command, waiting), command_of(command));
     if (!meant) return std::unexpected(meant.error());

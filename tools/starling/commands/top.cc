@@ -53,7 +53,7 @@ class Refresher {
  public:
   Refresher(const Access& access, Milliseconds every, Json first, std::function<void()> on_news)
       : access_{access}, every_{every}, on_news_{std::move(on_news)} {
-    take(std::move(first));
+    handle_reply(std::move(first));
     thread_ = std::thread{[this] { run(); }};
   }
   ~Refresher() {
@@ -81,7 +81,7 @@ class Refresher {
       auto asked = ask_monitor(access_);
       lock.lock();
       if (asked) {
-        take(std::move(asked->object));
+        handle_reply(std::move(asked->object));
       } else {
         view_.failure = asked.error().what;
       }
@@ -89,7 +89,7 @@ class Refresher {
     }
   }
 
-  void take(Json reply) {
+  void handle_reply(Json reply) {
     differing_.push_back(static_cast<int>(number_field(part(reply, "difference"), "keys")));
     if (differing_.size() > refreshes_kept) differing_.pop_front();
     view_.differing.assign(differing_.begin(), differing_.end());

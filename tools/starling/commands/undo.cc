@@ -176,10 +176,10 @@ class UndoRun {
     if (command_.allows_stale) options.emplace_back("STALE");
     if (is_dry) options.emplace_back("DRYRUN");
     return past_.read("UNDO", selection_.scope, selection_.words(options),
-                      [&](const Json& object, unsigned) { return take(object, is_dry); });
+                      [&](const Json& object, unsigned) { return handle_object(object, is_dry); });
   }
 
-  Outcome<void> take(const Json& object, bool is_dry) {
+  Outcome<void> handle_object(const Json& object, bool is_dry) {
     if (text_field(object, "type") != "page") {
       if (output_.is_json()) output_.line(object.dump());
       if (totals_.not_kept.size() < undo_names_max)
@@ -370,22 +370,22 @@ class UndoRun {
   }
 
   void report(bool is_dry, bool is_finished) {
-    const auto take_back = totals_.written_until_ms == 0
-                               ? ""
-                               : past_.undo_command({selection_.scope,
-                                                     begun_ms_,
-                                                     totals_.written_until_ms,
-                                                     {past_.roster().self()->id}}) +
-                                     (totals_.removes_items ? " --popped" : "") +
-                                     (command_.allows_stale ? " --stale" : "");
-    if (output_.is_json()) return report_json(is_dry, is_finished, take_back);
+    const auto revert_command = totals_.written_until_ms == 0
+                                    ? ""
+                                    : past_.undo_command({selection_.scope,
+                                                          begun_ms_,
+                                                          totals_.written_until_ms,
+                                                          {past_.roster().self()->id}}) +
+                                          (totals_.removes_items ? " --popped" : "") +
+                                          (command_.allows_stale ? " --stale" : "");
+    if (output_.is_json()) return report_json(is_dry, is_finished, revert_command);
     if (output_.is_plain()) {
       for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
         output_.table({}, {{std::string{undo_rows[at].field}, std::to_string(totals_.by_row[at])}});
-      if (!take_back.empty()) output_.line("revert_command\t" + take_back);
+      if (!revert_command.empty()) output_.line("revert_command\t" + revert_command);
     } else {
       report_counts(is_dry);
-      if (!take_back.empty()) output_.line("to reverse this undo: " + take_back);
+      if (!revert_command.empty()) output_.line("to reverse this undo: " + revert_command);
     }
     for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
     if (totals_.by_row.back() > totals_.not_kept.size())
@@ -437,7 +437,7 @@ class UndoRun {
                    (is_dry ? " would be restored" : " restored"));
   }
 
-  void report_json(bool is_dry, bool is_finished, const std::string& take_back) {
+  void report_json(bool is_dry, bool is_finished, const std::string& revert_command) {
     Json object{{"type", "undo"}};
     object["dry_run"] = is_dry;
     object["complete"] = is_finished && verdict() == Exit::yes;
@@ -451,7 +451,7 @@ class UndoRun {
     object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
     if (!past_.query_error().is_null()) object["reason"] = past_.query_error();
-    if (!take_back.empty()) object["revert_command"] = take_back;
+    if (!revert_command.empty()) object["revert_command"] = revert_command;
     output_.line(object.dump());
   }
 

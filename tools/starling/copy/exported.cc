@@ -132,22 +132,22 @@ std::string check_mark(const Checksum& before) {
 }
 
 Outcome<ExportedItem> ExportReader::next() {
-  auto words = take_command();
+  auto words = read_command();
   if (!words) return std::unexpected(words.error());
-  if (words->size() == 1 && words->front() == "MULTI") return take_part();
+  if (words->size() == 1 && words->front() == "MULTI") return read_part();
   open_key_.reset();
   return item_of(*words);
 }
 
-Outcome<std::vector<std::string>> ExportReader::take_command() {
+Outcome<std::vector<std::string>> ExportReader::read_command() {
   checksum_.add(command_);
   command_.clear();
   begin_ = position();
-  const auto count = take_number('*');
+  const auto count = read_number('*');
   if (!count) return std::unexpected(count.error());
   std::vector<std::string> words;
   while (words.size() < *count) {
-    auto word = take_word();
+    auto word = read_word();
     if (!word) return std::unexpected(word.error());
     words.push_back(*std::move(word));
     if (*count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
@@ -159,10 +159,10 @@ Outcome<std::vector<std::string>> ExportReader::take_command() {
   return words;
 }
 
-Outcome<ExportedItem> ExportReader::take_part() {
+Outcome<ExportedItem> ExportReader::read_part() {
   KeyPart part{.key = open_key_.value_or(""), .is_first = false};
   for (;;) {
-    auto taken = take_command();
+    auto taken = read_command();
     if (!taken) return std::unexpected(taken.error());
     auto& words = *taken;
     const bool has_elements = part.type != nullptr;
@@ -239,7 +239,7 @@ void ExportReader::release() {
   before_ += std::exchange(at_, 0);
 }
 
-Outcome<char> ExportReader::take() {
+Outcome<char> ExportReader::read_byte() {
   if (at_ < held_.size()) return held_[at_++];
   const auto has_more = fill();
   if (!has_more) return std::unexpected(has_more.error());
@@ -248,7 +248,7 @@ Outcome<char> ExportReader::take() {
 }
 
 Outcome<void> ExportReader::expect(char expected) {
-  const auto found = take();
+  const auto found = read_byte();
   if (!found) return std::unexpected(found.error());
   if (*found == expected) return {};
   return damaged("not a valid export command: found \"" + escaped({&*found, 1}) +
@@ -256,11 +256,11 @@ Outcome<void> ExportReader::expect(char expected) {
                  std::to_string(position() - 1));
 }
 
-Outcome<std::uint64_t> ExportReader::take_number(char kind) {
+Outcome<std::uint64_t> ExportReader::read_number(char kind) {
   if (auto is_there = expect(kind); !is_there) return std::unexpected(is_there.error());
   std::string digits;
   for (;;) {
-    const auto byte = take();
+    const auto byte = read_byte();
     if (!byte) return std::unexpected(byte.error());
     if (*byte == '\r') break;
     digits += *byte;
@@ -273,8 +273,8 @@ Outcome<std::uint64_t> ExportReader::take_number(char kind) {
   return *number;
 }
 
-Outcome<std::string> ExportReader::take_word() {
-  const auto size = take_number('$');
+Outcome<std::string> ExportReader::read_word() {
+  const auto size = read_number('$');
   if (!size) return std::unexpected(size.error());
   if (*size > word_bytes_max) {
     return damaged("an argument of " + std::to_string(*size) +

@@ -74,15 +74,15 @@ class ExportReader {
   Outcome<bool> fill();
   // Moves the bytes that are taken from `held_` to `command_`.
   void release();
-  Outcome<char> take();
+  Outcome<char> read_byte();
   Outcome<void> expect(char expected);
   // Reads the number after `kind`, as in "$5\r\n".
-  Outcome<std::uint64_t> take_number(char kind);
-  Outcome<std::string> take_word();
-  Outcome<std::vector<std::string>> take_command();
+  Outcome<std::uint64_t> read_number(char kind);
+  Outcome<std::string> read_word();
+  Outcome<std::vector<std::string>> read_command();
   Outcome<ExportedItem> item_of(std::span<std::string> words);
   // Reads the commands between MULTI and EXEC.
-  Outcome<ExportedItem> take_part();
+  Outcome<ExportedItem> read_part();
   Outcome<ExportedItem> item_of_mark(std::string_view mark);
 
   std::unexpected<Failure> ended_early() const;

@@ -118,7 +118,7 @@ bool is_counter(const Holder& holder) {
   return !holder.sum.empty() || (holder.type == "string" && holder.elements > 0);
 }
 
-bool must_take(const Holder& holder) {
+bool needs_winner(const Holder& holder) {
   return holder.verdict == "loses" || holder.verdict == "missing" || holder.verdict == "corrupt";
 }
 
@@ -192,7 +192,7 @@ std::vector<const Holder*> frozen_sources(const KeyReport& key_report) {
 
 // When elements or concurrent writes differ, the report does not say which member is missing some.
 bool may_need_repair(const Holder& holder, const KeyReport& key_report) {
-  return must_take(holder) || !key_report.are_elements_equal || differs_under_rule(key_report);
+  return needs_winner(holder) || !key_report.are_elements_equal || differs_under_rule(key_report);
 }
 
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the
@@ -273,8 +273,8 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.push_back(
         "WRITTEN and BY describe the newest write, which may not be the one that clients read.");
   }
-  const auto takers =
-      those(key_report, [](const Holder& one) { return must_take(one) && !cannot_receive(one); });
+  const auto takers = those(
+      key_report, [](const Holder& one) { return needs_winner(one) && !cannot_receive(one); });
   const auto frozen = those(key_report, [&](const Holder& one) {
     return may_need_repair(one, key_report) && one.is_frozen;
   });
