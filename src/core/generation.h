@@ -2,9 +2,9 @@
 // A generation is one lifetime of a key, from creation to expiry. Elements and shares record the
 // generation that their writer saw, and each generation has its own TTL (crdt/generations.h).
 //
-//   encoded   reading (8 bytes, big-endian)  flags  [origin (8)]  [deadline (8)]
+//   encoded   timestamp (8 bytes, big-endian)  flags  [origin (8)]  [deadline (8)]
 //
-// Encoded generations sort by their readings, and none is a prefix of another.
+// Encoded generations sort by their timestamps, and none is a prefix of another.
 
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace starling::core {
 
 struct Generation {
   // A string or field value is its own generation, identified by its stamp. Other generations use a
-  // clock reading with no origin, so several hosts may pick the same id.
+  // timestamp with no origin, so several hosts may pick the same id.
   Stamp id{};
   // In a database with a max_ttl: no TTL goes beyond this. Milliseconds since 1970; 0: no limit.
   std::uint64_t deadline_ms = 0;

@@ -13,28 +13,28 @@ Hlc hlc_of(WallTime wall) {
 }
 
 void HybridClock::advance(Hlc date, Instant now) {
-  if (!anchor_) anchor_ = {reading_.ms(), now};
+  if (!anchor_) anchor_ = {timestamp_.ms(), now};
   const auto slowed = (now - anchor_->at) / limits::clock_lead_slowdown;
   const auto slowed_ms = slowed / std::chrono::milliseconds{1};
-  reading_ = std::max(reading_, hlc_of({static_cast<std::int64_t>(anchor_->ms) + slowed_ms}));
+  timestamp_ = std::max(timestamp_, hlc_of({static_cast<std::int64_t>(anchor_->ms) + slowed_ms}));
   follow(date, now);
 }
 
 void HybridClock::follow(Hlc theirs, Instant now) {
   if (is_future(theirs)) anchor_ = {theirs.ms(), now};
-  reading_ = std::max(reading_, theirs);
+  timestamp_ = std::max(timestamp_, theirs);
 }
 
 bool HybridClock::observe(Hlc stamp) {
   if (is_future(stamp)) return false;
-  reading_ = std::max(reading_, stamp);
+  timestamp_ = std::max(timestamp_, stamp);
   return true;
 }
 
 std::optional<Hlc> HybridClock::issue(Hlc floor) {
-  if (!observe(floor) || reading_.value == ~std::uint64_t{0}) return std::nullopt;
-  ++reading_.value;
-  return reading_;
+  if (!observe(floor) || timestamp_.value == ~std::uint64_t{0}) return std::nullopt;
+  ++timestamp_.value;
+  return timestamp_;
 }
 
 }

@@ -12,27 +12,27 @@
 
 namespace starling::core {
 
-// The wall clock as a reading. A date before 1970 or after year 10889 comes from a broken clock: it
-// becomes the first or the last reading that 48 bits can hold.
+// The wall clock as a timestamp. A date before 1970 or after year 10889 comes from a broken clock:
+// it becomes the first or the last timestamp that 48 bits can hold.
 Hlc hlc_of(WallTime wall);
 
 class HybridClock {
  public:
   // All stamps will be above `resumed`.
-  explicit HybridClock(Hlc resumed) : reading_{resumed} {}
+  explicit HybridClock(Hlc resumed) : timestamp_{resumed} {}
 
   void advance(Hlc date, Instant now);
-  // Moves node time forward to a peer's reading. `now` must not precede the moment at which the
-  // peer took that reading; otherwise two nodes would keep pushing each other ahead.
+  // Moves node time forward to a peer's timestamp. `now` must not precede the moment at which the
+  // peer read its clock; otherwise two nodes would keep pushing each other ahead.
   void follow(Hlc theirs, Instant now);
 
   // Never decreases.
-  Hlc reading() const { return reading_; }
-  bool is_future(Hlc stamp) const { return stamp.ms() > reading_.ms(); }
+  Hlc timestamp() const { return timestamp_; }
+  bool is_future(Hlc stamp) const { return stamp.ms() > timestamp_.ms(); }
   // Makes all later stamps larger than `stamp`. Returns false, and changes nothing, if `stamp` is
   // in the future: a stamp never moves node time.
   bool observe(Hlc stamp);
-  // Returns a reading above `floor` and all earlier ones; none if `floor` is in the future, or if
+  // Returns a timestamp above `floor` and all earlier ones; none if `floor` is in the future, or if
   // the 64 bits are used up.
   std::optional<Hlc> issue(Hlc floor = {});
 
@@ -42,7 +42,7 @@ class HybridClock {
     Instant at;
   };
 
-  Hlc reading_;
+  Hlc timestamp_;
   std::optional<Anchor> anchor_;  // Where the date or a peer last set node time.
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// The horizon passes records in purge order: first by the HLC reading at which a record becomes
+// The horizon passes records in purge order: first by the HLC timestamp at which a record becomes
 // purgeable, then by key. A purge point is a position in that order, which lets a scan stop
 // anywhere and resume later.
 

@@ -1,5 +1,5 @@
 #pragma once
-// Stamps order all writes in the cluster. A stamp contains a hybrid logical clock reading (Kulkarni
+// Stamps order all writes in the cluster. A stamp contains a hybrid logical timestamp (Kulkarni
 // et al., "Logical Physical Clocks", 2014), which packs 48 bits of milliseconds and a 16-bit
 // logical counter into one comparable number.
 
@@ -23,7 +23,7 @@ struct Hlc {
   friend constexpr auto operator<=>(const Hlc&, const Hlc&) = default;
 };
 
-// Unique per write: no node issues a reading twice, and no two nodes share an id.
+// Unique per write: no node issues a timestamp twice, and no two nodes share an id.
 struct Stamp {
   Hlc hlc;
   NodeId origin;
@@ -31,8 +31,8 @@ struct Stamp {
   friend constexpr auto operator<=>(const Stamp&, const Stamp&) = default;
 };
 
-// A cut is a whole second of HLC time. A version is at or below cut k if its reading is at or below
-// the end of second k, so each version first appears in exactly one cut.
+// A cut is a whole second of HLC time. A version is at or below cut k if its timestamp is at or
+// below the end of second k, so each version first appears in exactly one cut.
 struct Cut {
   std::uint64_t second = 0;
 
@@ -43,7 +43,7 @@ struct Cut {
 constexpr Cut cut_of(Hlc hlc) {
   return {hlc.value == 0 ? 0 : (hlc.value - 1) / Hlc::from_ms(1000).value + 1};
 }
-// The largest reading that `cut` contains.
+// The largest timestamp that `cut` contains.
 constexpr Hlc end_of(Cut cut) { return Hlc::from_ms(cut.second * 1000); }
 
 }

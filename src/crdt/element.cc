@@ -323,8 +323,10 @@ core::Bytes Mark::encode() const {
 
 Mark Mark::decode(core::BytesView bytes) {
   if (bytes.size() != 25) return {};
-  const auto reading = [&](std::size_t at) { return core::Hlc{core::little_endian_at(bytes, at)}; };
-  return {core::little_endian_at(bytes), reading(8), reading(16), bytes[24] != 0};
+  const auto timestamp = [&](std::size_t at) {
+    return core::Hlc{core::little_endian_at(bytes, at)};
+  };
+  return {core::little_endian_at(bytes), timestamp(8), timestamp(16), bytes[24] != 0};
 }
 
 core::Bytes mark_key(core::BytesView base, core::BytesView element) {

@@ -40,8 +40,9 @@ std::optional<core::Stamp> stamp_of_position(core::BytesView position) {
   std::optional<core::Stamp> last;
   for (; position.size() > step_bytes; position.remove_prefix(step_bytes)) {
     if (position[0] != step_left && position[0] != step_right) return std::nullopt;
-    const auto reading = core::big_endian_at(position, 1);
-    last = {{position[0] == step_left ? ~reading : reading}, {core::big_endian_at(position, 9)}};
+    const auto timestamp = core::big_endian_at(position, 1);
+    last = {{position[0] == step_left ? ~timestamp : timestamp},
+            {core::big_endian_at(position, 9)}};
   }
   return position.size() == 1 && position[0] == path_end ? last : std::nullopt;
 }

@@ -3,8 +3,8 @@
 // paths in a tree, as in Fugue (Weidner and Kleppmann, "The Art of the Fugue", 2023).
 //
 //   position   step … 'm'
-//   step       'l' ~reading writer: left of its parent and of all older children
-//              'r'  reading writer: right of them
+//   step       'l' ~timestamp writer: left of its parent and of all older children
+//              'r'  timestamp writer: right of them
 //
 // A push creates a path one step from the root. The last step always has a new stamp, so two writes
 // never produce the same position.

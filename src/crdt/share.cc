@@ -7,7 +7,7 @@
 //   tail      `added` without its newest run; the number of runs in `taken`, then `taken`
 //             `replaced` in the same form, if it is set
 //
-// Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
+// Numbers are varints, and each timestamp is relative to the one before it. An entry of `taken`
 // that equals one in the tail of `added` is only an index. A run typically takes 12 bytes.
 
 #include "crdt/share.h"
@@ -47,7 +47,7 @@ class ShareWriter {
     *out_++ = static_cast<char>(value);
   }
 
-  void reading(core::Hlc hlc) {
+  void timestamp(core::Hlc hlc) {
     const auto later_ms = SignedWide{hlc.ms()} - std::exchange(previous_, hlc).ms();
     number(static_cast<std::uint64_t>(zigzag(later_ms)) << 1 | (hlc.logical() != 0));
     if (hlc.logical() != 0) number(hlc.logical());
@@ -66,14 +66,14 @@ class ShareWriter {
   void total(const Total& value) {
     number(value.count);
     if (value.count == 0) return;
-    reading(value.last);
+    timestamp(value.last);
     amount(value.sum);
   }
 
   void run(const Run& value) {
     total(value.total);
     if (value.total.count == 0) return;
-    reading(value.id.began);
+    timestamp(value.id.began);
     *out_++ = static_cast<char>(value.id.nonce);
     *out_++ = static_cast<char>(value.id.nonce >> 8);
   }
@@ -98,7 +98,7 @@ class ShareReader {
     return is_valid_ ? value : 0;
   }
 
-  core::Hlc reading() {
+  core::Hlc timestamp() {
     const auto head = number();
     const auto ms = previous_.ms() + static_cast<std::uint64_t>(unzigzag(head >> 1));
     const auto logical = (head & 1) != 0 ? number(UINT16_MAX) : 0;
@@ -115,13 +115,13 @@ class ShareReader {
 
   Total total() {
     const auto count = number();
-    return count == 0 ? Total{} : Total{count, reading(), amount()};
+    return count == 0 ? Total{} : Total{count, timestamp(), amount()};
   }
 
   Run run() {
     const auto counted = total();
     if (counted.count == 0) return {};
-    const auto began = reading();
+    const auto began = timestamp();
     const auto low = byte();
     return {{began, static_cast<std::uint16_t>(low | byte() << 8)}, counted};
   }

@@ -62,7 +62,7 @@ void describe_share(core::RecordHead& head, core::BytesView payload,
 // What a reader needs to know of a share.
 struct Gain {
   Amount amount;
-  core::Hlc added_at;  // The reading of the latest increment.
+  core::Hlc added_at;  // The timestamp of the latest increment.
 };
 // None if the encoded share is fully taken, or empty. It neither allocates nor validates.
 std::optional<Gain> gain_of(core::BytesView payload);
@@ -74,7 +74,7 @@ struct Increment {
   RunId run;              // The current run of the node.
   std::size_t runs_kept;  // Older runs are folded. At least 1.
 };
-// Whether all other members have received this node's write with that reading.
+// Whether all other members have received this node's write with that timestamp.
 using IsHeard = core::FunctionRef<bool(core::Hlc)>;
 // Returns the encoded share after the increment. An empty `payload` begins a share. `is_heard` is
 // none if the node has no other members.

@@ -113,7 +113,7 @@ bool is_stream_element(core::BytesView name, core::BytesView payload, const core
 
 std::optional<core::Hlc> awaited_by(const EntryPlace& entry) {
   // Its successor did not name it, so its delete may be on its way.
-  if (entry.reading <= entry.last_shown && core::holds(core::Guard::late_entry_waits)) {
+  if (entry.timestamp <= entry.last_shown && core::holds(core::Guard::late_entry_waits)) {
     return entry.last_shown;
   }
   if (core::meets(core::Guard::entry_waits, entry.predecessor <= entry.last_shown)) {

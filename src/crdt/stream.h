@@ -2,7 +2,7 @@
 // Defines how a stream is stored as elements, and how entries are ordered (README.md, "Streams").
 //
 //            name                  payload
-//   entry    'e' writer reading    the reading of the writer's previous entry; the fields
+//   entry    'e' writer timestamp  the timestamp of the writer's previous entry; the fields
 //   group    'g' its name          the id of the node that owns it; that node's name
 //            'f' its name          nothing. The group is free: no consumer has used it yet
 //   marker   's'                   nothing. It lets a stream exist without entries
@@ -77,14 +77,14 @@ GroupOwner owner_of(core::BytesView payload);
 bool is_stream_element(core::BytesView name, core::BytesView payload, const core::Stamp& stamp);
 
 // ---- order --------------------------------------------------------------------------------------
-// Three readings of one writer.
+// Three timestamps of one writer.
 struct EntryPlace {
-  core::Hlc reading;
+  core::Hlc timestamp;
   core::Hlc predecessor;
   core::Hlc last_shown;  // Its newest entry that this node has shown.
 };
 // None: the entry may be shown. Otherwise it waits until this node holds all that the writer had
-// written up to the returned reading.
+// written up to the returned timestamp.
 std::optional<core::Hlc> awaited_by(const EntryPlace& entry);
 
 // ---- indexes ------------------------------------------------------------------------------------

@@ -39,7 +39,7 @@ struct Amount {
 // A sum of increments. The version with more increments compares greater.
 struct Total {
   std::uint64_t count = 0;
-  core::Hlc last{};  // The clock reading of the latest one.
+  core::Hlc last{};  // The timestamp of the latest one.
   Amount sum{};
 
   Total& operator+=(const Total& other);
@@ -47,8 +47,8 @@ struct Total {
 };
 
 struct RunId {
-  core::Hlc began{};        // In a tally: the reading of the run's first increment there.
-  std::uint16_t nonce = 0;  // Random, because two copies of a store can issue the same reading.
+  core::Hlc began{};        // In a tally: the timestamp of the run's first increment there.
+  std::uint16_t nonce = 0;  // Random, because two copies of a store can issue the same timestamp.
 
   friend auto operator<=>(const RunId&, const RunId&) = default;
 };
@@ -73,7 +73,7 @@ struct Tally {
   std::vector<Run> runs{};  // In ascending order of their ids, all above the base.
 
   Total total() const;
-  // The reading of the latest increment; zero if there is none.
+  // The timestamp of the latest increment; zero if there is none.
   core::Hlc last() const { return total().last; }
   // Whether a join with `other` would change nothing.
   bool includes(const Tally& other) const;

@@ -160,7 +160,7 @@ merkle::Sketch sketch_of(const merkle::DigestKey& digest_key, std::span<const Ex
   merkle::Sketch sketch{0, std::vector<merkle::SketchCell>(cells)};
   for (const auto& one : records) {
     const auto digest = digest_key.item(one.key, one.record.head).low;
-    sketch.move(digest_key.key_hash(one.key), {}, {digest >> 4 | 1});  // Like a clock reading.
+    sketch.move(digest_key.key_hash(one.key), {}, {digest >> 4 | 1});  // Like a timestamp.
   }
   return sketch;
 }

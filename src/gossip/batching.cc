@@ -8,12 +8,12 @@
 
 namespace starling::gossip {
 
-core::Instant deadline_of(const Batch& batch, core::Hlc reading, core::Instant now) {
+core::Instant deadline_of(const Batch& batch, core::Hlc timestamp, core::Instant now) {
   core::Instant deadline = batch.previous_at + limits::batch_interval;
   const auto limit_by = [&](core::Hlc stamp, std::uint64_t after_cut_ms) {
     // The clock of another writer may be ahead by any amount.
-    const auto due_ms = core::end_of(core::cut_of(std::min(stamp, reading))).ms() + after_cut_ms;
-    const std::chrono::milliseconds left{due_ms - std::min(due_ms, reading.ms())};
+    const auto due_ms = core::end_of(core::cut_of(std::min(stamp, timestamp))).ms() + after_cut_ms;
+    const std::chrono::milliseconds left{due_ms - std::min(due_ms, timestamp.ms())};
     deadline = std::min<core::Instant>(deadline, now + left);
   };
   if (batch.oldest_own) limit_by(*batch.oldest_own, limits::own_after_cut_ms);

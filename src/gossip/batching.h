@@ -26,8 +26,8 @@ struct Batch {
   std::optional<core::Hlc> oldest_forwarded{};
 };
 
-// Returns when the batch must be sent. `reading` is the node time at `now`.
-core::Instant deadline_of(const Batch& batch, core::Hlc reading, core::Instant now);
+// Returns when the batch must be sent. `timestamp` is the node time at `now`.
+core::Instant deadline_of(const Batch& batch, core::Hlc timestamp, core::Instant now);
 
 // Holds the pending acknowledgement of rumours that a peer wrote itself.
 class DelayedAck {

@@ -21,8 +21,8 @@ core::Hlc made_at(const core::Record* record) {
 
 // Every node gets the last version before each full hour, so all can tell what a key was then.
 bool are_in_one_hour(core::Hlc a, core::Hlc b) {
-  const auto hour_of = [](core::Hlc reading) {
-    return (core::cut_of(reading).second + 3599) / 3600;
+  const auto hour_of = [](core::Hlc timestamp) {
+    return (core::cut_of(timestamp).second + 3599) / 3600;
   };
   return hour_of(a) == hour_of(b);
 }

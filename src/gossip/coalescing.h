@@ -27,7 +27,7 @@ struct LoggedRumours {
   core::Hlc newest{};
   SharedRecords records{};
   core::Hlc coalesced_until{};  // See Coalesced::until.
-  // Either empty or one entry per record. A run that ends at or after this reading may skip the
+  // Either empty or one entry per record. A run that ends at or after this timestamp may skip the
   // record. Zero means that it is never skipped.
   std::vector<core::Hlc> successors{};
 
@@ -97,7 +97,7 @@ class CompactionSchedule {
 // The approximate size of records on the wire, in bytes.
 std::size_t size_of(const ports::KeyedRecord& record);
 std::size_t size_of(const SharedRecords& records);
-// The end of the newest cut that has passed at this reading, and is a multiple of `cuts`.
+// The end of the newest cut that has passed at this timestamp, and is a multiple of `cuts`.
 constexpr core::Hlc last_cut_end(core::Hlc now, std::uint64_t cuts = 1) {
   return core::end_of({now.ms() / 1000 / cuts * cuts});
 }

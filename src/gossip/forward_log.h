@@ -34,7 +34,7 @@ class ForwardLog {
   void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
-  // The peer holds the writes of all members up to this reading, so a run need not send them.
+  // The peer holds the writes of all members up to this timestamp, so a run need not send them.
   void on_complete(core::NodeId peer, core::Hlc bound);
   // Reports that data is flowing on the link.
   void on_link_moved(core::NodeId peer, core::Instant now);
@@ -83,7 +83,7 @@ class ForwardLog {
     std::set<std::uint64_t> queue;  // Numbers of the queued messages outside the run.
     core::Hlc oldest_queued;        // No message in the queue is older.
     // A compaction has removed records from this number on. Their successors are in the queue
-    // until a run reaches the reading.
+    // until a run reaches the timestamp.
     std::map<core::Hlc, std::uint64_t> coalesced_from;
     std::deque<OnItsWay> on_its_way;
     std::size_t bytes_on_its_way = 0;

@@ -143,7 +143,7 @@ struct TreeUpdate {
 // Says that a message of rumours, or one before it, leaves out versions (gossip/coalescing.h).
 struct Coalesced {
   core::Hlc newest{};  // The message stands for all writes after Rumours::follows up to here.
-  // Versions were skipped in favour of successors written up to this reading. The receiver's copy
+  // Versions were skipped in favour of successors written up to this timestamp. The receiver's copy
   // of this period is complete only once it has all messages up to that point.
   core::Hlc until{};
   std::uint64_t skipped = 0;  // Sequence numbers consumed in addition to one per record.
@@ -161,7 +161,7 @@ struct Rumours {
   bool is_awaited = false;
   Route route = Route::own;
   core::NodeId origin{};  // The node that created the message; zero unless it is in a tree.
-  // The message contains everything its origin wrote after this reading, up to its newest record,
+  // The message contains everything its origin wrote after this timestamp, up to its newest record,
   // or newer versions. Not meaningful for Route::repair.
   core::Hlc follows{};
   std::optional<Coalesced> coalesced{};

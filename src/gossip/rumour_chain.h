@@ -1,6 +1,7 @@
 #pragma once
 // Tracks the unbroken sequence of messages received from one writer, over any link. Gaps are
-// detectable because each message carries the newest reading of its predecessor (Rumours::follows).
+// detectable because each message carries the newest timestamp of its predecessor
+// (Rumours::follows).
 
 #include <algorithm>
 
@@ -16,8 +17,8 @@ class RumourChain {
   }
   // Reports that this node refused some or all of the message that ends at `newest`.
   void on_refused(core::Hlc newest) { begin_ = std::max(begin_, newest); }
-  // Whether nothing is missing between this reading and the newest message.
-  bool reaches_back_to(core::Hlc reading) const { return begin_ <= reading; }
+  // Whether nothing is missing between this timestamp and the newest message.
+  bool reaches_back_to(core::Hlc timestamp) const { return begin_ <= timestamp; }
 
  private:
   core::Hlc begin_;

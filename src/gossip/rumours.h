@@ -48,7 +48,7 @@ struct RumourCounts {
 
 // The approximate size of the message in memory, in bytes. It is smaller on the wire.
 std::size_t size_of(const Rumours& message);
-// The newest clock reading among the writes that the message covers, or zero if there are none.
+// The newest timestamp among the writes that the message covers, or zero if there are none.
 core::Hlc newest_of(const Rumours& message);
 // Whether the successors of all versions that were left out are in this message or before it.
 bool has_all_successors(const Rumours& message);
@@ -83,11 +83,11 @@ class RumourLog {
   void on_link_moved(core::NodeId peer, core::Instant now);
   // Returns the next message for a linked peer, or none if everything was sent or the window is
   // full. It contains only records stamped below `bound`, because this node could still lose later
-  // ones. Set `run_end` if the link is lagging: its next run ends at that reading, and later writes
-  // wait. `run_end` must be at or after the last cut, and not in the future.
+  // ones. Set `run_end` if the link is lagging: its next run ends at that timestamp, and later
+  // writes wait. `run_end` must be at or after the last cut, and not in the future.
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
-  // Sends the backlog up to this reading as one run, unless a run is in progress.
+  // Sends the backlog up to this timestamp as one run, unless a run is in progress.
   void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer must acknowledge rumours before it gets the next message.
   bool is_window_full(core::NodeId peer) const;
@@ -177,7 +177,7 @@ class RumourLog {
     core::Hlc gap_end;
     core::Hlc overflow_end;  // The newest record that was dropped while the peer was linked.
     core::Hlc run_end;
-    // Versions from the first reading on were skipped for successors up to the second one.
+    // Versions from the first timestamp on were skipped for successors up to the second one.
     core::Hlc coalesced_from;
     core::Hlc coalesced_until;
     bool has_acknowledged = false;  // On the present link.

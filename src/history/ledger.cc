@@ -98,7 +98,7 @@ core::Bytes Ledger::encode() const {
   for (const auto& [cuts, partner] : outages)
     put(cuts.first.second, cuts.end.second, partner.value);
   for (const auto point : points) put(point.second);
-  for (const auto& [reading, writer] : heard) put(reading.value, writer.value);
+  for (const auto& [timestamp, writer] : heard) put(timestamp.value, writer.value);
   return bytes;
 }
 

@@ -58,7 +58,7 @@ struct Ledger {
   std::vector<Gap> gaps{};
   std::vector<Outage> outages{};
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
-  // For each writer, the reading up to which its gaps are noted. Origin zero: all other writers.
+  // For each writer, the timestamp up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};
   // One bit per previously excluded database, and the first cut that is readable in all of them.
   std::uint64_t readmitted = 0;

@@ -45,8 +45,8 @@ class DigestKey {
   std::array<char, bytes> secret_;
 };
 
-// Short hash of all fields of a head except the clock reading of its stamp. Distinguishes two
-// records with the same reading, such as a version and its amendment.
+// Short hash of all fields of a head except the timestamp of its stamp. Distinguishes two
+// records with the same timestamp, such as a version and its amendment.
 std::uint32_t rest_hash(const core::RecordHead& head);
 
 }

@@ -178,7 +178,7 @@ std::optional<Sketch> Index::sketch_part(std::size_t from, std::size_t to, Cut c
   const auto cells = std::span{whole.cells}.subspan(from, to - from);
   Sketch part{static_cast<std::uint32_t>(from), {cells.begin(), cells.end()}, whole.tallies};
   const auto hlc_of = [&](const Change& change, const std::optional<RecordHead>& head) {
-    return sketched_reading(head && !has_passed(change.key, *head) ? &*head : nullptr);
+    return sketched_timestamp(head && !has_passed(change.key, *head) ? &*head : nullptr);
   };
   const auto since = impl_->settling.first_above(cut);
   impl_->tree.changes().visit_all(since, [&](const Change& change, auto) {

@@ -20,7 +20,7 @@ void KeptSketch::on_change(core::BytesView key, const core::RecordHead* before,
     if (!watch_.is_on()) return;
     return watch_.on_change(key, after == nullptr ? std::nullopt : std::optional{*after});
   }
-  sketch_.move(key_.key_hash(key), sketched_reading(before), sketched_reading(after));
+  sketch_.move(key_.key_hash(key), sketched_timestamp(before), sketched_timestamp(after));
 }
 
 void KeptSketch::start_again() {
@@ -38,7 +38,7 @@ std::optional<core::Range> KeptSketch::take_request() {
 }
 
 void KeptSketch::add(core::BytesView key, const core::RecordHead& head) {
-  sketch_.move(key_.key_hash(key), {}, sketched_reading(&head));
+  sketch_.move(key_.key_hash(key), {}, sketched_timestamp(&head));
 }
 
 void KeptSketch::on_listed(core::BytesView covered_end, std::span<const KeyHead> records) {

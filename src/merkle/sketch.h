@@ -4,15 +4,15 @@
 // reconcile/initiator/sketch_decoder decodes the differing keys from about 1.25 cells per key.
 //
 //   k   the key, as a keyed hash         of a cell:   S0 = sum of x      S0 S2 = S1²  when it is
-//   x   the reading of its record's made()          S1 = sum of k x    of one key, which then
+//   x   the timestamp of its record's made()        S1 = sum of k x    of one key, which then
 //       (none: 0)                                     S2 = sum of k² x   is S1 / S0
 //
-// In a difference, x is how far the peer's clock reading is ahead of ours. A record counts as one
+// In a difference, x is how far the peer's timestamp is ahead of ours. A record counts as one
 // difference whether the sides hold different versions or one side is missing it. The sign of x
 // shows which side changed the key last. That side wins, unless it only amended an older version.
-// An overwrite adds the difference between the two clock readings to the key's cells.
+// An overwrite adds the difference between the two timestamps to the key's cells.
 //
-// Two versions of a key with the same clock reading look equal in a sketch; only the roots show
+// Two versions of a key with the same timestamp look equal in a sketch; only the roots show
 // that they differ. The hashes are keyed with the cluster's secret, but sums give no protection
 // against a hostile member.
 
@@ -33,7 +33,7 @@ struct SketchCell {
   Mod61 by_key;     // S1
   Mod61 by_square;  // S2
 
-  // The amount that a key with this clock reading adds to each of its cells.
+  // The amount that a key with this timestamp adds to each of its cells.
   static constexpr SketchCell of(Mod61 key, Mod61 clock) {
     return {clock, key * clock, key * key * clock};
   }
@@ -60,9 +60,9 @@ struct SketchCell {
 // Zhang, 2004). They count modulo 256, which is enough for some hundred thousand differences.
 using SketchTallies = std::array<std::uint8_t, 128>;
 
-// The clock reading that a sketch holds for a record; zero if `head` is null. It uses made(),
+// The timestamp that a sketch holds for a record; zero if `head` is null. It uses made(),
 // because an amendment does not change the stamp.
-constexpr core::Hlc sketched_reading(const core::RecordHead* head) {
+constexpr core::Hlc sketched_timestamp(const core::RecordHead* head) {
   return head == nullptr ? core::Hlc{} : head->made().hlc;
 }
 
@@ -71,7 +71,7 @@ struct Sketch {
   std::vector<SketchCell> cells;
   SketchTallies tallies{};
 
-  // The clock reading of a key's record changed; 0 means no record.
+  // The timestamp of a key's record changed; 0 means no record.
   void move(std::uint64_t key_hash, core::Hlc from, core::Hlc to);
   // Adds to the x of a key, in the cells only.
   void add(Mod61 key, Mod61 x);

@@ -14,12 +14,12 @@ using namespace std::chrono_literals;
 // ---- clock ------------------------------------------------------------------------------------
 // After a start, nothing ages for this long unless a member confirms the clock. Links are up by
 // then.
-inline constexpr auto clock_first_reading_timeout = 2s;
-// A member's last reading counts for this long: several idle heartbeats.
-inline constexpr auto clock_reading_counts_for = 90s;
+inline constexpr auto clock_first_timestamp_timeout = 2s;
+// A member's last timestamp counts for this long: several idle heartbeats.
+inline constexpr auto clock_timestamp_counts_for = 90s;
 // A node repeats the evidence for its date this often, so that it stays fresh across a few hops.
 inline constexpr auto clock_evidence_pause = 5min;
-// A node asks a member whose date is far off for further readings: how often, and for how long.
+// A node asks a member whose date is far off for further timestamps: how often, and for how long.
 inline constexpr auto clock_question_pause = 2s;
 inline constexpr auto clock_questions_for = 12s;
 // A member that is ahead has restarted at the right time by then, if it can.

@@ -243,7 +243,7 @@ struct PurgeListing {
   std::vector<Purgeable> records;  // In purge order.
   core::PurgePoint covered;        // The last entry that was read: continue after it.
   bool is_complete = false;        // No further entry lies between `covered` and the requested end.
-  // If complete: the reading at which the next record may be purged. None: there is no further
+  // If complete: the timestamp at which the next record may be purged. None: there is no further
   // record.
   std::optional<core::Hlc> next;
 };
@@ -256,7 +256,7 @@ struct PurgeCount {
   std::uint64_t passed = 0;  // Records that the horizon has passed.
   // The first of their keys, in purge order.
   std::vector<core::Bytes> passed_keys;
-  // The reading of the first record that the horizon has not passed.
+  // The timestamp of the first record that the horizon has not passed.
   std::optional<core::Hlc> next;
   core::AgeHistogram dead{};  // The core::footprint() of each record that is_dead_when_made().
 };

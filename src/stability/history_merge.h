@@ -22,8 +22,8 @@ struct Position {
   core::NodeId self;
   MembershipHistory membership_history;
   core::Hlc horizon;
-  // No horizon of this membership history is above this reading until this node acknowledges more:
-  // the largest of its horizon, its acknowledgements, and the beginning of its own interval.
+  // No horizon of this membership history is above this timestamp until this node acknowledges
+  // more: the largest of its horizon, its acknowledgements, and the beginning of its own interval.
   core::Hlc reach;
   bool is_current = false;
 };

@@ -25,7 +25,7 @@ inline constexpr std::uint64_t last_contact_margin_ms = 3'600'000;
 
 // Nodes whose times differ by less are in step. A smaller lead is not worth a restart.
 inline constexpr std::int64_t clock_in_step_ms = 60'000;
-// An offset counts once a member's readings have shown it for this long: several round trips.
+// An offset counts once a member's timestamps have shown it for this long: several round trips.
 inline constexpr std::int64_t clock_steady_ms = 5'000;
 // How far a node without a source follows one that has. A time server that is further off is wrong.
 inline constexpr std::int64_t clock_source_jump_ms_max = 365 * 86'400'000LL;

@@ -76,9 +76,9 @@ class MembershipHistory {
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
 
-// Returns the reading above which newcomers' records counted before, or count now. A newcomer is an
-// id that `next` adds, or whose interval starts later in `next`. Returns none if a member lost data
-// or was expelled, because earlier reports from members can then no longer be trusted.
+// Returns the timestamp above which newcomers' records counted before, or count now. A newcomer is
+// an id that `next` adds, or whose interval starts later in `next`. Returns none if a member lost
+// data or was expelled, because earlier reports from members can then no longer be trusted.
 std::optional<core::Hlc> joined_since(const MembershipHistory& former,
                                       const MembershipHistory& next);
 

@@ -30,7 +30,7 @@ struct MembershipInterval {
   core::NodeId id;
   core::Hlc since{};
   core::Hlc until = still;
-  core::Hlc lost{};        // It has lost data stamped up to this reading; 0: none.
+  core::Hlc lost{};        // It has lost data stamped up to this timestamp; 0: none.
   RemovalReason reason{};  // Has no meaning for a member. The rules for records ignore it.
   core::NodeId former{};   // The previous id of its store in this cluster; zero: none.
 

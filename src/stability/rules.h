@@ -60,7 +60,7 @@ inline bool shows_copy(core::Hlc horizon, core::Hlc acknowledged, core::Hlc sinc
   return core::holds(core::Guard::own_acknowledgement) && horizon > std::max(acknowledged, since);
 }
 
-// The reading up to which the store may purge tombstones. A node that is behind still needs its
+// The timestamp up to which the store may purge tombstones. A node that is behind still needs its
 // tombstones to reject old records.
 inline core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
   if (!core::holds(core::Guard::completeness_shield)) return horizon;

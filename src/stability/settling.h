@@ -1,9 +1,9 @@
 #pragma once
 // Holds the horizon back until concurrent writes have settled. Even when all members hold
-// everything up to some reading, one of them may have written just before it received those
+// everything up to some timestamp, one of them may have written just before it received those
 // records, for example by extending an expired TTL or incrementing a counter that was reset. Such
 // writes must still be merged with the records they affect. The horizon therefore advances to that
-// reading only once all members also hold everything up to the moment this node learned of it.
+// timestamp only once all members also hold everything up to the moment this node learned of it.
 //
 //   all hold ≤ 30, known at 33 ──▶ pending;   all hold ≤ 60, known at 63 ──▶ the horizon may be 30
 
@@ -31,10 +31,11 @@ class Settling {
 
   // All members hold everything up to `reached`. `now`: this node's clock, which is above the
   // clocks that the members had when they said so. `collection`: see Stability::collection. Returns
-  // the reading up to which the horizon may move.
+  // the timestamp up to which the horizon may move.
   //
-  // After a join, `reached` is lower for a while, and the pending reading waits. That reading is at
-  // or below the newcomer's `since`, where the horizon might have been when the newcomer joined.
+  // After a join, `reached` is lower for a while, and the pending timestamp waits. That timestamp
+  // is at or below the newcomer's `since`, where the horizon might have been when the newcomer
+  // joined.
   core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection) {
     if (!core::holds(core::Guard::horizon_settles)) return reached;
     *this = {round_of(collection), collection};

@@ -320,9 +320,9 @@ core::Hlc Stability::known_to_all() const {
 
 core::Hlc Stability::reach(core::Hlc told) const { return std::max(must_be_complete_to(), told); }
 
-core::Hlc Stability::step_below(core::Hlc reading) const {
+core::Hlc Stability::step_below(core::Hlc timestamp) const {
   STARLING_ASSERT(step_seconds_ > 0);
-  return core::end_of({reading.ms() / 1000 / step_seconds() * step_seconds()});
+  return core::end_of({timestamp.ms() / 1000 / step_seconds() * step_seconds()});
 }
 
 core::Hlc Stability::next_horizon() const {

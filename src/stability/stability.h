@@ -132,7 +132,7 @@ class Stability {
     return std::max(completeness_, covered_one_) >= must_be_complete_to();
   }
   // Whether this process has covered some member, by a repair or by equal roots, at a later cut.
-  bool has_covered_one_after(core::Hlc reading) const { return covered_one_ > reading; }
+  bool has_covered_one_after(core::Hlc timestamp) const { return covered_one_ > timestamp; }
   // Whether this node has yet to become complete beyond the last join. A member that had not heard
   // of that join may have moved the horizon past records of the joiner.
   bool is_join_open() const { return completeness_ <= latest_since_; }
@@ -155,15 +155,15 @@ class Stability {
       return is_join_open() && made.hlc <= since();
     return horizon_ <= latest_since_;
   }
-  // Dead records above this reading stay in the store: a member may still hold what they replace.
+  // Dead records above this timestamp stay in the store: a member may still hold what they replace.
   core::Hlc spread_up_to() const {
     return is_join_open() || spreads_until_ ? core::end_of(spread_) : completeness_;
   }
-  // No member's horizon is above this reading, provided that all members use the same step.
+  // No member's horizon is above this timestamp, provided that all members use the same step.
   core::Hlc highest_possible_horizon() const {
     return std::max(horizon_, step_below(std::max(completeness_, acknowledged_)));
   }
-  // This node and every current member hold all records stamped up to this reading.
+  // This node and every current member hold all records stamped up to this timestamp.
   core::Hlc known_to_all() const;
   // See Position::reach in history_merge.h. `told` is the largest completeness that was ever sent,
   // or is about to be.
@@ -174,8 +174,8 @@ class Stability {
            std::max<std::size_t>(1, members_.size() / limits::members_per_horizon_step);
   }
   std::size_t member_count() const { return members_.size(); }
-  // Rounds a reading down to a cut at which a horizon may stand.
-  core::Hlc step_below(core::Hlc reading) const;
+  // Rounds a timestamp down to a cut at which a horizon may stand.
+  core::Hlc step_below(core::Hlc timestamp) const;
   // The horizon may move here: the least acknowledgement of all members, rounded down to a step.
   core::Hlc next_horizon() const;
   const MembershipHistory& membership_history() const { return membership_history_; }

@@ -39,7 +39,7 @@ struct TtlLimit {
     return head;
   }
 
-  // Records that are purgeable at or below this reading are aged at `cut`.
+  // Records that are purgeable at or below this timestamp are aged at `cut`.
   constexpr core::Hlc aged_at(core::Cut cut) const {
     const auto age = seconds + limits::max_ttl_margin_seconds;
     return core::end_of({cut.second - std::min(cut.second, age)});

@@ -27,7 +27,7 @@ struct TtlDocument {
   std::uint64_t seconds = 0;
   std::uint64_t number = 0;  // Distinguishes a limit from earlier ones of the same length.
   Kind kind = Kind::limit;
-  std::uint64_t detail = 0;  // The member that confirms, or the reading at which the limit ends.
+  std::uint64_t detail = 0;  // The member that confirms, or the timestamp at which the limit ends.
 
   friend auto operator<=>(const TtlDocument&, const TtlDocument&) = default;
 };

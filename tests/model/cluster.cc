@@ -27,7 +27,7 @@ core::Hlc purge_bound_of(const Host& host) {
 }
 
 int first_cut_with(const Version& version) {
-  return (version.reading + readings_per_cut - 1) / readings_per_cut;
+  return (version.timestamp + timestamps_per_cut - 1) / timestamps_per_cut;
 }
 
 }
@@ -35,18 +35,19 @@ int first_cut_with(const Version& version) {
 core::Cut cut_of(int number) { return {static_cast<std::uint64_t>(number) * seconds_per_cut}; }
 int number_of(core::Cut cut) { return static_cast<int>(cut.second / seconds_per_cut); }
 
-core::Hlc hlc_of(Reading reading) {
-  if (reading == still) return stability::MembershipInterval::still;
-  return {core::end_of(cut_of(reading / readings_per_cut)).value + reading % readings_per_cut};
+core::Hlc hlc_of(Timestamp timestamp) {
+  if (timestamp == still) return stability::MembershipInterval::still;
+  return {core::end_of(cut_of(timestamp / timestamps_per_cut)).value +
+          timestamp % timestamps_per_cut};
 }
-Reading reading_of(core::Hlc hlc) {
+Timestamp timestamp_of(core::Hlc hlc) {
   if (hlc == stability::MembershipInterval::still) return still;
-  return static_cast<Reading>(hlc.ms() / (seconds_per_cut * 1000) * readings_per_cut +
-                              hlc.logical());
+  return static_cast<Timestamp>(hlc.ms() / (seconds_per_cut * 1000) * timestamps_per_cut +
+                                hlc.logical());
 }
 
 core::RecordHead Version::head() const {
-  core::RecordHead head{.stamp = {hlc_of(reading), {origin}}, .tombstone = is_tombstone};
+  core::RecordHead head{.stamp = {hlc_of(timestamp), {origin}}, .tombstone = is_tombstone};
   if (expires != 0) head.expiry_ms = core::end_of(cut_of(expires)).ms();
   if (amends != 0)
     head.amend(core::ChangeKind::ttl_change,
@@ -90,7 +91,7 @@ bool Cluster::is_newer(int version, int than) const {
 Mask Cluster::up_to(Mask mask, int cut) const {
   Mask result = 0;
   for (std::size_t i = 0; i < versions_.size(); ++i) {
-    if (versions_[i].reading <= cut * readings_per_cut) result |= bit(static_cast<int>(i));
+    if (versions_[i].timestamp <= cut * timestamps_per_cut) result |= bit(static_cast<int>(i));
   }
   return result & mask;
 }
@@ -123,22 +124,22 @@ void Cluster::write(Host& host, Action::Kind kind) {
   Version made{.origin = host.id, .is_tombstone = kind == Action::Kind::erase, .knew = host.stored};
   if (stored != no_version) {
     const auto& before = versions_[static_cast<std::size_t>(stored)];
-    host.clock = std::max(host.clock, before.reading);
+    host.clock = std::max(host.clock, before.timestamp);
     if (kind == Action::Kind::expire || kind == Action::Kind::persist) {
       const bool is_first = before.amends == 0;
-      made.amends = is_first ? before.reading : before.amends;
+      made.amends = is_first ? before.timestamp : before.amends;
       made.amends_origin = is_first ? before.origin : before.amends_origin;
     }
   }
   if (kind == Action::Kind::expire) {
-    made.expires = static_cast<std::uint8_t>(host.clock / readings_per_cut + 1);
+    made.expires = static_cast<std::uint8_t>(host.clock / timestamps_per_cut + 1);
   }
   const auto is_taken = [&](const Version& other) {
-    return other.reading == host.clock && other.origin == made.origin;
+    return other.timestamp == host.clock && other.origin == made.origin;
   };
   // A copy of this host may have issued the next stamps.
   do {
-    made.reading = ++host.clock;
+    made.timestamp = ++host.clock;
   } while (std::ranges::any_of(versions_, is_taken));
   versions_.push_back(made);
   host.held |= bit(static_cast<int>(versions_.size()) - 1);
@@ -151,11 +152,11 @@ void Cluster::merge(Host& host, int version) {
     host.stored |= bit(version);
   }
   host.held |= bit(version);
-  host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].reading);
+  host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].timestamp);
 }
 
 void Cluster::tick(Host& host) {
-  host.clock = static_cast<Reading>((applied_cut(host) + 1) * readings_per_cut);
+  host.clock = static_cast<Timestamp>((applied_cut(host) + 1) * timestamps_per_cut);
 }
 
 void Cluster::sync(Host& host) {
@@ -205,10 +206,11 @@ void Cluster::power_loss(Host& host, bool resumes) {
   const auto before = host.stability;
   if (const auto lease = std::exchange(host.lease, std::nullopt)) {
     // See the constructor of replica::Clock.
-    host.clock = std::max({*lease, reading_of(before.horizon()), reading_of(before.completeness()),
-                           reading_of(before.acknowledged())});
+    host.clock =
+        std::max({*lease, timestamp_of(before.horizon()), timestamp_of(before.completeness()),
+                  timestamp_of(before.acknowledged())});
     host.first_cut = static_cast<std::uint8_t>(
-        std::min<int>(host.first_cut, (host.clock + readings_per_cut - 1) / readings_per_cut));
+        std::min<int>(host.first_cut, (host.clock + timestamps_per_cut - 1) / timestamps_per_cut));
   }
   restart(host, before.membership_history(), before.horizon(), before.completeness());
   host.stability.resume(resumes ? before.progress() : before.least_progress());
@@ -343,8 +345,8 @@ void Cluster::ahead_together(int without) {
 }
 
 void Cluster::move_to_cut(Host& host, int cut) {
-  const int reading = cut * readings_per_cut + (host.is_far() ? far_ahead : 0);
-  host.clock = std::max(host.clock, static_cast<Reading>(reading));
+  const int timestamp = cut * timestamps_per_cut + (host.is_far() ? far_ahead : 0);
+  host.clock = std::max(host.clock, static_cast<Timestamp>(timestamp));
 }
 
 // As after a restored backup: the host sets aside what it stamped ahead, and goes on under a new
@@ -352,17 +354,18 @@ void Cluster::move_to_cut(Host& host, int cut) {
 void Cluster::set_aside(Host& host) {
   sync(host);
   int kept = newest(host.held);
-  const auto reading_of_kept = [&] {
-    return kept == no_version ? Reading{0} : versions_[static_cast<std::size_t>(kept)].reading;
+  const auto timestamp_of_kept = [&] {
+    return kept == no_version ? Timestamp{0} : versions_[static_cast<std::size_t>(kept)].timestamp;
   };
-  if (reading_of_kept() >= far_ahead && holds(Guard::stamps_ahead)) {
+  if (timestamp_of_kept() >= far_ahead && holds(Guard::stamps_ahead)) {
     if (host.is_confirmed_far)
       break_promise("a write is set aside although its time was confirmed");
     host.rescued |= bit(kept);
     kept = no_version;
   }
   host.held = host.durable = kept == no_version ? Mask{0} : bit(kept);
-  host.clock = std::max(static_cast<Reading>(last_cut() * readings_per_cut), reading_of_kept());
+  host.clock =
+      std::max(static_cast<Timestamp>(last_cut() * timestamps_per_cut), timestamp_of_kept());
   host.first_cut = static_cast<std::uint8_t>(
       kept == no_version ? 0 : first_cut_with(versions_[static_cast<std::size_t>(kept)]));
   renew(host);
@@ -370,7 +373,8 @@ void Cluster::set_aside(Host& host) {
 
 int Cluster::last_cut() const {
   int last = 0;
-  for (const auto& host : hosts_) last = std::max(last, host.clock % far_ahead / readings_per_cut);
+  for (const auto& host : hosts_)
+    last = std::max(last, host.clock % far_ahead / timestamps_per_cut);
   return last;
 }
 
@@ -399,7 +403,7 @@ void Cluster::move_horizon(Host& host) {
   const auto next = host.stability.step_below(
       stability::passable(window, {}, host.stability.horizon(), host.stability.next_horizon()));
   if (next <= host.stability.horizon()) return;
-  const int cut = reading_of(next) / readings_per_cut;
+  const int cut = timestamp_of(next) / timestamps_per_cut;
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
     if (!host.membership_history().contains({giver.id}) || version == no_version) continue;
@@ -412,11 +416,11 @@ void Cluster::move_horizon(Host& host) {
     if (!is_covered &&
         version != newest(is_in(brought_late_, version) ? effective_ : giver.durable))
       continue;
-    const auto reading = versions_[static_cast<std::size_t>(version)].reading;
+    const auto timestamp = versions_[static_cast<std::size_t>(version)].timestamp;
     for (const auto& taker : hosts_) {
       // Versions at or below a host's own horizon may have been purged there, or dropped by the
       // others.
-      const bool is_new = reading > horizon_of(giver) && reading > horizon_of(taker);
+      const bool is_new = timestamp > horizon_of(giver) && timestamp > horizon_of(taker);
       // A member that lost data had acknowledged it before; it is behind now and gets the data
       // back. A version that its writer lost may still be on its way, and no member waits for it.
       const bool was_lost = used(Action::Kind::notice_loss) > 0 || is_in(lost_, version);

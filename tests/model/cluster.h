@@ -4,8 +4,8 @@
 // The model adds the rest of a node: a clock, a store that loses unsynced data, and messages that
 // arrive late or more than once.
 //
-// Time is counted in readings, four for each cut. Cuts are 30 s apart, so each cut is a step of the
-// horizon. Sets of versions, members or hosts are bit masks.
+// Time is counted in timestamps, four for each cut. Cuts are 30 s apart, so each cut is a step of
+// the horizon. Sets of versions, members or hosts are bit masks.
 
 #include <array>
 #include <cstdint>
@@ -21,10 +21,10 @@
 
 namespace starling::model {
 
-using Reading = std::uint8_t;
+using Timestamp = std::uint8_t;
 using Mask = std::uint16_t;
 
-inline constexpr int readings_per_cut = 4;
+inline constexpr int timestamps_per_cut = 4;
 inline constexpr int hosts_max = 4;
 inline constexpr int versions_max = 8;
 inline constexpr int messages_max = 3;
@@ -34,12 +34,12 @@ inline constexpr int long_window = 60;
 
 // A clock that is far ahead reads this or more. No history reaches it by ticking. Clocks that were
 // ahead together go on from there when they have been set right.
-inline constexpr Reading far_ahead = 64;
+inline constexpr Timestamp far_ahead = 64;
 // The end of the interval of a member that is not forgotten.
-inline constexpr Reading still = 0xFF;
+inline constexpr Timestamp still = 0xFF;
 
-core::Hlc hlc_of(Reading reading);
-Reading reading_of(core::Hlc hlc);
+core::Hlc hlc_of(Timestamp timestamp);
+Timestamp timestamp_of(core::Hlc hlc);
 core::Cut cut_of(int number);
 int number_of(core::Cut cut);
 
@@ -47,11 +47,11 @@ constexpr bool is_in(Mask mask, int bit) { return bit >= 0 && (mask >> bit & 1) 
 constexpr Mask bit(int number) { return static_cast<Mask>(1U << number); }
 
 struct Version {
-  Reading reading = 0;  // When it was made.
+  Timestamp timestamp = 0;  // When it was made.
   std::uint8_t origin = 0;
   bool is_tombstone = false;
   // For an amendment: the stamp of the version that it amends.
-  Reading amends = 0;
+  Timestamp amends = 0;
   std::uint8_t amends_origin = 0;
   std::uint8_t expires = 0;  // At the end of this cut; 0: never.
   Mask knew = 0;             // The versions that its writer had stored. Only the checks read it.
@@ -60,8 +60,8 @@ struct Version {
   // The order of heads: the stamp of the value, then that of the amendment.
   friend bool operator<(const Version& a, const Version& b) { return a.rank() < b.rank(); }
   std::array<std::uint8_t, 4> rank() const {
-    if (amends == 0) return {reading, origin, 0, 0};
-    return {amends, amends_origin, reading, origin};
+    if (amends == 0) return {timestamp, origin, 0, 0};
+    return {amends, amends_origin, timestamp, origin};
   }
 };
 
@@ -70,7 +70,7 @@ struct Host {
   bool belongs_to_cluster = true;  // Otherwise it lacks the secret, and hears nobody.
   bool is_joiner = false;          // It has entered, and has not seen its id in another roster yet.
   bool was_current = false;        // At some time under its present id.
-  Reading clock = 0;               // Node time.
+  Timestamp clock = 0;             // Node time.
   bool is_wrong = false;           // Its wall clock is far ahead, too.
   bool is_confirmed_far = false;   // A member has agreed with its time, which is far ahead.
   std::uint8_t first_cut = 0;      // After a start, no root of an earlier cut is known.
@@ -82,8 +82,8 @@ struct Host {
   Mask stored = 0;                 // Versions that were ever its record, unlike those that lost.
   Mask stored_durably = 0;         // The part of `stored` that survives power loss.
   bool is_cut_off = false;         // No message reaches it or leaves it.
-  // While it rests: the last reading that it has saved, which may be its date after a power loss.
-  std::optional<Reading> lease{};
+  // While it rests: the last timestamp that it has saved, which may be its date after a power loss.
+  std::optional<Timestamp> lease{};
   std::uint8_t former = 0;  // Its previous id.
   stability::Stability stability{{}, {}, {}};
 
@@ -106,9 +106,9 @@ struct Message {
   bool is_giver_current = false;
   bool is_full = false;  // Whether a heartbeat contains frontier and acknowledgements.
   bool is_leased = true;
-  Reading horizon = 0;
+  Timestamp horizon = 0;
   // In a record: the beginning of the sender's interval. In a standing: the sender's reach.
-  Reading since = 0;
+  Timestamp since = 0;
   stability::MembershipHistory membership_history;
   std::uint8_t acknowledged = 0;
   std::array<std::uint8_t, 8> frontier{};          // In roster order.
@@ -220,9 +220,9 @@ class Cluster {
   bool amends(int version, int held) const;
   Mask up_to(Mask mask, int cut) const;
   bool is_newer(int version, int than) const;
-  int applied_cut(const Host& host) const { return host.clock / readings_per_cut; }
+  int applied_cut(const Host& host) const { return host.clock / timestamps_per_cut; }
   int host_of(int id) const;
-  Reading horizon_of(const Host& host) const { return reading_of(host.stability.horizon()); }
+  Timestamp horizon_of(const Host& host) const { return timestamp_of(host.stability.horizon()); }
 
   void write(Host& host, Action::Kind kind);
   void merge(Host& host, int version);
@@ -254,8 +254,8 @@ class Cluster {
   void listen(Host& host);
   void set_aside(Host& host);
   // The host refuses what is stamped so far ahead of its own clock.
-  static bool is_too_far(const Host& host, Reading reading) {
-    return reading >= far_ahead && !host.is_far() && reading != still;
+  static bool is_too_far(const Host& host, Timestamp timestamp) {
+    return timestamp >= far_ahead && !host.is_far() && timestamp != still;
   }
   // The newest cut, by the wall clocks that are right.
   int last_cut() const;
@@ -324,7 +324,7 @@ class Cluster {
   Copy copy_;
   std::array<std::uint8_t, action_kinds> used_{};  // How often each kind of action was taken.
   std::uint8_t window_ = 0;                        // In cuts.
-  Reading window_begin_ = 0;                       // The largest horizon at open_window().
+  Timestamp window_begin_ = 0;                     // The largest horizon at open_window().
   std::uint8_t next_id_ = 1;
   Mask acknowledged_ = 0;       // Versions acknowledged to a client as durable.
   Mask effective_ = 0;          // Versions that were durable on some host.

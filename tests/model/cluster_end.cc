@@ -12,7 +12,7 @@ void Cluster::compare_current() {
   // They may differ while a joiner's record is spreading from below the horizon.
   for (const auto& host : hosts_) {
     if (is_in(brought_late_, newest(host.held))) return;
-    const bool is_returning = horizon_of(host) <= reading_of(host.stability.latest_since());
+    const bool is_returning = horizon_of(host) <= timestamp_of(host.stability.latest_since());
     if (is_returning && (host.held & returned_) != 0) return;
   }
   for (const auto& a : hosts_) {
@@ -25,7 +25,7 @@ void Cluster::compare_current() {
       const auto is_above = [&](const Host& host) {
         const int stored = newest(host.held);
         return stored != no_version &&
-               versions_[static_cast<std::size_t>(stored)].reading > horizon_of(host);
+               versions_[static_cast<std::size_t>(stored)].timestamp > horizon_of(host);
       };
       if (is_above(a) || is_above(b)) continue;
       // A version whose copies were destroyed may still arrive in a delayed message.
@@ -228,7 +228,7 @@ void Cluster::look_at_the_end() {
   }
   const int left = in_tree(first);
   const bool is_stamped_ahead =
-      left != no_version && versions_[static_cast<std::size_t>(left)].reading >= far_ahead;
+      left != no_version && versions_[static_cast<std::size_t>(left)].timestamp >= far_ahead;
   if (is_stamped_ahead && used(Action::Kind::ahead_together) == 0) {
     break_promise("a write that was stamped far ahead wins by itself");
   }

@@ -21,7 +21,7 @@ bool Cluster::may_send(int version) const {
 
 void Cluster::rumour(Host& host, int version) {
   if (version >= static_cast<int>(versions_.size()) || !may_send(version)) return;
-  if (is_too_far(host, versions_[static_cast<std::size_t>(version)].reading)) return;
+  if (is_too_far(host, versions_[static_cast<std::size_t>(version)].timestamp)) return;
   const auto head = head_of(version);
   const auto& history = host.membership_history();
   const bool amends_ours = amends(version, newest(host.held));
@@ -46,7 +46,7 @@ std::optional<Message> Cluster::heartbeat_of(const Host& host, bool is_full) con
   heartbeat.cut = static_cast<std::uint8_t>(cut);
   heartbeat.version = static_cast<std::int8_t>(root(host, host.held, cut));
   heartbeat.is_full = is_full;
-  heartbeat.is_leased = !host.lease || cut * readings_per_cut <= *host.lease;
+  heartbeat.is_leased = !host.lease || cut * timestamps_per_cut <= *host.lease;
   heartbeat.horizon = horizon_of(host);
   heartbeat.membership_history = host.membership_history();
   heartbeat.acknowledged = static_cast<std::uint8_t>(number_of(host.stability.acknowledgement()));
@@ -63,7 +63,7 @@ std::optional<Message> Cluster::heartbeat_of(const Host& host, bool is_full) con
 
 void Cluster::on_heartbeat(Host& host, const Message& heartbeat) {
   if (heartbeat.from == host.id || is_too_far(host, heartbeat.horizon)) return;
-  if (is_too_far(host, reading_of(core::end_of(cut_of(heartbeat.acknowledged))))) return;
+  if (is_too_far(host, timestamp_of(core::end_of(cut_of(heartbeat.acknowledged))))) return;
   auto& stability = host.stability;
   const auto their_hash = heartbeat.membership_history.hash();
   const bool is_one = host.stability.roster_hash() == their_hash;
@@ -156,7 +156,7 @@ std::optional<Message> Cluster::record_of(const Host& giver, const Host& taker) 
   message.version = static_cast<std::int8_t>(version);
   message.is_giver_current = is_current;
   message.horizon = horizon_of(giver);
-  message.since = reading_of(giver.stability.since());
+  message.since = timestamp_of(giver.stability.since());
   message.membership_history = giver.membership_history();
   return message;
 }
@@ -170,7 +170,7 @@ bool Cluster::is_of_session(const Host& host, const Message& message) const {
 
 void Cluster::on_record(Host& host, const Message& message) {
   if (!is_of_session(host, message)) return;
-  if (is_too_far(host, versions_[static_cast<std::size_t>(message.version)].reading)) return;
+  if (is_too_far(host, versions_[static_cast<std::size_t>(message.version)].timestamp)) return;
   const auto head = head_of(message.version);
   const auto horizon = host.stability.horizon();
   const auto fence = fence_of(host, hlc_of(message.since), message.version);
@@ -267,7 +267,7 @@ Message Cluster::standing_of(const Host& host) const {
   message.membership_history = host.membership_history();
   message.horizon = horizon_of(host);
   message.is_giver_current = host.stability.is_current();
-  message.since = reading_of(host.stability.reach(host.stability.completeness()));
+  message.since = timestamp_of(host.stability.reach(host.stability.completeness()));
   return message;
 }
 
@@ -300,7 +300,7 @@ void Cluster::on_standing(Host& host, const Message& message) {
   follow(host, std::move(met.membership_history));
   stability.set_horizon(met.horizon);
   // Otherwise its next writes would lie outside its own membership interval.
-  host.clock = std::max(host.clock, reading_of(host.membership_history().find({host.id})->since));
+  host.clock = std::max(host.clock, timestamp_of(host.membership_history().find({host.id})->since));
   if (message.membership_history.contains({host.id})) host.is_joiner = false;
 }
 

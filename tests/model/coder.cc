@@ -24,9 +24,9 @@ class Coder {
     }
   }
   void hlc(core::Hlc& hlc) {
-    auto reading = reading_of(hlc);
-    number(reading);
-    if (is_reading_) hlc = hlc_of(reading);
+    auto timestamp = timestamp_of(hlc);
+    number(timestamp);
+    if (is_reading_) hlc = hlc_of(timestamp);
   }
   void membership_history(stability::MembershipHistory& membership_history) {
     const auto intervals = membership_history.intervals();
@@ -97,7 +97,7 @@ class Coder {
   void cluster(Cluster& cluster) {
     cluster.versions_.resize(count(cluster.versions_.size()));
     for (auto& version : cluster.versions_) {
-      number(version.reading);
+      number(version.timestamp);
       number(version.origin);
       number(version.is_tombstone);
       number(version.amends);
@@ -214,12 +214,12 @@ std::string text_of(const stability::MembershipHistory& membership_history) {
   std::string text;
   for (const auto& interval : membership_history.intervals()) {
     text += std::format(" {}", interval.id.value);
-    if (interval.since != core::Hlc{}) text += std::format(">{}", reading_of(interval.since));
-    if (interval.lost != core::Hlc{}) text += std::format("!{}", reading_of(interval.lost));
-    if (!interval.is_member()) text += std::format("<={}", reading_of(interval.until));
+    if (interval.since != core::Hlc{}) text += std::format(">{}", timestamp_of(interval.since));
+    if (interval.lost != core::Hlc{}) text += std::format("!{}", timestamp_of(interval.lost));
+    if (!interval.is_member()) text += std::format("<={}", timestamp_of(interval.until));
     if (interval.newest != core::Hlc{})
-      text += std::format("(received {}, newest {})", reading_of(interval.received),
-                          reading_of(interval.newest));
+      text += std::format("(received {}, newest {})", timestamp_of(interval.received),
+                          timestamp_of(interval.newest));
   }
   return text;
 }
@@ -256,11 +256,11 @@ std::string Cluster::show() const {
   for (std::size_t i = 0; i < versions_.size(); ++i) {
     const auto& version = versions_[i];
     text += std::format(" {}={}@{}.{}/{}", i, version.is_tombstone ? "T" : "V",
-                        version.reading / readings_per_cut, version.reading % readings_per_cut,
-                        version.origin);
+                        version.timestamp / timestamps_per_cut,
+                        version.timestamp % timestamps_per_cut, version.origin);
     if (version.amends != 0) {
-      text += std::format("(amends {}.{}/{})", version.amends / readings_per_cut,
-                          version.amends % readings_per_cut, version.amends_origin);
+      text += std::format("(amends {}.{}/{})", version.amends / timestamps_per_cut,
+                          version.amends % timestamps_per_cut, version.amends_origin);
     }
     if (version.expires != 0) text += std::format("x{}", version.expires);
   }
@@ -276,9 +276,10 @@ std::string Cluster::show() const {
     text += std::format(
         "  host {}: id {} clock {}.{} holds {} durable {} rescued {} of [{}] H {} c {} F {} "
         "acks {}{}{}{}\n",
-        i, host.id, host.clock / readings_per_cut, host.clock % readings_per_cut, digits(host.held),
-        digits(host.durable), digits(host.rescued), text_of(host.membership_history()),
-        horizon_of(host), reading_of(host.stability.completeness()), frontier, acknowledged,
+        i, host.id, host.clock / timestamps_per_cut, host.clock % timestamps_per_cut,
+        digits(host.held), digits(host.durable), digits(host.rescued),
+        text_of(host.membership_history()), horizon_of(host),
+        timestamp_of(host.stability.completeness()), frontier, acknowledged,
         host.belongs_to_cluster ? "" : " (stranger)", host.is_wrong ? " (clock ahead)" : "",
         host.is_cut_off ? " (cut off)" : "");
   }

@@ -101,8 +101,8 @@ TEST_CASE("10,000 inserts fit at random places, and on either side of one item")
   }
 }
 
-// Host 0 writes, and host 2 reads. An entry's name is its reading, and its value one more than its
-// predecessor.
+// Host 0 writes, and host 2 reads. An entry's name is its timestamp, and its value one more than
+// its predecessor.
 std::string walk_of_stream(std::uint64_t seed) {
   core::Prng dice{seed};
   Hosts<std::uint64_t> hosts;

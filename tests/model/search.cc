@@ -85,7 +85,7 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     actions.push_back({kind, static_cast<std::uint8_t>(a), static_cast<std::uint8_t>(b)});
   };
   const auto& hosts = cluster.hosts();
-  const int last = bounds.cuts * readings_per_cut;
+  const int last = bounds.cuts * timestamps_per_cut;
   const auto removal = bounds.removes_absent ? Kind::remove : Kind::forget;
   int newest_clock = 0;
   for (std::size_t a = 0; a < hosts.size(); ++a) {

@@ -22,7 +22,7 @@ core::Bytes key_of(std::uint64_t number) {
   return core::encode_key("k/" + std::to_string(number * 7919 % 1'000'000));
 }
 
-// Few clock readings, so that ties are common and some lie exactly at the horizon; one origin in
+// Few timestamps, so that ties are common and some lie exactly at the horizon; one origin in
 // four is not a member.
 core::Record draw_record(core::Prng& prng) {
   const auto hlc = horizon.value - 20 + prng.below(41);

@@ -50,7 +50,7 @@ void plant(core::Prng& prng, Stores& stores, const core::Bytes& key) {
   auto& record = here[key];
   if (kind == 0) {
     here.erase(key);
-  } else if (kind == 1) {  // The same clock reading from two writers.
+  } else if (kind == 1) {  // The same timestamp from two writers.
     const auto& stamp = record.head.stamp;
     record = testing::value_record(stamp.hlc.value, stamp.origin.value + 3, "other writer");
   } else if (kind == 2) {  // Two records with the same stamp, which must never happen.

@@ -19,7 +19,7 @@ Amount some_amount(core::Prng& prng, core::Kind kind) {
   return {*Decimal::parse(decimals[prng.below(decimals.size())])};
 }
 
-// Few readings and nonces, so that forks and ties are common.
+// Few timestamps and nonces, so that forks and ties are common.
 core::Bytes some_increment(core::Prng& prng, core::Kind kind, const Share& share) {
   const core::Hlc at{share.added.last().value + (prng.chance(1, 2) ? 1 : 1 << 16)};
   const RunId run{{}, static_cast<std::uint16_t>(prng.below(2))};

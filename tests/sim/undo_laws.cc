@@ -175,7 +175,7 @@ std::map<Item, Writes> revived_writes(const UndoneKey& undone, const KeyView& be
   if (is_ruled(core::Bytes{undone.key})) return revived;
   for (const auto& host : undone.hosts) {
     const UndoBounds bounds{undone, host};
-    const auto unpurged = view_at(undone.key, host.received, last_reading, undone.now_ms);
+    const auto unpurged = view_at(undone.key, host.received, last_timestamp, undone.now_ms);
     for (const auto& [item, expired] : bounds.expired) {
       const auto writes = expired & writes_of_item(before, item) & ~writes_of_item(unpurged, item);
       if (writes != 0) revived[item] |= writes;

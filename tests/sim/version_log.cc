@@ -61,7 +61,7 @@ std::vector<VersionLog::Entry>& VersionLog::entries_of(core::BytesView place) {
 }
 
 VersionLog::Entry& VersionLog::add(core::BytesView place, const core::Record& record) {
-  return entries_of(place).emplace_back(Version{place, record}, begins_.size(), last_reading,
+  return entries_of(place).emplace_back(Version{place, record}, begins_.size(), last_timestamp,
                                         batch_);
 }
 
@@ -69,7 +69,7 @@ VersionLog::Entry& VersionLog::add(core::BytesView place, const core::Record& re
 void VersionLog::leave(core::BytesView place, core::Hlc at) {
   if (!is_ruled(core::Bytes{place})) return;
   for (auto& one : entries_of(place)) {
-    if (one.version.place != place || one.version.left_at != last_reading) continue;
+    if (one.version.place != place || one.version.left_at != last_timestamp) continue;
     one.version.left_at = at;
     one.left_in = batch_;
   }
@@ -113,7 +113,7 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
     if (change.is_derived()) continue;
     const bool is_lost = change.is_before_corrupt && change.before != change.after;
     const bool is_purge = !is_lost && change.kind == removal &&
-                          core::purgeable_from(*change.before).value_or(last_reading) <= purged_;
+                          core::purgeable_from(*change.before).value_or(last_timestamp) <= purged_;
     if (change.kind == removal && !is_lost && !is_purge &&
         core::space_of(place) == core::siblings) {
       // The write that has replaced it follows in the batch.
@@ -139,7 +139,7 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
 
 void VersionLog::begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held) {
   begins_.push_back({batch_ = batch, at});
-  removed_at_.clear();  // They may be readings of a clock that was ahead.
+  removed_at_.clear();  // They may be timestamps from a clock that was ahead.
   for (const auto& one : held.records) add(one.key, one.record);
 }
 
@@ -149,8 +149,8 @@ void VersionLog::on_power_loss(std::uint64_t batches_left) {
   for (auto& entries : entries_ | std::views::values) {
     std::erase_if(entries, is_lost);
     for (auto& one : entries) {
-      if (one.left_in > batches_left) one.version.left_at = last_reading;
-      if (one.gone_in > batches_left) one.gone_at = last_reading;
+      if (one.left_in > batches_left) one.version.left_at = last_timestamp;
+      if (one.gone_in > batches_left) one.gone_at = last_timestamp;
     }
   }
 }

@@ -12,7 +12,7 @@
 
 namespace starling::sim {
 
-inline constexpr core::Hlc last_reading{~std::uint64_t{0}};
+inline constexpr core::Hlc last_timestamp{~std::uint64_t{0}};
 
 // A record whose value is reduced to numbers.
 struct Version : core::Record {
@@ -22,8 +22,8 @@ struct Version : core::Record {
   Writes amount = 0;  // See amount_of(). Of a share: its sum.
   Writes taken = 0;
   core::Hlc added_at{};
-  core::Stamp generation{};          // Of the key.
-  core::Hlc left_at = last_reading;  // When another version took its place, by the stamps.
+  core::Stamp generation{};            // Of the key.
+  core::Hlc left_at = last_timestamp;  // When another version took its place, by the stamps.
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
@@ -65,7 +65,7 @@ class VersionLog {
   struct Entry {
     Version version;
     std::size_t begins = 0;  // How often the log had begun again.
-    core::Hlc gone_at = last_reading;
+    core::Hlc gone_at = last_timestamp;
     // The batches that have added it, and have set `left_at` and `gone_at`.
     std::uint64_t batch = 0;
     std::uint64_t left_in = 0;
@@ -83,7 +83,7 @@ class VersionLog {
 
   std::map<core::Bytes, std::vector<Entry>> entries_;  // By base record.
   std::vector<Begin> begins_;
-  // By place: the node's own reading of when it last removed a record without a successor.
+  // By place: the node's own timestamp for when it last removed a record without a successor.
   std::map<core::Bytes, core::Hlc> removed_at_;
   std::uint64_t batch_ = 0;
   core::Hlc purged_;

@@ -21,18 +21,18 @@
 
 namespace starling::node {
 
-// Accompanies the sender's clock reading in every message: see node/clock/clock_guard.h.
+// Accompanies the sender's timestamp in every message: see node/clock/clock_guard.h.
 struct ClockState {
-  // How far the sender's wall clock is from the reading. At most one of these is not zero.
+  // How far the sender's wall clock is from the timestamp. At most one of these is not zero.
   std::uint64_t wall_behind_ms = 0;
   std::uint64_t wall_ahead_ms = 0;
-  std::uint64_t lead_ms = 0;  // How far the reading is ahead of the sender's date.
+  std::uint64_t lead_ms = 0;  // How far the timestamp is ahead of the sender's date.
   // The evidence for that date, as in core::Date. Most messages omit it.
   std::uint64_t vouched_ms = 0;
   std::uint64_t epoch_ms = 0;
   bool has_date = false;  // Release 0.4 has none, and no source either.
   bool has_source = false;
-  // These two make release 0.4 follow the reading, so they are false during a lead.
+  // These two make release 0.4 follow the timestamp, so they are false during a lead.
   bool is_confirmed = false;
   bool is_synchronised = false;
 
@@ -174,7 +174,7 @@ struct SurveyReply {
   friend bool operator==(const SurveyReply&, const SurveyReply&) = default;
 };
 
-// One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
+// One frame of a link. A Datagram in it has neither sender nor timestamp: those of the frame
 // count.
 using StreamBody = LargeVariant<std::variant<
     membership::Introduction, gossip::Rumours, gossip::RumourAck, gossip::FullHeartbeat,

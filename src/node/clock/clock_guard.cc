@@ -86,17 +86,17 @@ void ClockGuard::go_back_to(std::int64_t time_ms) {
 
 // ---- the clocks of members ----------------------------------------------------------------------
 
-void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state) {
+void ClockGuard::on_heard(core::NodeId peer, core::Hlc timestamp, const ClockState& state) {
   if (!joining_.hears(peer)) return;
-  remember(peer, reading, state);
+  remember(peer, timestamp, state);
   const auto theirs = clock_of(peer);
   if (!theirs) {
-    if (ms_of(reading) - ms_of(clock_.hlc()) <= clock_close_ms) clock_.follow(reading);
+    if (ms_of(timestamp) - ms_of(clock_.hlc()) <= clock_close_ms) clock_.follow(timestamp);
     return;
   }
   const auto rule = stability::decide_date(own_clock(), *theirs);
   if (rule != DateRule::keep) adopt_date(peer, theirs->date, rule);
-  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
+  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(timestamp);
   rewind_if_due();
   confirm_if_in_step(peer, *theirs);
 
@@ -107,9 +107,9 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   if (stability::must_set_aside(ours, *theirs)) go_back_to(std::max(theirs->time, ours.date.ms));
 }
 
-void ClockGuard::on_introduced(core::NodeId peer, core::Hlc reading, const ClockState& state) {
+void ClockGuard::on_introduced(core::NodeId peer, core::Hlc timestamp, const ClockState& state) {
   if (joining_.hears(peer)) return;
-  remember(peer, reading, state);
+  remember(peer, timestamp, state);
   const auto ours = own_clock();
   const auto theirs = clock_of(peer);
   heard_.erase(peer);
@@ -117,13 +117,13 @@ void ClockGuard::on_introduced(core::NodeId peer, core::Hlc reading, const Clock
   const auto rule = stability::decide_date(ours, *theirs);
   if (rule != DateRule::keep && theirs->date.ms > ours.date.ms)
     adopt_date(peer, theirs->date, rule);
-  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(reading);
+  if (stability::follows_time(own_clock(), *theirs)) clock_.follow(timestamp);
 }
 
-void ClockGuard::remember(core::NodeId peer, core::Hlc reading, const ClockState& state) {
+void ClockGuard::remember(core::NodeId peer, core::Hlc timestamp, const ClockState& state) {
   const auto now = clock_.instant();
   const auto ours = clock_.node_time();
-  const auto time_ms = ms_of(reading);
+  const auto time_ms = ms_of(timestamp);
   const stability::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
   if (state.has_evidence()) {
     auto& evidence = evidence_[peer];
@@ -138,7 +138,7 @@ void ClockGuard::remember(core::NodeId peer, core::Hlc reading, const ClockState
     heard.steady_offset_ms = date_offset_ms;
     heard.steady_since = now;
   }
-  // Frames stay queued across a suspend, so only readings that continue each other count.
+  // Frames stay queued across a suspend, so only timestamps that continue each other count.
   if (!heard.apart_since || std::abs(time_ms - heard.time_at(now).ms) > clock_jump_ms)
     heard.apart_since = now;
   heard.at = now;
@@ -215,7 +215,7 @@ void ClockGuard::confirm_if_in_step(core::NodeId peer, const stability::HeardClo
 void ClockGuard::poll() {
   const auto now = clock_.instant();
   heard_.erase_if([&](const auto& one) {
-    return now - one.second.at > limits::clock_reading_counts_for || !joining_.hears(one.first);
+    return now - one.second.at > limits::clock_timestamp_counts_for || !joining_.hears(one.first);
   });
   evidence_.erase_if([this](const auto& one) {
     return !joining_.hears(one.first) && !shared_.links.is_up(one.first);
@@ -226,7 +226,8 @@ void ClockGuard::poll() {
 
   const auto ours = clock_.node_time();
   const bool has_members = joining_.roster().size() > 1;
-  const bool awaits_members = has_members && clock_.uptime() < limits::clock_first_reading_timeout;
+  const bool awaits_members =
+      has_members && clock_.uptime() < limits::clock_first_timestamp_timeout;
   const bool is_ahead = has_members && ours.lead_ms() > clock_in_step_ms;
   clock_.set_disputed(awaits_members || is_ahead ||
                       std::ranges::any_of(heard_, [&](const auto& one) {
@@ -240,15 +241,15 @@ void ClockGuard::poll() {
   }
   // Until it is confirmed again, this node sends no roots, and a metered link may stay silent.
   if (std::exchange(was_confirmed_, clock_.is_confirmed()) && !was_confirmed_) {
-    for (const auto peer : shared_.links.up()) ask_for_reading(peer);
+    for (const auto peer : shared_.links.up()) ask_for_timestamp(peer);
   }
-  ask_for_readings();
+  ask_for_timestamps();
   update_verdict();
 }
 
-// An earlier date counts only after several readings. A metered link could take a minute for them,
-// and whatever the node that is ahead writes meanwhile keeps it from going back.
-void ClockGuard::ask_for_readings() {
+// An earlier date counts only after several timestamps. A metered link could take a minute for
+// them, and whatever the node that is ahead writes meanwhile keeps it from going back.
+void ClockGuard::ask_for_timestamps() {
   const auto now = clock_.instant();
   if (now < asked_at_ + limits::clock_question_pause) return;
   const auto ours = clock_.node_time();
@@ -257,11 +258,11 @@ void ClockGuard::ask_for_readings() {
     if (!shared_.links.is_up(peer)) continue;
     asked_at_ = now;
     if (std::abs(heard.time_at(now).date_ms - ours.date_ms) > clock_in_step_ms)
-      ask_for_reading(peer);
+      ask_for_timestamp(peer);
   }
 }
 
-void ClockGuard::ask_for_reading(core::NodeId peer) {
+void ClockGuard::ask_for_timestamp(core::NodeId peer) {
   if (joining_.hears(peer))
     shared_.out.immediately(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Applies stability/clock_rules.h to the clock reading in every message, and to the checks of the
+// Applies stability/clock_rules.h to the timestamp in every message, and to the checks of the
 // wall clock. The node may take the sender's date, follow its node time, restart at an earlier
 // time, or report that the two are apart. Writes are never refused or delayed.
 //
@@ -23,14 +23,14 @@ class ClockGuard {
   ClockGuard(Shared& shared, Joining& joining) : shared_{shared}, joining_{joining} {}
 
   // Call it for each message, before its records are merged. Only members count.
-  void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
+  void on_heard(core::NodeId peer, core::Hlc timestamp, const ClockState& state);
   // The sender of an introduction may not be a member yet, and its roster may be slightly ahead.
-  void on_introduced(core::NodeId peer, core::Hlc reading, const ClockState& state);
+  void on_introduced(core::NodeId peer, core::Hlc timestamp, const ClockState& state);
   void on_wall_checked(const WallClockChecked& check);
   void on_follow(const LocalFollowClock& request);
-  // Drops old readings, and raises or ends the alarm. Call it about once a second.
+  // Drops old timestamps, and raises or ends the alarm. Call it about once a second.
   void poll();
-  // Gives each message of the turn the final reading of the clock, and its state at that reading.
+  // Gives each message of the turn the final timestamp, and the clock's state at that time.
   void fill_state(Effects& effects);
 
   // None unless this node and the peer are apart.
@@ -72,15 +72,15 @@ class ClockGuard {
   };
 
   stability::OwnClock own_clock() const;
-  void remember(core::NodeId peer, core::Hlc reading, const ClockState& state);
+  void remember(core::NodeId peer, core::Hlc timestamp, const ClockState& state);
   // As the peer's clock reads now. None if this node lacks the evidence for its date.
   std::optional<stability::HeardClock> clock_of(core::NodeId peer) const;
   void adopt_date(core::NodeId peer, const stability::Date& date, stability::DateRule rule);
   void confirm_if_in_step(core::NodeId peer, const stability::HeardClock& theirs);
   void rewind_if_due();
   void go_back_to(std::int64_t time_ms);
-  void ask_for_readings();
-  void ask_for_reading(core::NodeId peer);
+  void ask_for_timestamps();
+  void ask_for_timestamp(core::NodeId peer);
   void update_verdict();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);

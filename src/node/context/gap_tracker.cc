@@ -24,8 +24,8 @@ GapTracker::GapTracker(replica::Storage& storage, const replica::HeardWrites& bo
                        const replica::Clock& clock, const Links& links)
     : storage_{storage}, bounds_{bounds}, clock_{clock}, links_{links} {
   const auto& ledger = recorder_.ledger();
-  for (const auto& [reading, id] : ledger.heard)
-    (id ? writers_[id].heard : heard_of_others_) = reading;
+  for (const auto& [timestamp, id] : ledger.heard)
+    (id ? writers_[id].heard : heard_of_others_) = timestamp;
   caught_up_ = heard_of_others_;
   for (const auto& [id, cuts] : ledger.gaps) {
     if (id)
@@ -196,10 +196,10 @@ std::vector<core::Stamp> GapTracker::review(bool is_large) {
 // A restore point that this node has in full must not fall into the gap after a crash.
 void GapTracker::set_heard(std::vector<core::Stamp> heard) {
   const auto before = std::exchange(recorder_.edit_ledger().heard, heard);
-  for (const auto& [reading, id] : heard) {
+  for (const auto& [timestamp, id] : heard) {
     const auto former = std::ranges::find(before, id, &core::Stamp::origin);
     const auto after = former == before.end() ? core::Hlc{} : former->hlc;
-    if (has_point_in(cuts_within({after, {reading.value + 1}}))) recorder_.save_ledger();
+    if (has_point_in(cuts_within({after, {timestamp.value + 1}}))) recorder_.save_ledger();
   }
 }
 

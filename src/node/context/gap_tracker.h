@@ -29,13 +29,13 @@ class GapTracker {
   GapTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
              const replica::Clock& clock, const Links& links);
 
-  // The writes of one member after one reading, up to another.
+  // The writes of one member after one timestamp, up to another.
   struct Span {
     core::Hlc after{};
     core::Hlc up_to{};
 
     bool is_empty() const { return up_to <= after; }
-    bool contains(core::Hlc reading) const { return after < reading && reading <= up_to; }
+    bool contains(core::Hlc timestamp) const { return after < timestamp && timestamp <= up_to; }
     void add(const Span& other);
   };
 

@@ -12,7 +12,7 @@
 namespace starling::node {
 namespace {
 
-// The largest cut that ends at or below a reading.
+// The largest cut that ends at or below a timestamp.
 core::Cut cut_below(core::Hlc hlc) { return {hlc.ms() / 1000}; }
 
 }
@@ -137,7 +137,7 @@ void HorizonTracker::end_turn(bool is_resting) {
     // horizon that it moved itself.
     const auto complete = std::min(storage_.stability.next_horizon(),
                                    storage_.stability.step_below(durable_completeness_));
-    // Settling a reading that purges nothing would delay the next one by a whole round.
+    // Settling a timestamp that purges nothing would delay the next one by a whole round.
     const auto settled =
         is_worth_reaching(passable(complete))
             ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())

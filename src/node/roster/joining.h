@@ -111,7 +111,7 @@ class Joining {
   core::Result<void> may_rotate_key() const;
   // All messages of a forgotten node are ignored.
   bool is_forgotten(core::NodeId id) const { return rosters_.is_forgotten(id); }
-  // Whether the clock readings of `id` count. Those of members do, and for a joiner, those of the
+  // Whether the timestamps of `id` count. Those of members do, and for a joiner, those of the
   // nodes that it joins.
   bool hears(core::NodeId id) const;
   // This node has entered a cluster, and has not seen its new id in a peer's roster yet.

@@ -171,7 +171,7 @@ struct SeekReply {
 };
 
 // One record of a listed leaf, 16 bytes: identifies the key, tells which version is newer, and
-// whether two versions with the same clock reading are the same.
+// whether two versions with the same timestamp are the same.
 struct Item {
   std::uint32_t key = 0;  // Low 32 bits of the key hash.
   core::Hlc hlc{};

@@ -198,7 +198,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
     end(Outcome::refused, *std::move(failure), SendAbort::yes, now, effects);
     return {};
   }
-  // A sketch does not see two versions with the same clock reading: the walk finds what is left.
+  // A sketch does not see two versions with the same timestamp: the walk finds what is left.
   const bool begins =
       method_ == Method::none || (method_ == Method::sketch && state_ == State::verifying);
   // The answer came so late that this node has dropped its cut.

@@ -31,8 +31,8 @@ class SketchDecoder {
 
   struct Difference {
     merkle::Mod61 key;
-    // Their clock reading minus ours, in units of core::Hlc; a record that one side lacks counts as
-    // 0. Above 0: theirs is later, or the only one. Valid for readings below 2^60 (until 2527).
+    // Their timestamp minus ours, in units of core::Hlc; a record that one side lacks counts as
+    // 0. Above 0: theirs is later, or the only one. Valid for timestamps below 2^60 (until 2527).
     std::int64_t ahead;
 
     friend auto operator<=>(const Difference&, const Difference&) = default;

@@ -24,7 +24,7 @@ constexpr std::size_t leaves_per_cut_quiet = 4 * 1024;
 constexpr std::size_t leaves_per_turn_at_stop = 16 * 1024;
 
 // A row of numbers: format and digest version, a hash that identifies the cluster secret, the
-// horizon of the tree, its largest clock reading, then the newest stamp of each origin
+// horizon of the tree, its largest timestamp, then the newest stamp of each origin
 // (origins_seen.h).
 core::Bytes encode(const Storage& storage) {
   core::Bytes bytes;

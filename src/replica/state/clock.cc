@@ -8,9 +8,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-core::Hlc with_lease(core::Hlc reading) {
-  const auto end_ms = std::min(reading.ms() + limits::clock_lease_ms, core::Hlc::ms_max);
-  return std::max(reading, core::Hlc::from_ms(end_ms));
+core::Hlc with_lease(core::Hlc timestamp) {
+  const auto end_ms = std::min(timestamp.ms() + limits::clock_lease_ms, core::Hlc::ms_max);
+  return std::max(timestamp, core::Hlc::from_ms(end_ms));
 }
 
 stability::SavedClock saved_in(const Persisted& persisted) {
@@ -28,13 +28,13 @@ Clock::Clock(const Persisted& persisted)
       confirmed_at_{saved_in(persisted).confirmed_at} {}
 
 void Clock::set_now(core::Now now) {
-  if (first_reading_ && now.instant == now_.instant && now.wall == now_.wall) return;
+  if (first_timestamp_ && now.instant == now_.instant && now.wall == now_.wall) return;
   const auto passed_ms = (now.instant - std::exchange(now_, now).instant) / 1ms;
   const auto before = node_time();
   tracker_.advance(now);
-  if (!first_reading_) {
+  if (!first_timestamp_) {
     hybrid_.advance(core::hlc_of({date().ms}), now.instant);
-    first_reading_ = hlc();
+    first_timestamp_ = hlc();
     started_at_ = now.instant;
     return;
   }

@@ -23,7 +23,7 @@ namespace starling::replica {
 
 class Clock {
  public:
-  // Resumes above every reading that the previous process has stored or promised to a peer.
+  // Resumes above every timestamp that the previous process has stored or promised to a peer.
   explicit Clock(const Persisted& persisted);
 
   // ---- the present time -------------------------------------------------------------------------
@@ -37,7 +37,7 @@ class Clock {
     return std::chrono::floor<std::chrono::milliseconds>(now_.instant);
   }
   // Node time. It never goes back within a process.
-  core::Hlc hlc() const { return hybrid_.reading(); }
+  core::Hlc hlc() const { return hybrid_.timestamp(); }
   stability::NodeTime node_time() const {
     return {static_cast<std::int64_t>(hlc().ms()), date().ms};
   }
@@ -45,8 +45,8 @@ class Clock {
   std::int64_t ahead_of_wall_ms() const {
     return node_time().ms - static_cast<std::int64_t>(core::hlc_of(now_.wall).ms());
   }
-  // The reading at the first set_now(), and the time since.
-  core::Hlc first_reading() const { return *first_reading_; }
+  // The timestamp at the first set_now(), and the time since.
+  core::Hlc first_timestamp() const { return *first_timestamp_; }
   core::Duration uptime() const { return now_.instant - started_at_; }
   // When the last long suspend ended.
   core::Instant resumed_at() const { return resumed_at_; }
@@ -55,17 +55,18 @@ class Clock {
   bool is_future(core::Hlc stamp) const { return hybrid_.is_future(stamp); }
   bool observe(core::Hlc stamp);
   std::optional<core::Hlc> issue_above(core::Hlc floor);
-  // The first reading that this process has issued.
+  // The first timestamp that this process has issued.
   const std::optional<core::Hlc>& first_stamp() const { return first_stamp_; }
 
   // ---- what survives a restart ------------------------------------------------------------------
-  // A restart resumes at the lease, which is above every reading that a batch depends on.
+  // A restart resumes at the lease, which is above every timestamp that a batch depends on.
   core::Hlc lease() const { return lease_; }
   // Only a rewind goes below the lease, and never below the floor. The floor is above all stored
-  // stamps, and all readings given to commit_to(). While the time is confirmed, the two are equal.
+  // stamps, and all timestamps given to commit_to(). While the time is confirmed, the two are
+  // equal.
   core::Hlc floor() const { return floor_; }
-  // This reading, which is not in the future, is about to be stored or promised to a peer.
-  void commit_to(core::Hlc reading) { committed_ = std::max(committed_, reading); }
+  // This timestamp, which is not in the future, is about to be stored or promised to a peer.
+  void commit_to(core::Hlc timestamp) { committed_ = std::max(committed_, timestamp); }
   // What floor() has to cover.
   core::Hlc committed() const { return std::max(floor_, committed_); }
   // Raises the lease and the floor as needed. If it returns true, persist lease() and saved().
@@ -83,12 +84,12 @@ class Clock {
   bool take_has_gone_back() { return std::exchange(has_gone_back_, false); }
 
   // ---- the clocks of members --------------------------------------------------------------------
-  // Moves node time forward to a peer's current reading.
+  // Moves node time forward to a peer's current timestamp.
   void follow(core::Hlc theirs) { hybrid_.follow(theirs, now_.instant); }
   // A member agrees with node time. That holds until a restart, a long suspend or a clock jump.
   void confirm();
   bool is_confirmed() const { return is_confirmed_; }
-  // The reading at the last confirm(), in this process or an earlier one.
+  // The timestamp at the last confirm(), in this process or an earlier one.
   core::Hlc confirmed_at() const { return confirmed_at_; }
   // Whether a member has another time, or may turn out to have one in a moment.
   void set_disputed(bool is_disputed) { is_disputed_ = is_disputed; }
@@ -117,7 +118,7 @@ class Clock {
   core::Instant started_at_;
   core::Instant resumed_at_{};
   std::optional<core::Instant> confirmed_instant_;  // Of the last confirm() in this process.
-  std::optional<core::Hlc> first_reading_;
+  std::optional<core::Hlc> first_timestamp_;
   std::optional<core::Hlc> first_stamp_;
   bool has_gone_back_ = false;
   bool has_unsaved_date_ = false;

@@ -53,10 +53,10 @@ class HeardWrites {
   void on_frontiers();
 
   // ---- results ----------------------------------------------------------------------------------
-  // The bound of any writer; zero if nothing is known. That of this node is the largest reading.
+  // The bound of any writer; zero if nothing is known. That of this node is the largest timestamp.
   core::Hlc bound_of(core::NodeId origin) const;
   bool holds_up_to(const core::Stamp& write) const { return write.hlc <= bound_of(write.origin); }
-  // As bound_of(), but the largest reading for a former member: no more of its writes are expected.
+  // As bound_of(), but the maximum for a former member: no more of its writes are expected.
   core::Hlc up_to(core::NodeId origin) const;
   // The bound that a peer may take over. It leaves out an inherited bound while this node is
   // behind: records below that may yet go to the rescue list.

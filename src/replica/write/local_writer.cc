@@ -337,8 +337,8 @@ void LocalWriter::save_delivered() {
     if (are_needed || records_.metadata_filter().entries() == 0) return;
     saved = {id};
   }
-  if (has_incremented_ && delivered_ > clock_.first_reading()) {
-    saved = {id, clock_.first_reading(), delivered_};
+  if (has_incremented_ && delivered_ > clock_.first_timestamp()) {
+    saved = {id, clock_.first_timestamp(), delivered_};
   }
   if (saved.from <= stability_.acknowledged())
     saved = {id, {}, std::max(saved.to, stability_.acknowledged())};
@@ -349,7 +349,7 @@ void LocalWriter::save_delivered() {
 bool LocalWriter::is_delivered(core::Hlc write) const {
   return write <= stability_.acknowledged() ||
          former_deliveries_.contains({write, storage_.options.id}) ||
-         (clock_.first_reading() <= write && write <= delivered_);
+         (clock_.first_timestamp() <= write && write <= delivered_);
 }
 
 std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
@@ -387,7 +387,7 @@ void LocalWriter::save_last_write() {
 }
 
 core::Hlc LocalWriter::last_stamp_before_start() const {
-  const auto start = clock_.first_reading();
+  const auto start = clock_.first_timestamp();
   return former_last_write_ == core::Hlc{} ? start : std::min(former_last_write_, start);
 }
 

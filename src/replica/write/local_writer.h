@@ -42,7 +42,7 @@ class LocalWriter {
   // Stores a record whose newest stamp this node just issued. If `is_write` is set, the record is
   // not an amendment and replaces all siblings, which must be pinned.
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
-  // Returns this node's encoded share after an increment in the current run, at the reading `at`.
+  // Returns this node's encoded share after an increment in the current run, at the timestamp `at`.
   // An empty `share` begins a new one.
   core::Bytes increment(core::BytesView share, core::Kind kind, crdt::Amount amount, core::Hlc at);
   // Call before each event, so that a node resumed from a snapshot starts a new run first.
@@ -84,7 +84,7 @@ class LocalWriter {
   void on_delivered(core::Hlc up_to) { delivered_ = std::max(delivered_, up_to); }
   // Persists the delivery state at shutdown.
   void save_delivered();
-  // Whether all members received the local write with this clock reading.
+  // Whether all members received the local write with this timestamp.
   bool is_delivered(core::Hlc write) const;
   const Deliveries& former_deliveries() const { return former_deliveries_; }
 
@@ -95,20 +95,20 @@ class LocalWriter {
   bool can_withhold(const core::RecordHead& value, std::size_t call_bytes) const;
 
   // ---- the way to the disk ----------------------------------------------------------------------
-  // A call has written several records, which take `bytes` as rumours. `first`: its first reading.
+  // A call has written several records, which take `bytes` as rumours, beginning at `first`.
   void note_call(core::Hlc first, std::size_t bytes) { calls_.emplace_back(first, bytes); }
   // Returns the size given to note_call() if `made` identifies that call's first record, and 0
   // otherwise. Call it for each stored record, in order.
   std::size_t take_call_bytes(core::Hlc made);
-  // Makes the open batch extend the clock lease to this reading, unless it reaches that far.
+  // Makes the open batch extend the clock lease to this timestamp, unless it reaches that far.
   void request_lease(core::Hlc up_to);
   // Makes the open batch save the time, without any promise: the node may still rewind.
   void save_time() { must_save_time_ = true; }
   bool needs_lease() const { return must_save_time_ || lease_requested_ > clock_.floor(); }
   // Whether after_leased() needs no further renewal for this cut.
   bool is_leased(core::Cut cut) const;
-  // A record has expired at this reading. The lease will soon cover it, so that an old date cannot
-  // revive the record.
+  // A record has expired at this timestamp. The lease will soon cover it, so that an old date
+  // cannot revive the record.
   void on_expired(core::Hlc expiry);
   // Runs `step`, immediately if possible, once a durable lease covers this past cut. From then on
   // the node never stamps a write within the cut, even if it restarts with an old date.
@@ -119,7 +119,7 @@ class LocalWriter {
   void on_written() { oldest_in_flight_.reset(); }
   // Whether the store has all records that this node has stamped up to `bound`.
   bool has_stored_up_to(core::Hlc bound) const;
-  // All records that this node has stamped below this reading are durable.
+  // All records that this node has stamped below this timestamp are durable.
   core::Hlc durable_below() const { return durable_below_; }
   // Whether the record may be sent to a peer. A record that this node wrote must be durable first.
   bool may_send(const core::Record& record) const;
@@ -127,7 +127,7 @@ class LocalWriter {
   core::Hlc last_stamp() const { return last_stamp_; }
   // The same without documents.
   core::Hlc last_client_stamp() const { return last_client_stamp_; }
-  // No earlier process has written after this reading. It is exactly their last write, unless a
+  // No earlier process has written after this timestamp. It is exactly their last write, unless a
   // crash followed that write within about a second.
   core::Hlc last_stamp_before_start() const;
   // Whether this process has issued the stamp.

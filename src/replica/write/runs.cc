@@ -10,13 +10,13 @@
 
 namespace starling::replica {
 
-// The stored form is the node id, then the two readings of each gap, 8 bytes each.
+// The stored form is the node id, then the two timestamps of each gap, 8 bytes each.
 Runs::Runs(core::NodeId id, std::uint64_t seed, core::Hlc lease, core::BytesView saved)
     : id_{id}, seed_{seed}, unused_from_{lease} {
   if (core::from_little_endian(saved) != id.value) return;
   for (std::size_t at = 8; at + 16 <= saved.size(); at += 16) {
     const Gap gap{{core::little_endian_at(saved, at)}, {core::little_endian_at(saved, at + 8)}};
-    // A salvaged store may have lost its lease, and can then issue these readings.
+    // A salvaged store may have lost its lease, and can then issue these timestamps.
     if (gap.end <= lease && gaps_.size() < limits::run_gaps_max) gaps_.push_back(gap);
   }
 }
@@ -29,15 +29,17 @@ bool Runs::is_interrupted_at(core::Now now) {
          std::chrono::abs(by_wall) > limits::resume_after;
 }
 
-void Runs::begin(core::Hlc reading) {
+void Runs::begin(core::Hlc timestamp) {
   if (!is_gap_open()) gaps_.push_back({unused_from_, unused_from_});
   if (gaps_.size() > limits::run_gaps_max) gaps_.erase(gaps_.begin());
-  gaps_.back().end = unused_from_ = std::max(unused_from_, reading);
-  current_ = {reading, static_cast<std::uint16_t>(random_at(reading))};
+  gaps_.back().end = unused_from_ = std::max(unused_from_, timestamp);
+  current_ = {timestamp, static_cast<std::uint16_t>(random_at(timestamp))};
   is_saved_ = false;
 }
 
-std::uint64_t Runs::random_at(core::Hlc reading) const { return core::mix(seed_ + reading.value); }
+std::uint64_t Runs::random_at(core::Hlc timestamp) const {
+  return core::mix(seed_ + timestamp.value);
+}
 
 bool Runs::may_have_issued(core::Hlc stamp) const {
   const auto has_stamp = [&](const Gap& gap) { return gap.begin <= stamp && stamp < gap.end; };

@@ -27,11 +27,11 @@ class Runs {
   // Call before each event. Returns whether this is the first one, or the first after a resume.
   // A long stall or a step of the wall clock also counts as a resume, which is harmless.
   bool is_interrupted_at(core::Now now);
-  // Begins a run. Requires that all later stamps lie at or above `reading`.
-  void begin(core::Hlc reading);
+  // Begins a run. Requires that all later stamps lie at or above `timestamp`.
+  void begin(core::Hlc timestamp);
   const crdt::RunId& current() const { return current_; }
-  // A random number for this reading. A generator would repeat itself after a memory snapshot.
-  std::uint64_t random_at(core::Hlc reading) const;
+  // A random number for this timestamp. A generator would repeat itself after a memory snapshot.
+  std::uint64_t random_at(core::Hlc timestamp) const;
 
   // Call it for each stamp that this node issues.
   void on_issued(core::Hlc stamp) {

@@ -21,14 +21,14 @@ using crdt::Type;
 
 namespace {
 
-// The last reading of this writer that the floor ends. At the floor's own reading, the ids decide.
+// The last timestamp of this writer that the floor ends. On a tie, the ids decide.
 core::Hlc last_deleted(const core::Stamp& floor, core::NodeId writer) {
   if (writer <= floor.origin || floor.hlc == core::Hlc{}) return floor.hlc;
   return {floor.hlc.value - 1};
 }
 
 // A new epoch forgets the dead entries of this writer, which other nodes may not have got yet.
-// Returns an upper bound for their readings.
+// Returns an upper bound for their timestamps.
 core::Hlc last_forgotten(const crdt::KeyMetadata& metadata, core::NodeId writer) {
   const auto& writers = metadata.writers;
   auto bound = std::ranges::find(writers, writer, &core::Stamp::origin);
@@ -105,14 +105,14 @@ core::Bytes Stream::payload_of(StreamId id) {
 Stream::Undelivered Stream::undelivered() {
   if (accepts_ids()) return {};
   const auto& storage = collection_.storage_;
-  const auto own = [&](std::uint64_t reading) {
-    return place(StreamIndex::ids, crdt::entry_name({{reading}, storage.options.id}));
+  const auto own = [&](std::uint64_t timestamp) {
+    return place(StreamIndex::ids, crdt::entry_name({{timestamp}, storage.options.id}));
   };
   core::Range range{own(storage.stability.acknowledged().value + 1), own(~std::uint64_t{0})};
   core::Hlc oldest;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
-    const core::Hlc reading{core::big_endian_at(row.key, row.key.size() - 8)};
-    if (!collection_.writer_.is_delivered(reading)) oldest = reading;
+    const core::Hlc timestamp{core::big_endian_at(row.key, row.key.size() - 8)};
+    if (!collection_.writer_.is_delivered(timestamp)) oldest = timestamp;
     return oldest == core::Hlc{};
   });
   if (oldest == core::Hlc{}) return {};
@@ -298,10 +298,10 @@ void Stream::index(core::BytesView name, StreamId id, bool is_restored) {
   transaction_.set_derived(place(StreamIndex::names, id.encode()), core::Bytes{name}, absent);
   transaction_.set_derived(place(StreamIndex::ids, name), id.encode(), absent);
   ++state_.shown;
-  const auto [reading, writer] = *crdt::entry_of_name(name);
-  if (is_restored || reading <= last_shown(writer)) return;
+  const auto [timestamp, writer] = *crdt::entry_of_name(name);
+  if (is_restored || timestamp <= last_shown(writer)) return;
   transaction_.set_derived(place(StreamIndex::writers, core::little_endian(writer.value)),
-                           core::little_endian(reading.value));
+                           core::little_endian(timestamp.value));
 }
 
 void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
@@ -387,10 +387,10 @@ void Stream::release_some(SweepProgress& progress) {
     const auto entry = crdt::entry_of_name(name);
     progress.has_released = !entry;
     if (!entry || transaction_.has_cache_misses()) return from.clear();
-    const auto reading = awaited(*entry, wait);
-    if (reading && !transaction_.sweeper_.writer_waits().is_over({*reading, entry->origin})) {
+    const auto timestamp = awaited(*entry, wait);
+    if (timestamp && !transaction_.sweeper_.writer_waits().is_over({*timestamp, entry->origin})) {
       if (progress.awaited.size() < core::limits::roster_members_max)
-        progress.awaited.push_back({*reading, entry->origin});
+        progress.awaited.push_back({*timestamp, entry->origin});
       from = crdt::entry_name({{~std::uint64_t{0}}, entry->origin}) + '\0';
       continue;
     }

@@ -36,7 +36,7 @@ void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& a
   }
 }
 
-// This node holds all that the origin and some peer held at that reading.
+// This node holds all that the origin and some peer held at that timestamp.
 bool WriterWaits::covers(const core::Stamp& awaited) const {
   if (!stability_.is_current() || awaited.origin == timeout_only) return false;
   if (awaited.origin == all_members && core::end_of(stability_.acknowledgement()) < awaited.hlc)

@@ -16,14 +16,14 @@ Hlc noon_plus(Duration passed) { return hlc_of({noon_ms + passed / 1ms}); }
 TEST_CASE("node time follows the date forward, and waits for it at a quarter of its speed") {
   HybridClock clock{{}};
   clock.advance(noon_plus(1h), Instant{});
-  CHECK(clock.reading() == noon_plus(1h));
+  CHECK(clock.timestamp() == noon_plus(1h));
   for (auto passed = 0us; passed <= 1s; passed += 100us)
     clock.advance(noon_plus(passed), Instant{passed});
-  CHECK(clock.reading() == noon_plus(1h + 250ms));
+  CHECK(clock.timestamp() == noon_plus(1h + 250ms));
   clock.advance(noon_plus(76min), Instant{76min});
-  CHECK(clock.reading() == noon_plus(79min));
+  CHECK(clock.timestamp() == noon_plus(79min));
   clock.advance(noon_plus(81min), Instant{81min});
-  CHECK(clock.reading() == noon_plus(81min));
+  CHECK(clock.timestamp() == noon_plus(81min));
 }
 
 TEST_CASE("a peer's reading moves node time, and a stamp does not") {
@@ -32,7 +32,7 @@ TEST_CASE("a peer's reading moves node time, and a stamp does not") {
   const Hlc stamp{noon_plus(1ms).value + 7};
   CHECK_FALSE(clock.observe(stamp));
   CHECK_FALSE(clock.issue(stamp));
-  CHECK(clock.reading() == noon_plus(0s));
+  CHECK(clock.timestamp() == noon_plus(0s));
   clock.follow(noon_plus(1ms), Instant{});
   CHECK(clock.observe(stamp));
   CHECK(clock.issue() == Hlc{stamp.value + 1});

@@ -5,9 +5,9 @@
 namespace starling::core::stamp_test {
 
 TEST_CASE("a reading keeps its milliseconds and its logical part apart") {
-  const Hlc reading{Hlc::from_ms(1234).value + 7};
-  CHECK(reading.ms() == 1234);
-  CHECK(reading.logical() == 7);
+  const Hlc timestamp{Hlc::from_ms(1234).value + 7};
+  CHECK(timestamp.ms() == 1234);
+  CHECK(timestamp.logical() == 7);
 }
 
 TEST_CASE("a cut contains the reading at its end, but not the next one") {

@@ -39,14 +39,14 @@ struct Release : testing::FakeTrio {
   void restart_writer() {
     send_away(a);
     auto store = a.store;
-    const auto reading = [&](ports::Meta name) {
+    const auto timestamp = [&](ports::Meta name) {
       return core::Hlc{core::from_little_endian(store.meta[name])};
     };
     Persisted persisted;
-    static_cast<replica::Persisted&>(persisted) = store.tree(reading(ports::Meta::horizon));
-    persisted.clock_lease = reading(ports::Meta::clock_lease);
-    persisted.last_write = reading(ports::Meta::last_write);
-    persisted.completeness = persisted.acknowledged = reading(ports::Meta::completeness);
+    static_cast<replica::Persisted&>(persisted) = store.tree(timestamp(ports::Meta::horizon));
+    persisted.clock_lease = timestamp(ports::Meta::clock_lease);
+    persisted.last_write = timestamp(ports::Meta::last_write);
+    persisted.completeness = persisted.acknowledged = timestamp(ports::Meta::completeness);
     persisted.incarnation = core::from_little_endian(store.meta.at(ports::Meta::incarnation));
     persisted.roster = store.meta.at(ports::Meta::roster);
     pass(1min);

@@ -377,10 +377,10 @@ TEST_CASE("what a forgotten member sends moves no clock") {
   trio.a.deliver(LocalForget{trio.a.make_reply_to(++trio.a.tickets), "n3", true});
   trio.a.pass(1s);
   const auto hear = [&](std::int64_t ahead_ms) {
-    const auto reading =
+    const auto timestamp =
         core::Hlc::from_ms(static_cast<std::uint64_t>(trio.a.now.wall.ms + ahead_ms));
-    trio.a.deliver(DatagramReceived{"host-3:1", Datagram{{3}, 1, reading, {}, {}}});
-    trio.a.deliver(FrameReceived{{3}, {reading, gossip::RumourAck{}}});
+    trio.a.deliver(DatagramReceived{"host-3:1", Datagram{{3}, 1, timestamp, {}, {}}});
+    trio.a.deliver(FrameReceived{{3}, {timestamp, gossip::RumourAck{}}});
     return trio.a.node.status(trio.a.now).hlc;
   };
   const auto before = trio.a.node.status(trio.a.now).hlc;

@@ -68,13 +68,13 @@ struct Shops : testing::FakePair {
   // Kills `a`, and starts it on this store without a network.
   void restart_on(testing::FakeStore store) {
     if (!is_cut) partition();
-    const auto reading = [&](ports::Meta name) {
+    const auto timestamp = [&](ports::Meta name) {
       return core::Hlc{core::from_little_endian(store.meta[name])};
     };
     Persisted persisted;
-    static_cast<replica::Persisted&>(persisted) = store.tree(reading(ports::Meta::horizon));
-    persisted.clock_lease = reading(ports::Meta::clock_lease);
-    persisted.completeness = persisted.acknowledged = reading(ports::Meta::completeness);
+    static_cast<replica::Persisted&>(persisted) = store.tree(timestamp(ports::Meta::horizon));
+    persisted.clock_lease = timestamp(ports::Meta::clock_lease);
+    persisted.completeness = persisted.acknowledged = timestamp(ports::Meta::completeness);
     persisted.incarnation = core::from_little_endian(store.meta.at(ports::Meta::incarnation));
     persisted.roster = store.meta.at(ports::Meta::roster);
     persisted.run_gaps = store.meta[ports::Meta::run_gaps];

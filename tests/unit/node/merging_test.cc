@@ -38,8 +38,8 @@ struct Member : FakeHost {
 };
 
 void hear(FakeHost& host, ports::KeyedRecord record) {
-  const auto reading = std::max(core::hlc_of(host.now.wall), record.record.head.made().hlc);
-  host.deliver(FrameReceived{{2}, {reading, gossip::Rumours{1, {std::move(record)}}}});
+  const auto timestamp = std::max(core::hlc_of(host.now.wall), record.record.head.made().hlc);
+  host.deliver(FrameReceived{{2}, {timestamp, gossip::Rumours{1, {std::move(record)}}}});
 }
 
 TEST_CASE("a record from a peer is merged, and a local write is stamped above it") {

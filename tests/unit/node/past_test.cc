@@ -95,7 +95,7 @@ struct Members : FakePair {
     return last_cut(a);
   }
 
-  // Delivers a write of `a` that was made now. Returns its reading.
+  // Delivers a write of `a` that was made now. Returns its timestamp.
   core::Hlc send(gossip::Rumours message, const std::string& value) {
     const auto now = core::hlc_of(b.now.wall);
     message.records = {{core::encode_key("k"),
