@@ -72,11 +72,11 @@ class EvidenceMaker {
 
   core::Result<std::string> make(const std::string& anchor_lines) {
     bytes_ = anchor_lines.size();
-    if (const auto read = read_leaves(); !read) return std::unexpected(read.error());
+    STARLING_TRY(read_leaves());
     // After a change of cluster the masks are lost, and with them all that needs a value.
     summary_.is_compared = chain_.front().cluster == source_.cluster;
     if (summary_.is_compared) {
-      if (const auto read = read_values(); !read) return std::unexpected(read.error());
+      STARLING_TRY(read_values());
     }
     auto lines = reports::evidence_line(summary_) + reports::evidence_line(head_) + anchor_lines;
     lines.reserve(lines.size() + bytes_);
@@ -234,10 +234,9 @@ core::Result<std::string> lines_of_anchors(const ports::Store& store,
     if (!shown) return core::fail(core::Errc::refused, "this node no longer has that anchor");
     lines += reports::evidence_line("anchor", *shown);
   }
-  auto hours = read_hours(*store.snapshot());
-  if (!hours) return std::unexpected(hours.error());
+  auto hours = STARLING_TRY(read_hours(*store.snapshot()));
   const auto& own = chain.front();
-  for (const auto& [witness, said] : (*hours)[own.hour].witnesses) {
+  for (const auto& [witness, said] : hours[own.hour].witnesses) {
     if (witness == own.witness || !said.agrees_with({own.items, own.root, {}})) continue;
     const auto other = find_signed(store, own.hour, witness, said.anchor);
     const auto anchor = other ? Anchor::parse(other->text) : std::nullopt;
@@ -253,12 +252,11 @@ core::Result<std::string> make_evidence(const Source& source, const ports::Store
                                         const policy::AnchorRequest& request,
                                         std::uint64_t hour_seconds) {
   const auto refuse = [](const char* why) { return core::fail(core::Errc::refused, why); };
-  const auto own = read_own_anchors(*source.store);
-  if (!own) return std::unexpected(own.error());
-  if (own->empty()) return refuse("this node has not signed any anchors");
-  const auto at = request.at.value_or(own->back().hour);
-  const auto later = std::ranges::upper_bound(*own, at, {}, &Anchor::hour);
-  if (later == own->begin() ||
+  const auto own = STARLING_TRY(read_own_anchors(*source.store));
+  if (own.empty()) return refuse("this node has not signed any anchors");
+  const auto at = request.at.value_or(own.back().hour);
+  const auto later = std::ranges::upper_bound(own, at, {}, &Anchor::hour);
+  if (later == own.begin() ||
       std::prev(later)->hour.second / hour_seconds != at.second / hour_seconds)
     return refuse("this node has no anchor for that hour");
   const auto first = std::prev(later);
@@ -266,7 +264,7 @@ core::Result<std::string> make_evidence(const Source& source, const ports::Store
     return refuse(
         "these keys are outside the prefixes of that anchor, or their database has a maximum TTL");
 
-  const std::span chain{first, std::find_if(first, own->end(), [&](const Anchor& one) {
+  const std::span chain{first, std::find_if(first, own.end(), [&](const Anchor& one) {
                           return one.cluster != first->cluster;
                         })};
   const auto anchor_lines = lines_of_anchors(documents, chain);

@@ -152,8 +152,7 @@ core::Result<std::vector<Anchor>> chain_to_continue(const Source& source, const 
   for (; !own->empty() && is_premature(own->back()); own->pop_back())
     batch.tables.push_back(anchor_change(own->back().hour, std::nullopt));
   if (batch.is_empty()) return own;
-  if (const auto written = witness.store.write_blocking(batch); !written)
-    return std::unexpected(written.error());
+  STARLING_TRY(witness.store.write_blocking(batch));
   return own;
 }
 
@@ -177,13 +176,11 @@ core::Result<Anchor> run_pass(const Source& source, core::Cut hour,
   };
   const auto may_go_on = [&](std::size_t work) { return goes_on &= source.may_go_on(work); };
   for (const auto& range : ranges_of(anchor)) {
-    if (const auto kept = check_ledger(source.node, range, hour); !kept)
-      return std::unexpected(kept.error());
+    STARLING_TRY(check_ledger(source.node, range, hour));
     const auto is_whole =
-        history::read_lasting(*source.store, range, hour, node, {take, may_go_on});
-    if (!is_whole) return std::unexpected(is_whole.error());
+        STARLING_TRY(history::read_lasting(*source.store, range, hour, node, {take, may_go_on}));
     if (!goes_on) return core::fail(core::Errc::refused, "it was interrupted");
-    if (!*is_whole)
+    if (!is_whole)
       return core::fail(core::Errc::refused, "its history is missing some values from that period");
   }
   anchor.items = tree.size();
@@ -200,34 +197,31 @@ core::Result<Anchor> compute_anchor(const Source& source, core::Cut hour,
 
 core::Result<Anchor> sign_anchor(const Source& source, core::Cut hour,
                                  const std::vector<std::string>& prefixes, const Witness& witness) {
-  const auto earlier = chain_to_continue(source, witness);
-  if (!earlier) return std::unexpected(earlier.error());
-  if (!earlier->empty() && earlier->back().hour == hour) return earlier->back();
-  if (!earlier->empty() && earlier->back().hour > hour)
+  const auto earlier = STARLING_TRY(chain_to_continue(source, witness));
+  if (!earlier.empty() && earlier.back().hour == hour) return earlier.back();
+  if (!earlier.empty() && earlier.back().hour > hour)
     return core::fail(core::Errc::refused, "it has already signed a later hour");
 
-  LeafWriter writer{source, witness, *earlier, hour};
+  LeafWriter writer{source, witness, earlier, hour};
   auto anchor = run_pass(source, hour, prefixes, &writer);
   if (!writer.status()) return std::unexpected(writer.status().error());
   if (!anchor) return anchor;
   anchor->witness = core::to_hex(witness.key.hash());
-  if (!earlier->empty()) anchor->previous = hash_text(earlier->back().text());
+  if (!earlier.empty()) anchor->previous = hash_text(earlier.back().text());
   auto signed_text = identity::sign_text(witness.key, anchor->text(), anchor_use);
   if (!signed_text) return core::fail(core::Errc::refused, signed_text.error().detail);
-  if (const auto done = writer.commit(*std::move(signed_text)); !done)
-    return std::unexpected(done.error());
+  STARLING_TRY(writer.commit(*std::move(signed_text)));
   return anchor;
 }
 
 core::Result<bool> drop_expired_anchors(const Source& source, core::Cut oldest,
                                         ports::Store& store) {
-  const auto own = read_own_anchors(*source.store);
-  if (!own) return std::unexpected(own.error());
-  if (!own->empty() && own->back().hour >= oldest) return false;
+  const auto own = STARLING_TRY(read_own_anchors(*source.store));
+  if (!own.empty() && own.back().hour >= oldest) return false;
 
   // The anchors go first, so the leaves that a crash spares belong to no hour.
   ports::Batch batch;
-  for (const auto& anchor : *own) batch.tables.push_back(anchor_change(anchor.hour, std::nullopt));
+  for (const auto& anchor : own) batch.tables.push_back(anchor_change(anchor.hour, std::nullopt));
   LeafCursor cursor{*source.store};
   for (; cursor.peek() != nullptr; cursor.pop()) {
     if (!source.may_go_on(1)) return false;

@@ -84,12 +84,11 @@ core::Result<core::Bytes> read_own_signed(const ports::Snapshot& store, core::Cu
 
 core::Result<policy::AnchoredHours> read_hours(const ports::Snapshot& store) {
   policy::AnchoredHours hours;
-  const auto walked =
+  STARLING_TRY(
       walk_section(store, {Section::hours}, [&](const EntryKey& key, core::BytesView value) {
         hours.emplace(key.hour, policy::AnchoredHour::decode(value));
         return true;
-      });
-  if (!walked) return std::unexpected(walked.error());
+      }));
   return hours;
 }
 

@@ -63,12 +63,11 @@ bool accept_anchors(const ports::Store& store, core::ClusterId cluster,
 
 core::Result<std::string> signed_hours_since(const ports::Store& store, core::WallTime since,
                                              std::size_t signature_bytes_max) {
-  auto hours = read_hours(*store.snapshot());
-  if (!hours) return std::unexpected(hours.error());
-  hours->erase(hours->begin(), hours->lower_bound(core::cut_of(core::hlc_of(since))));
+  auto hours = STARLING_TRY(read_hours(*store.snapshot()));
+  hours.erase(hours.begin(), hours.lower_bound(core::cut_of(core::hlc_of(since))));
   std::vector<reports::SignedAnchor> signatures;
   std::size_t bytes = 0;
-  for (const auto& [hour, tally] : *hours | std::views::reverse) {
+  for (const auto& [hour, tally] : hours | std::views::reverse) {
     for (const auto& [witness, testimony] : tally.witnesses) {
       auto found = bytes < signature_bytes_max ? find_signed(store, hour, witness, testimony.anchor)
                                                : std::nullopt;
@@ -77,7 +76,7 @@ core::Result<std::string> signed_hours_since(const ports::Store& store, core::Wa
         signatures.push_back(*std::move(found));
     }
   }
-  return reports::signed_hours_json(*hours, signatures);
+  return reports::signed_hours_json(hours, signatures);
 }
 
 }

@@ -53,9 +53,7 @@ struct AnchorService::Tally {
   core::Result<void> status{};
 
   core::Result<void> run(ports::Store& store) {
-    auto stored = anchors::read_hours(*store.snapshot());
-    if (!stored) return std::unexpected(stored.error());
-    hours = *std::move(stored);
+    hours = STARLING_TRY(anchors::read_hours(*store.snapshot()));
     ports::Batch batch;
     for (const auto cut : wanted) {
       bool is_changed = !hours.contains(cut);

@@ -188,28 +188,20 @@ core::Result<void> Assembly::Impl::open_store() {
 
 core::Result<void> Assembly::Impl::recall() {
   if (auto made = open_secure_peers(); !made) return made;
-  const auto joined = join_before_start(
+  const auto joined = STARLING_TRY(join_before_start(
       {loop, data_dir.store(), *secure_peers, settings.peers, hello(), prng.fork("join"),
-       configuration.silent_connections_max(), supervisor, notifier()});
-  if (!joined) return std::unexpected(joined.error());
-  if (*joined) {
+       configuration.silent_connections_max(), supervisor, notifier()}));
+  if (joined) {
     if (auto made = open_secure_peers(); !made) return made;
   }
-  auto recalled = recall_identity(data_dir.store());
-  if (!recalled) return std::unexpected(recalled.error());
-  identity = std::move(*recalled);
-  auto coherence = coherence_log.load(*data_dir.store().snapshot());
-  if (!coherence) return std::unexpected(coherence.error());
-  identity.persisted.coherence = *std::move(coherence);
+  identity = STARLING_TRY(recall_identity(data_dir.store()));
+  identity.persisted.coherence = STARLING_TRY(coherence_log.load(*data_dir.store().snapshot()));
   return {};
 }
 
 core::Result<void> Assembly::Impl::open_secure_peers() {
-  auto credentials = recall_credentials(data_dir.store(), settings.data_dir);
-  if (!credentials) return std::unexpected(credentials.error());
-  auto made = SecurePeers::make(loop, *std::move(credentials), settings.data_dir);
-  if (!made) return std::unexpected(made.error());
-  secure_peers = *std::move(made);
+  auto credentials = STARLING_TRY(recall_credentials(data_dir.store(), settings.data_dir));
+  secure_peers = STARLING_TRY(SecurePeers::make(loop, std::move(credentials), settings.data_dir));
   secure_peers->use_proxy(proxy_options_of(settings.peers));
   secure_peers->dial_seeds_from(settings.peers.listen);
   return {};
@@ -273,9 +265,8 @@ void Assembly::Impl::make_node() {
 }
 
 core::Result<void> Assembly::Impl::begin_rules() {
-  const auto welcomed = next_decision(settings.data_dir);
-  if (!welcomed) return std::unexpected(welcomed.error());
-  if (auto begun = rules->begin(node_now(), identity.id, *welcomed); !begun) return begun;
+  const auto welcomed = STARLING_TRY(next_decision(settings.data_dir));
+  if (auto begun = rules->begin(node_now(), identity.id, welcomed); !begun) return begun;
   secure_peers->offer([this] {
     const auto& decision = rules->votes().followed();
     return decision ? decision->record() : core::Bytes{};
@@ -342,10 +333,9 @@ core::Result<void> Assembly::Impl::open_admin() {
   sources.history = [this] { return monitor.history().json(); };
   sources.is_alive = [this] { return disk->is_alive(); };
   sources.is_draining = [this] { return shutdown->has_begun(); };
-  auto started = http::HttpServer::start(loop, {settings.admin.listen, settings.admin.hosts},
-                                         http::admin_pages(std::move(sources)));
-  if (!started) return std::unexpected(started.error());
-  admin = std::move(*started);
+  auto started = STARLING_TRY(http::HttpServer::start(
+      loop, {settings.admin.listen, settings.admin.hosts}, http::admin_pages(std::move(sources))));
+  admin = std::move(started);
   return {};
 }
 
@@ -610,7 +600,7 @@ core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings sur
                                                         wire::Versions spoken) {
   auto impl =
       std::make_unique<Impl>(std::move(surroundings), std::move(start_options), log, spoken);
-  if (auto opened = impl->open(); !opened) return std::unexpected(opened.error());
+  STARLING_TRY(impl->open());
   return std::make_unique<Assembly>(std::move(impl));
 }
 

@@ -73,20 +73,18 @@ class BackupReader final : public resp::World, public resp::Administration {
 
 core::Result<void> BackupReader::open() {
   const auto& settings = configuration_.settings();
-  auto opened = store::open_or_salvage(configuration_.store_options(), [](std::uint64_t) {});
-  if (!opened) return std::unexpected(opened.error());
-  store_ = std::move(opened->store);
-  if (opened->salvage) return damaged_backup();
-  auto credentials = recall_credentials(*store_, settings.data_dir);
-  if (!credentials) return std::unexpected(credentials.error());
-  credentials_.emplace(*std::move(credentials));
-  const auto identity = recall_identity(*store_);
-  if (!identity) return std::unexpected(identity.error());
+  auto opened =
+      STARLING_TRY(store::open_or_salvage(configuration_.store_options(), [](std::uint64_t) {}));
+  store_ = std::move(opened.store);
+  if (opened.salvage) return damaged_backup();
+  auto credentials = STARLING_TRY(recall_credentials(*store_, settings.data_dir));
+  credentials_.emplace(std::move(credentials));
+  const auto identity = STARLING_TRY(recall_identity(*store_));
 
   auto options = configuration_.node_options(*credentials_);
   options.run_seed = draw_entropy();
   options.address = settings.peers.listen.to_text();
-  node_ = std::make_unique<node::Node>(std::move(options), identity->persisted, *store_,
+  node_ = std::make_unique<node::Node>(std::move(options), identity.persisted, *store_,
                                        core::Prng{draw_entropy()});
   driver_ = std::make_unique<Driver>(loop_, workers_, *store_, *node_, outlets());
   if (auto followed = follow_rules(); !followed) return followed;
@@ -156,10 +154,9 @@ core::Result<void> serve_backup(const std::string& folder, const std::string& ve
        "16MiB", "--scrub-days", "0"},
       {},
       version};
-  auto options = config::load(surroundings);
-  if (!options) return std::unexpected(options.error());
-  options->settings.resp.serve_while_loading = true;
-  static BackupReader reader{surroundings, *std::move(options)};
+  auto options = STARLING_TRY(config::load(surroundings));
+  options.settings.resp.serve_while_loading = true;
+  static BackupReader reader{surroundings, std::move(options)};
   if (auto opened = reader.open(); !opened)
     return opened.error().code == core::Errc::corrupt ? damaged_backup() : opened;
   on_started(socket);

@@ -40,18 +40,15 @@ core::Result<identity::Certificate> ClientTls::certificate_for(
 core::Result<void> ClientTls::load(const std::vector<std::string>& addresses,
                                    const std::string& announced) {
   if (!settings_.resp.tls) return {};
-  const auto certificate = certificate_for(addresses);
-  if (!certificate) return std::unexpected(certificate.error());
+  const auto certificate = STARLING_TRY(certificate_for(addresses));
   if (tls_) {
-    if (auto used = tls_->use(*certificate); !used) return used;
+    if (auto used = tls_->use(certificate); !used) return used;
   } else {
-    auto made = identity::ServerTls::make(*certificate);
-    if (!made) return std::unexpected(made.error());
-    tls_ = *std::move(made);
+    tls_ = STARLING_TRY(identity::ServerTls::make(certificate));
     handshakes_ =
         std::make_unique<net::WorkerPool>(loop_, net::WorkerOptions{1, handshake_jobs_max});
   }
-  chain_ = certificate->chain;
+  chain_ = certificate.chain;
   certificate_ends_ = identity::end_of_certificate(chain_);
   check_address(announced);
   return {};

@@ -87,21 +87,16 @@ resp::RespSettings Configuration::resp_settings() const {
 }
 
 core::Result<config::Changes> Configuration::read_again() {
-  const auto fresh = config::load(surroundings_);
-  if (!fresh) return std::unexpected(fresh.error());
+  const auto fresh = STARLING_TRY(config::load(surroundings_));
   // The users must suit the addresses in use, which a reload does not change.
   auto trial = start_options_;
-  config::reload(trial, *fresh);
-  auto read = read_users(trial.settings.resp);
-  if (!read) return std::unexpected(read.error());
-  users_ = *std::move(read);
-  return config::reload(start_options_, *fresh);
+  config::reload(trial, fresh);
+  users_ = STARLING_TRY(read_users(trial.settings.resp));
+  return config::reload(start_options_, fresh);
 }
 
 core::Result<void> Configuration::load_users() {
-  auto read = read_users(settings_.resp);
-  if (!read) return std::unexpected(read.error());
-  users_ = *std::move(read);
+  users_ = STARLING_TRY(read_users(settings_.resp));
   return {};
 }
 

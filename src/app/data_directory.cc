@@ -38,14 +38,13 @@ bool DataDirectory::is_exposed() const {
 
 core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,
                                             const Reader& read) {
-  auto opened = store::open_or_salvage(options, [this](std::uint64_t records) {
+  auto opened = STARLING_TRY(store::open_or_salvage(options, [this](std::uint64_t records) {
     Supervisor{}.still_starting("repairing the store: " + std::to_string(records) + " records");
     notice({core::Severity::info, "store", "repairing the store"});
-  });
-  if (!opened) return std::unexpected(opened.error());
-  store_ = std::move(opened->store);
-  if (opened->salvage) {
-    if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
+  }));
+  store_ = std::move(opened.store);
+  if (opened.salvage) {
+    if (auto noted = note_salvage(*opened.salvage); !noted) return noted;
   }
   if (auto prepared = prepare_identity(); !prepared) return prepared;
   return read();
@@ -68,9 +67,8 @@ core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
               {"values_unreadable", std::to_string(salvage.lost_values)}},
              loop_.now().wall);
   is_mended_ = true;
-  const auto recovered = recover_identity(*store_, settings_.data_dir);
-  if (!recovered) return std::unexpected(recovered.error());
-  if (*recovered) {
+  const auto recovered = STARLING_TRY(recover_identity(*store_, settings_.data_dir));
+  if (recovered) {
     notice({core::Severity::alarm, "identity",
             "this node's own metadata was damaged, so it will rejoin its cluster under a new id"});
   }
@@ -82,11 +80,11 @@ core::Result<void> DataDirectory::prepare_identity() {
   if (settings_.peers.await_join) {
     if (auto marked = await_join_if_new(*store_); !marked) return marked;
   }
-  const auto is_waiting = settings_.peers.has_token() ? await_join_if_unused(*store_) : false;
-  if (!is_waiting) return std::unexpected(is_waiting.error());
+  const auto is_waiting =
+      STARLING_TRY(settings_.peers.has_token() ? await_join_if_unused(*store_) : false);
   return check_host(settings_.data_dir, settings_.host_id, [&](const auto& evidence) {
     // Each copy of a waiting store gets its own id when it joins.
-    if (*is_waiting) return core::Result<void>{};
+    if (is_waiting) return core::Result<void>{};
     const auto stored = read_identity(*store_);
     if (stored && stored->id) {
       // So does a store that has left, which accepts no writes until then.

@@ -158,10 +158,8 @@ int read_backup(const std::string& folder) {
 starling::core::Result<starling::config::StartOptions> load_as_owner(
     const starling::config::Surroundings& surroundings, const std::string& data_dir) {
   namespace app = starling::app;
-  if (auto owned = app::become_owner_of_data(data_dir); !owned)
-    return std::unexpected(owned.error());
-  if (auto checked = app::check_owner_of_files(data_dir); !checked)
-    return std::unexpected(checked.error());
+  STARLING_TRY(app::become_owner_of_data(data_dir));
+  STARLING_TRY(app::check_owner_of_files(data_dir));
   auto loaded = starling::config::load(surroundings);
   if (!loaded) loaded.error().detail += " (the daemon runs as the owner of " + data_dir + ")";
   return loaded;

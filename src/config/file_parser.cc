@@ -149,7 +149,7 @@ std::string first_line_of(const toml::error_info& error, const std::string& file
 }
 
 core::Result<toml::value> parse_toml(std::string_view text, const std::string& file) {
-  if (auto fits = check_limits(text, file); !fits) return std::unexpected(fits.error());
+  STARLING_TRY(check_limits(text, file));
   try {
     auto parsed = toml::try_parse(std::vector<unsigned char>(text.begin(), text.end()), file);
     return std::move(parsed.unwrap());
@@ -163,10 +163,9 @@ core::Result<toml::value> parse_toml(std::string_view text, const std::string& f
 }
 
 core::Result<std::vector<Assignment>> parse_file(std::string_view text, const std::string& file) {
-  const auto parsed = parse_toml(text, file);
-  if (!parsed) return std::unexpected(parsed.error());
+  const auto parsed = STARLING_TRY(parse_toml(text, file));
   std::vector<Placed> found;
-  gather("", *parsed, file, found);
+  gather("", parsed, file, found);
   std::ranges::sort(found, {}, [](const Placed& one) { return std::pair{one.line, one.column}; });
   std::vector<Assignment> assignments;
   for (auto& one : found) assignments.push_back(std::move(one.assignment));

@@ -214,31 +214,26 @@ std::string checked(std::span<const Assignment> assignments,
 }
 
 core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
-  const auto flags = parse_flags(surroundings.arguments);
-  if (!flags) return std::unexpected(flags.error());
-  if (flags->task == Task::help) return StartOptions{flags->help, {}, {}, {}};
-  if (flags->task == Task::version)
+  const auto flags = STARLING_TRY(parse_flags(surroundings.arguments));
+  if (flags.task == Task::help) return StartOptions{flags.help, {}, {}, {}};
+  if (flags.task == Task::version)
     return StartOptions{"starlingd " + surroundings.version + "\n", {}, {}, {}};
 
-  auto effective = gather(*flags, surroundings.environment);
-  if (!effective) return std::unexpected(effective.error());
-  auto settings = parse_all(*effective);
-  if (!settings) return std::unexpected(settings.error());
-  auto warnings = validate(*settings, *effective, surroundings.environment);
-  if (!warnings) return std::unexpected(warnings.error());
-  for (const auto& assignment : *effective) {
+  auto effective = STARLING_TRY(gather(flags, surroundings.environment));
+  auto settings = STARLING_TRY(parse_all(effective));
+  auto warnings = STARLING_TRY(validate(settings, effective, surroundings.environment));
+  for (const auto& assignment : effective) {
     if (assignment.source != Source::file || !holds_secret(assignment)) continue;
-    if (!is_open_to_others(*flags->config_file)) continue;
-    warnings->push_back(assignment.place + ": " + title_of(assignment.section, assignment.key) +
-                        ": the file is accessible to all users; make sure that it belongs to the "
-                        "daemon's user or group, then run chmod o= " +
-                        *flags->config_file);
+    if (!is_open_to_others(*flags.config_file)) continue;
+    warnings.push_back(assignment.place + ": " + title_of(assignment.section, assignment.key) +
+                       ": the file is accessible to all users; make sure that it belongs to the "
+                       "daemon's user or group, then run chmod o= " +
+                       *flags.config_file);
   }
 
-  StartOptions start_options{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
-  if (flags->task == Task::print_config)
-    start_options.to_print = printed(start_options.assignments);
-  if (flags->task == Task::check_config) {
+  StartOptions start_options{{}, std::move(settings), std::move(warnings), std::move(effective)};
+  if (flags.task == Task::print_config) start_options.to_print = printed(start_options.assignments);
+  if (flags.task == Task::check_config) {
     start_options.to_print = checked(start_options.assignments, start_options.warnings);
   }
   return start_options;

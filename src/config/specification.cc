@@ -50,7 +50,7 @@ class Reader {
   core::Result<Specification> read(const std::vector<Assignment>& assignments,
                                    const std::string& file) {
     for (const auto& assignment : assignments) {
-      if (auto taken = parse_assignment(assignment); !taken) return std::unexpected(taken.error());
+      STARLING_TRY(parse_assignment(assignment));
     }
     if (made_.id.empty()) return core::fail(core::Errc::bad_setting, file + ": id is missing");
     if (made_.rules.empty()) {
@@ -217,9 +217,8 @@ core::Result<Specification> parse_specification(std::string_view text, const std
   if (text.size() > specification_bytes_max) {
     return core::fail(core::Errc::bad_setting, file + ": the file is larger than 64 KiB");
   }
-  const auto assignments = parse_file(text, file);
-  if (!assignments) return std::unexpected(assignments.error());
-  return Reader{}.read(*assignments, file);
+  const auto assignments = STARLING_TRY(parse_file(text, file));
+  return Reader{}.read(assignments, file);
 }
 
 }

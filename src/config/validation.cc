@@ -24,7 +24,7 @@ class Validation {
   core::Result<std::vector<std::string>> run() {
     for (const auto rule : {&Validation::resp, &Validation::admin, &Validation::token,
                             &Validation::seeds, &Validation::proxy}) {
-      if (auto broken = (this->*rule)(); !broken) return std::unexpected(broken.error());
+      STARLING_TRY((this->*rule)());
     }
     return std::move(warnings_);
   }

@@ -302,9 +302,8 @@ Result<BytesView> escaped_user_key(BytesView encoded) {
 }
 
 Result<Bytes> decode_key(BytesView encoded) {
-  const auto escaped = escaped_user_key(encoded);
-  if (!escaped) return std::unexpected(escaped.error());
-  return unescape(*escaped);
+  const auto escaped = STARLING_TRY(escaped_user_key(encoded));
+  return unescape(escaped);
 }
 
 bool is_encoded_key(BytesView bytes) { return escaped_user_key(bytes).has_value(); }

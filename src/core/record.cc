@@ -137,11 +137,10 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
     }
   }
   if ((flags & flag_context) != 0) {
-    if (auto good = decode_context(bytes, header); !good) return std::unexpected(good.error());
+    STARLING_TRY(decode_context(bytes, header));
   }
-  const auto good =
-      check_parts(header.head, header.is_bare, header.context, bytes.size() - header.bytes);
-  if (!good) return std::unexpected(good.error());
+  STARLING_TRY(
+      check_parts(header.head, header.is_bare, header.context, bytes.size() - header.bytes));
   return header;
 }
 
@@ -192,10 +191,9 @@ char* encode_record(const Record& record, char* const out) {
 }
 
 Result<Record> decode_record(BytesView bytes) {
-  auto header = decode_record_header(bytes);
-  if (!header) return std::unexpected(header.error());
-  return Record{header->head, Bytes{bytes.substr(header->bytes)}, header->is_bare,
-                std::move(header->context)};
+  auto header = STARLING_TRY(decode_record_header(bytes));
+  return Record{header.head, Bytes{bytes.substr(header.bytes)}, header.is_bare,
+                std::move(header.context)};
 }
 
 }

@@ -1,6 +1,6 @@
 #pragma once
 // The result of a call that can fail for external reasons. It holds either a value or an error that
-// describes what happened.
+// describes what happened. The CLI uses STARLING_TRY, so this header includes nothing from src/.
 
 #include <expected>
 #include <string>
@@ -45,3 +45,15 @@ inline std::unexpected<Error> fail(Errc code, std::string detail) {
 }
 
 }
+
+// Evaluates to the value of any std::expected, or returns its error from the enclosing function.
+// It is a statement expression, which both GCC and Clang support.
+//
+//   const auto roster = STARLING_TRY(decode_roster(bytes));
+//   STARLING_TRY(store.sync());
+#define STARLING_TRY(...)                                                           \
+  ({                                                                                \
+    auto starling_tried = (__VA_ARGS__);                                            \
+    if (!starling_tried) return std::unexpected(std::move(starling_tried).error()); \
+    *std::move(starling_tried);                                                     \
+  })

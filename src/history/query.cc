@@ -195,18 +195,17 @@ class PageReader {
 
 core::Result<Page> read_activity(const ports::Snapshot& store, const Query& query,
                                  const Circumstances& node, const core::Bytes& from) {
-  auto listing =
+  auto listing = STARLING_TRY(
       store.list_rows({from, query.range.end}, rows_hidden_up_to(query, node),
-                      {ports::Want::heads, limits::page_versions / 2, limits::page_bytes});
-  if (!listing) return std::unexpected(listing.error());
-  Page page{.reach = node.ledger.reach(listing->dropped, core::cut_of(node.now))};
-  auto& rows = listing->rows;
+                      {ports::Want::heads, limits::page_versions / 2, limits::page_bytes}));
+  Page page{.reach = node.ledger.reach(listing.dropped, core::cut_of(node.now))};
+  auto& rows = listing.rows;
   const auto base_of = [](const ports::Row& row) { return core::key_for_users(row.key); };
   const core::Bytes first{rows.empty() ? "" : base_of(rows.front())};
-  if (listing->covered_end < query.range.end) {
+  if (listing.covered_end < query.range.end) {
     // A key that lies in two pages would count twice.
     const bool has_two_keys = !rows.empty() && base_of(rows.back()) != first;
-    page.cursor = has_two_keys ? base_of(rows.back()) : listing->covered_end;
+    page.cursor = has_two_keys ? base_of(rows.back()) : listing.covered_end;
   }
   std::erase_if(rows, [&](const ports::Row& row) {
     return base_of(row) == page.cursor || row.end <= erased_at(node.erasures, base_of(row));

@@ -246,7 +246,7 @@ core::Result<std::unique_ptr<HttpServer>> HttpServer::start(net::EventLoop& loop
                                                             HttpSettings settings,
                                                             HttpPages pages) {
   auto impl = std::make_unique<Impl>(loop, std::move(settings), std::move(pages));
-  if (auto started = impl->start(); !started) return std::unexpected(started.error());
+  STARLING_TRY(impl->start());
   return std::make_unique<HttpServer>(std::move(impl));
 }
 

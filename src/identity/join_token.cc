@@ -28,9 +28,8 @@ core::Result<JoinToken> JoinToken::parse(std::string_view text) {
     return bad_token("be one word of printable ASCII characters");
   if (std::set<char>(text.begin(), text.end()).size() < limits::token_distinct_min)
     return bad_token("be random");
-  const auto key = NodeKey::from_seed(hmac_sha256("starling/token/v1", text));
-  if (!key) return std::unexpected(key.error());
-  return JoinToken{*key};
+  const auto key = STARLING_TRY(NodeKey::from_seed(hmac_sha256("starling/token/v1", text)));
+  return JoinToken{key};
 }
 
 core::Result<core::Bytes> JoinToken::prove(core::BytesView binding) const {

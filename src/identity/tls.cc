@@ -343,7 +343,7 @@ ServerTls::~ServerTls() = default;
 
 core::Result<std::unique_ptr<ServerTls>> ServerTls::make(const Certificate& certificate) {
   auto made = std::make_unique<ServerTls>(std::make_unique<Impl>());
-  if (auto used = made->use(certificate); !used) return std::unexpected(used.error());
+  STARLING_TRY(made->use(certificate));
   return made;
 }
 

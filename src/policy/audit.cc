@@ -44,11 +44,10 @@ core::Result<std::vector<ports::TableChange>> trim_audit(const ports::Snapshot& 
   const auto oldest_ms = now.ms - std::chrono::milliseconds{audit_kept_for}.count();
   std::vector<ports::TableChange> changes;
   for (const auto kind : {violation, correction, metrics, attendance, coherence, event}) {
-    const auto entries = read_audit(store, kind);
-    if (!entries) return std::unexpected(entries.error());
+    const auto entries = STARLING_TRY(read_audit(store, kind));
     std::size_t bytes = 0;
     bool is_told = false;
-    for (const auto& entry : *entries | std::views::reverse) {
+    for (const auto& entry : entries | std::views::reverse) {
       bytes += audit_prefix_bytes + entry.id.size() + entry.text.size();
       if (entry.at.ms >= oldest_ms && bytes <= audit_kind_bytes_max) continue;
       changes.push_back({ports::Table::audit, change_of(entry).key, std::nullopt});

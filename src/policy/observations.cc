@@ -111,9 +111,8 @@ void Observations::add(const AuditEntry& entry) {
 
 core::Result<void> Observations::read(const ports::Snapshot& store, AuditKind kind,
                                       core::WallTime since) {
-  const auto entries = read_audit(store, kind, {since.ms - 2 * hour_ms});
-  if (!entries) return std::unexpected(entries.error());
-  for (const auto& entry : *entries) add(entry);
+  const auto entries = STARLING_TRY(read_audit(store, kind, {since.ms - 2 * hour_ms}));
+  for (const auto& entry : entries) add(entry);
   return {};
 }
 

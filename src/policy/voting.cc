@@ -280,11 +280,10 @@ core::Result<void> Voting::sign(const VotingPort& port, SignedDecision& proposal
   if (is_new_list && !has_quorum(port.alive(), proposal.voters)) {
     return vote_refusal("less than two thirds of the new voters are alive; see starling members");
   }
-  auto text = port.sign(vote_text(proposal.hash, is_by_hand));
-  if (!text) return std::unexpected(text.error());
+  auto text = STARLING_TRY(port.sign(vote_text(proposal.hash, is_by_hand)));
 
   const auto self = port.own_key();
-  proposal.votes[self] = {is_by_hand, *std::move(text)};
+  proposal.votes[self] = {is_by_hand, std::move(text)};
   ballot_ = proposal;
   ballot_->votes = {{self, proposal.votes[self]}};
   std::erase_if(signed_lists_, [this](const auto& one) { return one.second <= followed_number(); });
@@ -344,12 +343,12 @@ core::Result<SignedDecision> Voting::propose(const VotingPort& port, Decision dr
     }
   }
   draft.number = last + 1;
-  if (auto fits = check_limits(draft); !fits) return std::unexpected(fits.error());
+  STARLING_TRY(check_limits(draft));
   if (!draft.counts(port.own_key()))
     return vote_refusal(
         "this node is not on the proposed voter list; run the command on one of the new voters");
   SignedDecision proposal{draft, core::to_hex(port.hash(encode(draft)))};
-  if (auto done = sign(port, proposal, true); !done) return std::unexpected(done.error());
+  STARLING_TRY(sign(port, proposal, true));
   return proposal;
 }
 
@@ -361,7 +360,7 @@ core::Result<SignedDecision> Voting::approve(const VotingPort& port, const std::
   if (!may_replace && !proposal->is_first() && pending() != nullptr &&
       pending()->hash != proposal->hash && may_sign(port, *proposal))
     return vote_refusal(rival_text(*pending(), *proposal));
-  if (auto done = sign(port, *proposal, true); !done) return std::unexpected(done.error());
+  STARLING_TRY(sign(port, *proposal, true));
   return proposal;
 }
 

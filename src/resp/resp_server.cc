@@ -597,20 +597,19 @@ RespServer::~RespServer() = default;
 
 core::Result<void> RespServer::listen_on(const net::SocketAddress& address,
                                          std::optional<Encryption> encryption) {
-  auto listener = net::Listener::on_tcp(impl_->loop, address, stream_limits,
-                                        impl_->acceptor(Via::tcp, {}, encryption));
-  if (!listener) return std::unexpected(listener.error());
+  auto listener = STARLING_TRY(net::Listener::on_tcp(impl_->loop, address, stream_limits,
+                                                     impl_->acceptor(Via::tcp, {}, encryption)));
   auto& tcp_port = impl_->service.settings.tcp_port;
-  if (tcp_port == 0) tcp_port = (*listener)->address().port();
-  impl_->listeners.push_back(std::move(*listener));
+  if (tcp_port == 0) tcp_port = listener->address().port();
+  impl_->listeners.push_back(std::move(listener));
   return {};
 }
 
 core::Result<void> RespServer::listen_on(const net::UnixSocket& socket) {
-  auto listener = net::Listener::on_unix(impl_->loop, socket, stream_limits,
-                                         impl_->acceptor(Via::unix_socket, socket.path + ":0", {}));
-  if (!listener) return std::unexpected(listener.error());
-  impl_->listeners.push_back(std::move(*listener));
+  auto listener = STARLING_TRY(
+      net::Listener::on_unix(impl_->loop, socket, stream_limits,
+                             impl_->acceptor(Via::unix_socket, socket.path + ":0", {})));
+  impl_->listeners.push_back(std::move(listener));
   return {};
 }
 

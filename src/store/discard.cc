@@ -16,37 +16,32 @@ constexpr std::size_t discard_part_records = 4096;
 
 // Removing a record of a dead key never changes the answer.
 core::Result<bool> is_key_live(const ports::Store& store, core::BytesView base, core::Hlc now) {
-  const auto record = store.fetch(base, ports::Want::heads);
-  if (!record) return std::unexpected(record.error());
-  if (record->presence == ports::Presence::found && record->record.head.is_live(now.ms()))
+  const auto record = STARLING_TRY(store.fetch(base, ports::Want::heads));
+  if (record.presence == ports::Presence::found && record.record.head.is_live(now.ms()))
     return true;
-  const auto entry = store.fetch(core::metadata_key(base), ports::Want::values);
-  if (!entry) return std::unexpected(entry.error());
-  return entry->presence != ports::Presence::absent &&
-         crdt::KeyMetadata::decode(entry->record.value).type_at(now.ms()) != crdt::Type::none;
+  const auto entry = STARLING_TRY(store.fetch(core::metadata_key(base), ports::Want::values));
+  return entry.presence != ports::Presence::absent &&
+         crdt::KeyMetadata::decode(entry.record.value).type_at(now.ms()) != crdt::Type::none;
 }
 
 // Visits the next part of `rest`, and takes it out of that range.
 core::Result<void> judge_part(const ports::Store& store, core::Range& rest, core::Hlc now,
                               core::FunctionRef<void(const ports::Listed&, bool is_live)> visit) {
-  auto part = store.snapshot()->list(
-      rest, {ports::Want::heads, discard_part_records, core::limits::listing_bytes_max});
-  if (!part) return std::unexpected(part.error());
-  for (const auto& listed : part->records) {
+  auto part = STARLING_TRY(store.snapshot()->list(
+      rest, {ports::Want::heads, discard_part_records, core::limits::listing_bytes_max}));
+  for (const auto& listed : part.records) {
     const auto& key = listed.key;
-    const auto is_live = is_key_live(
-        store, core::is_derived(key) ? core::base_of_derived(key) : core::key_for_users(key), now);
-    if (!is_live) return std::unexpected(is_live.error());
-    visit(listed, *is_live);
+    const auto is_live = STARLING_TRY(is_key_live(
+        store, core::is_derived(key) ? core::base_of_derived(key) : core::key_for_users(key), now));
+    visit(listed, is_live);
   }
-  rest.begin = std::move(part->covered.end);
+  rest.begin = std::move(part.covered.end);
   return {};
 }
 
 core::Result<void> discard_part(ports::Store& store, core::Range& rest, core::Hlc now) {
-  const auto stored = store.read_meta(ports::Meta::live_records);
-  if (!stored) return std::unexpected(stored.error());
-  auto counts = core::decode_by_space(stored->value_or(core::Bytes{}));
+  const auto stored = STARLING_TRY(store.read_meta(ports::Meta::live_records));
+  auto counts = core::decode_by_space(stored.value_or(core::Bytes{}));
   ports::Batch batch;
   const auto judged = judge_part(store, rest, now, [&](const ports::Listed& listed, bool is_live) {
     if (is_live) return;
@@ -73,9 +68,8 @@ core::Range derived_entries(core::BytesView prefix) {
 core::Result<bool> has_live_keys(const ports::Store& store, core::Hlc now) {
   bool has_one = false;
   for (auto rest = core::all_keys(); !has_one && !rest.is_empty();) {
-    const auto judged = judge_part(store, rest, now,
-                                   [&](const ports::Listed&, bool is_live) { has_one |= is_live; });
-    if (!judged) return std::unexpected(judged.error());
+    STARLING_TRY(judge_part(store, rest, now,
+                            [&](const ports::Listed&, bool is_live) { has_one |= is_live; }));
   }
   return has_one;
 }

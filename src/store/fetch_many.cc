@@ -12,10 +12,9 @@ core::Result<std::vector<std::pair<core::Bytes, ports::ReadResult>>> fetch_many(
   std::size_t bytes = 0;
   for (const auto& key : keys) {
     const bool is_full = is_bounded && bytes >= bytes_max;
-    auto result = store.fetch(key, is_full ? ports::Want::heads : want);
-    if (!result) return std::unexpected(result.error());
-    bytes += result->record.value.size();
-    results.emplace_back(key, std::move(*result));
+    auto result = STARLING_TRY(store.fetch(key, is_full ? ports::Want::heads : want));
+    bytes += result.record.value.size();
+    results.emplace_back(key, std::move(result));
   }
   return results;
 }

@@ -68,7 +68,7 @@ core::Result<bool> write_again(const Database& database, rocksdb::ColumnFamilyHa
       for (const auto& [key, value] : part) out.Put(family, key, value);
     };
     if (part.empty()) break;
-    if (auto written = database.write(put, true); !written) return std::unexpected(written.error());
+    STARLING_TRY(database.write(put, true));
   }
   if (cursor->status().ok() || is_damage(cursor->status())) return cursor->status().ok();
   return failure(cursor->status(), database.path);
@@ -81,8 +81,7 @@ core::Result<void> erase_journal(const Database& database, core::Hlc up_to) {
     const auto entry = decode_conflict(key, value);
     return entry && entry->record.head.made().hlc > up_to;
   };
-  if (auto kept = write_again(database, database.families[conflicts], is_newer); !kept)
-    return std::unexpected(kept.error());
+  STARLING_TRY(write_again(database, database.families[conflicts], is_newer));
   for (const auto& file : std::views::reverse(found.levels.front().files)) {
     const auto status = database.db.DeleteFile(file.name);
     if (!status.ok() && !status.IsInvalidArgument()) return failure(status, database.path);
@@ -315,12 +314,11 @@ core::Result<void> RocksHistory::drop(std::size_t family, core::Hlc up_to) {
 // after `up_to`. Returns whether it has.
 core::Result<bool> RocksHistory::drop_oldest(std::size_t family, std::uint64_t value_bytes,
                                              core::Hlc up_to) {
-  const auto of_values = kept_.end_of_oldest(family, value_bytes);
-  if (!of_values) return std::unexpected(of_values.error());
+  const auto of_values = STARLING_TRY(kept_.end_of_oldest(family, value_bytes));
   const auto& files = files_[family];
-  const auto end = std::min(of_values->value_or(any_end), files.empty() ? any_end : files[0].end);
+  const auto end = std::min(of_values.value_or(any_end), files.empty() ? any_end : files[0].end);
   if (end == any_end || end > up_to) return false;
-  if (auto done = drop(family, end); !done) return std::unexpected(done.error());
+  STARLING_TRY(drop(family, end));
   return true;
 }
 
@@ -333,9 +331,9 @@ core::Result<void> RocksHistory::shrink(std::uint64_t bytes_max,
                            ? seconds_before(*spares_recent_at, limits::recent_seconds[family])
                            : any_end;
     while (bytes_of(family) > share && bytes_of(0) + bytes_of(1) + bytes_of(2) > bytes_max) {
-      const auto has_dropped = drop_oldest(family, share / limits::history_parts, up_to);
-      if (!has_dropped) return std::unexpected(has_dropped.error());
-      if (!*has_dropped) break;
+      const auto has_dropped =
+          STARLING_TRY(drop_oldest(family, share / limits::history_parts, up_to));
+      if (!has_dropped) break;
     }
   }
   return {};
@@ -345,9 +343,8 @@ core::Result<void> RocksHistory::shrink(std::uint64_t bytes_max,
 core::Result<void> RocksHistory::give_way(std::uint64_t bytes) {
   for (const auto family : row_families) {
     if (bytes == 0) break;
-    const auto of_values = kept_.end_of_oldest(family, bytes);
-    if (!of_values) return std::unexpected(of_values.error());
-    auto end = of_values->value_or(core::Hlc{});
+    const auto of_values = STARLING_TRY(kept_.end_of_oldest(family, bytes));
+    auto end = of_values.value_or(core::Hlc{});
     bytes -= std::min(bytes, kept_.bytes(family));
     for (const auto& file : files_[family]) {
       if (bytes == 0) break;
@@ -367,9 +364,8 @@ core::Result<bool> RocksHistory::trim(const Bounds& bounds, core::Hlc now) {
   auto done = kept_.measure();
   for (const auto family : row_families) {
     find_files(family);
-    const auto value = kept_.end_of_oldest(family, 0);
-    if (!value) return std::unexpected(value.error());
-    auto oldest = value->value_or(any_end);
+    const auto value = STARLING_TRY(kept_.end_of_oldest(family, 0));
+    auto oldest = value.value_or(any_end);
     if (!files_[family].empty()) oldest = std::min(oldest, files_[family].front().end);
     if (!done || oldest > std::max(too_old, dropped_[family].load())) continue;
     // A clock that is far ahead must not declare future rows as dropped.
@@ -400,11 +396,10 @@ core::Result<void> RocksHistory::erase(core::Hlc up_to) {
     const auto is_newer = [up_to](core::BytesView position, core::BytesView) {
       return end_at(position) > up_to;
     };
-    const auto has_all = write_again(database_, handle(family), is_newer);
-    if (!has_all) return std::unexpected(has_all.error());
+    const auto has_all = STARLING_TRY(write_again(database_, handle(family), is_newer));
     rewritten_at_ = database_.db.GetLatestSequenceNumber();
     // No row that is still needed depends on these files, unless one of them is damaged.
-    for (auto& file : files) file.end = *has_all ? core::Hlc{} : file.end;
+    for (auto& file : files) file.end = has_all ? core::Hlc{} : file.end;
     if (auto done = drop(family, std::ranges::max(files, {}, &File::end).end); !done) return done;
   }
   return erase_journal(database_, up_to);

@@ -32,9 +32,8 @@ class RocksSnapshot final : public ports::Snapshot {
     if (which == ports::KeptList::conflicts) {
       return reader_.list_conflicts(range.begin, options, instant_);
     }
-    auto listing = reader_.list(rescue, range, options, instant_);
-    if (!listing) return std::unexpected(listing.error());
-    return ports::KeptListing::of(*std::move(listing), range);
+    auto listing = STARLING_TRY(reader_.list(rescue, range, options, instant_));
+    return ports::KeptListing::of(std::move(listing), range);
   }
 
   core::Result<ports::PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
@@ -151,9 +150,8 @@ core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator&
     } else if (!stored->is_apart) {
       listing.add(key, *stored, read_result(*stored, stored->value));
     } else {
-      auto whole = look_apart(key, *stored, options);
-      if (!whole) return std::unexpected(whole.error());
-      listing.add(key, *stored, *std::move(whole));
+      auto whole = STARLING_TRY(look_apart(key, *stored, options));
+      listing.add(key, *stored, std::move(whole));
     }
   }
   // A block that fails its checksum ends the listing, because its keys are unknown.

@@ -279,18 +279,16 @@ core::Result<std::optional<core::Bytes>> RocksStore::read_meta(ports::Meta key) 
 
 core::Result<ports::RescueCount> RocksStore::count_rescued() const {
   ports::RescueCount count;
-  const auto walked =
-      impl_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); });
-  if (!walked) return std::unexpected(walked.error());
+  STARLING_TRY(
+      impl_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); }));
   return count;
 }
 
 core::Result<std::vector<ports::SavedLeaf>> RocksStore::read_leaves() const {
   std::vector<ports::SavedLeaf> found;
-  const auto walked = impl_->reader->walk(leaves, core::all_keys(), [&](auto key, auto value) {
+  STARLING_TRY(impl_->reader->walk(leaves, core::all_keys(), [&](auto key, auto value) {
     found.push_back({core::Bytes{key}, core::Bytes{value}});
-  });
-  if (!walked) return std::unexpected(walked.error());
+  }));
   return found;
 }
 
@@ -319,11 +317,10 @@ core::Result<std::vector<core::Bytes>> Impl::find_outdated(const ports::Batch& b
     if (change.is_before_unreadable) keys.insert(change.key);
   }
   const core::Range all{purge_keys_after({}), end_of_purge_keys()};
-  const auto walked = reader->walk(records, all, [&](auto key, auto) {
+  STARLING_TRY(reader->walk(records, all, [&](auto key, auto) {
     const auto entry = decode_purge_key(key);
     if (entry && keys.contains(entry->key)) outdated.emplace_back(key);
-  });
-  if (!walked) return std::unexpected(walked.error());
+  }));
   return outdated;
 }
 
@@ -637,14 +634,13 @@ core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
 }
 
 core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
-  const auto outdated = impl_->find_outdated(batch);
-  if (!outdated) return std::unexpected(outdated.error());
+  const auto outdated = STARLING_TRY(impl_->find_outdated(batch));
   for (;;) {
     if (auto awaited = impl_->await_space(); !awaited) return awaited;
     const std::scoped_lock lock{impl_->writing};
     if (auto ended = impl_->end_log(); !ended) return ended;
     if (impl_->want->is_there) continue;
-    auto composed = impl_->compose(batch, *outdated);
+    auto composed = impl_->compose(batch, outdated);
     const auto status = impl_->db->Write({}, &composed);
     if (impl_->want->note(status)) continue;
     if (!status.ok()) return failure(status, impl_->path);
@@ -836,7 +832,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   }
   if (!status.ok()) return failure(status, options.path);
   save_format_file(options.path);
-  if (auto opened = impl->open_history(); !opened) return std::unexpected(opened.error());
+  STARLING_TRY(impl->open_history());
   impl->reader.emplace(impl->path, *db, impl->families, *impl->history);
   return std::make_unique<RocksStore>(std::move(impl));
 }

@@ -212,8 +212,7 @@ class DamagedStore {
     const auto no_families =
         rocksdb::Status::Corruption("its manifest does not list any Starling data");
     if (!is_ours) return failure(options.path, no_families);
-    if (auto known = check_format_of_damaged(chosen, options.path); !known)
-      return std::unexpected(known.error());
+    STARLING_TRY(check_format_of_damaged(chosen, options.path));
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const auto& name : names) {
       // walk() reads only table files, so it would miss entries that the log has put into blobs.
@@ -280,24 +279,23 @@ class Copy {
 
   core::Result<Salvage> run() {
     const auto fact = [this](auto key, auto value) { return add_fact(key, value); };
-    if (auto done = walk("meta", fact); !done) return std::unexpected(done.error());
+    STARLING_TRY(walk("meta", fact));
     const auto record = [this](auto key, auto value) { return add_record(key, value); };
-    if (auto done = walk("records", record); !done) return std::unexpected(done.error());
+    STARLING_TRY(walk("records", record));
     batch_.meta.emplace_back(ports::Meta::live_records, core::encode_by_space(live_));
     const auto aside = [this](auto key, auto value) { return add_rescued(key, value); };
-    if (auto done = walk("rescue", aside); !done) return std::unexpected(done.error());
+    STARLING_TRY(walk("rescue", aside));
     const auto conflict = [this](auto key, auto value) { return add_conflict(key, value); };
-    if (auto done = walk("conflicts", conflict); !done) return std::unexpected(done.error());
+    STARLING_TRY(walk("conflicts", conflict));
     for (const auto table : {ports::Table::audit, ports::Table::anchored}) {
       const auto entry = [&](auto key, auto value) { return add_entry(table, key, value); };
-      if (auto done = walk(family_names[family_of(table)], entry); !done)
-        return std::unexpected(done.error());
+      STARLING_TRY(walk(family_names[family_of(table)], entry));
     }
     // The tree is recomputed; this only finds damaged files.
     const auto nothing = [](auto, auto) { return core::Result<void>{}; };
-    if (auto done = walk("leaves", nothing); !done) return std::unexpected(done.error());
-    if (auto done = flush(); !done) return std::unexpected(done.error());
-    if (auto synced = to_.sync(); !synced) return std::unexpected(synced.error());
+    STARLING_TRY(walk("leaves", nothing));
+    STARLING_TRY(flush());
+    STARLING_TRY(to_.sync());
     found_.damaged = from_.damaged();
     return std::move(found_);
   }
@@ -430,15 +428,13 @@ core::Result<void> take_over_alone(const std::string& path) {
 }
 
 core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progress) {
-  auto damaged_store = DamagedStore::open(options);
-  if (!damaged_store) return std::unexpected(damaged_store.error());
+  auto damaged_store = STARLING_TRY(DamagedStore::open(options));
   auto beside = options;
   beside.path = mended_directory(options.path);
   const auto copy = [&]() -> core::Result<Salvage> {
-    auto fresh = RocksStore::open(beside);
-    if (!fresh) return std::unexpected(fresh.error());
-    (*fresh)->stop_waiting();  // On a full disk the repair fails. Nobody would see it wait.
-    return Copy{**damaged_store, **fresh, progress}.run();
+    auto fresh = STARLING_TRY(RocksStore::open(beside));
+    fresh->stop_waiting();  // On a full disk the repair fails. Nobody would see it wait.
+    return Copy{*damaged_store, *fresh, progress}.run();
   };
   auto copied = copy();
   if (!copied && copied.error().code == core::Errc::unavailable) return no_space(options.path);
@@ -448,8 +444,8 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
 }
 
 core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress& progress) {
-  if (auto taken = take_over_alone(options.path); !taken) return std::unexpected(taken.error());
-  if (auto named = name_manifest(options.path); !named) return std::unexpected(named.error());
+  STARLING_TRY(take_over_alone(options.path));
+  STARLING_TRY(name_manifest(options.path));
   Opened result;
   if (!is_marked_damaged(options.path)) {
     auto opened = RocksStore::open(options);
@@ -459,18 +455,14 @@ core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress
     }
     if (opened.error().code != core::Errc::corrupt) return std::unexpected(opened.error());
   }
-  auto saved = salvage(options, progress);
-  if (!saved) return std::unexpected(saved.error());
-  if (auto marked = mark_damaged(options.path, "repaired; the loss is not recorded yet"); !marked)
-    return std::unexpected(marked.error());
-  if (auto whole = declare_whole(options.path, saved->damaged); !whole) {
+  auto saved = STARLING_TRY(salvage(options, progress));
+  STARLING_TRY(mark_damaged(options.path, "repaired; the loss is not recorded yet"));
+  if (auto whole = declare_whole(options.path, saved.damaged); !whole) {
     return std::unexpected(whole.error());
   }
-  if (auto taken = take_over_alone(options.path); !taken) return std::unexpected(taken.error());
-  auto opened = RocksStore::open(options);
-  if (!opened) return std::unexpected(opened.error());
-  result.store = *std::move(opened);
-  result.salvage = *std::move(saved);
+  STARLING_TRY(take_over_alone(options.path));
+  result.store = STARLING_TRY(RocksStore::open(options));
+  result.salvage = std::move(saved);
   return result;
 }
 

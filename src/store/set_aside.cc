@@ -18,12 +18,10 @@ namespace {
 constexpr std::size_t part_records = 4096;
 
 core::Result<stability::SavedClock> read_clock(const ports::Store& store) {
-  const auto lease = store.read_meta(ports::Meta::clock_lease);
-  if (!lease) return std::unexpected(lease.error());
-  const auto saved = store.read_meta(ports::Meta::clock);
-  if (!saved) return std::unexpected(saved.error());
-  return stability::SavedClock::decode(saved->value_or(core::Bytes{}),
-                                       {core::from_little_endian(lease->value_or(core::Bytes{}))});
+  const auto lease = STARLING_TRY(store.read_meta(ports::Meta::clock_lease));
+  const auto saved = STARLING_TRY(store.read_meta(ports::Meta::clock));
+  return stability::SavedClock::decode(saved.value_or(core::Bytes{}),
+                                       {core::from_little_endian(lease.value_or(core::Bytes{}))});
 }
 
 class SetAside {
@@ -31,45 +29,40 @@ class SetAside {
   SetAside(ports::Store& store, core::Hlc bound) : store_{store}, bound_{bound} {}
 
   core::Result<std::uint64_t> run() {
-    const auto live = store_.read_meta(ports::Meta::live_records);
-    if (!live) return std::unexpected(live.error());
-    live_ = core::decode_by_space(live->value_or(core::Bytes{}));
-    if (auto done = clear_history(); !done) return std::unexpected(done.error());
+    const auto live = STARLING_TRY(store_.read_meta(ports::Meta::live_records));
+    live_ = core::decode_by_space(live.value_or(core::Bytes{}));
+    STARLING_TRY(clear_history());
     const auto snapshot = store_.snapshot();
     for (auto rest = core::all_keys(); !rest.is_empty();) {
-      auto part =
-          snapshot->list(rest, {ports::Want::heads, part_records, core::limits::listing_bytes_max});
-      if (!part) return std::unexpected(part.error());
-      for (const auto& [key, record, bytes] : part->records) {
+      auto part = STARLING_TRY(snapshot->list(
+          rest, {ports::Want::heads, part_records, core::limits::listing_bytes_max}));
+      for (const auto& [key, record, bytes] : part.records) {
         const bool would_revive =
             crdt::is_string_stub(record.head, bytes) && record.head.is_live(bound_.ms());
         const bool stays = record.head.made().hlc <= bound_ && !would_revive;
-        const auto done = stays ? recount_if_stub(key, record.head) : move(key, record.head);
-        if (!done) return std::unexpected(done.error());
+        STARLING_TRY(stays ? recount_if_stub(key, record.head) : move(key, record.head));
       }
-      rest.begin = std::move(part->covered.end);
+      rest.begin = std::move(part.covered.end);
     }
-    if (auto done = recount_what_is_hidden(); !done) return std::unexpected(done.error());
-    if (auto written = write(); !written) return std::unexpected(written.error());
-    if (auto done = set_clock_back(); !done) return std::unexpected(done.error());
+    STARLING_TRY(recount_what_is_hidden());
+    STARLING_TRY(write());
+    STARLING_TRY(set_clock_back());
     return moved_;
   }
 
  private:
   core::Result<void> set_clock_back() {
-    auto clock = read_clock(store_);
-    if (!clock) return std::unexpected(clock.error());
-    clock->floor = bound_;
-    clock->confirmed_at = std::min(clock->confirmed_at, bound_);
-    clock->date_ms = std::min(clock->date_ms, static_cast<std::int64_t>(bound_.ms()));
+    auto clock = STARLING_TRY(read_clock(store_));
+    clock.floor = bound_;
+    clock.confirmed_at = std::min(clock.confirmed_at, bound_);
+    clock.date_ms = std::min(clock.date_ms, static_cast<std::int64_t>(bound_.ms()));
     ports::Batch batch;
     batch.meta = {{ports::Meta::clock_lease, core::little_endian(bound_.value)},
-                  {ports::Meta::clock, clock->encode()}};
+                  {ports::Meta::clock, clock.encode()}};
     // Node time would resume above these, too.
     for (const auto name : {ports::Meta::acknowledged, ports::Meta::completeness}) {
-      const auto stored = store_.read_meta(name);
-      if (!stored) return std::unexpected(stored.error());
-      const auto time = core::from_little_endian(stored->value_or(core::Bytes{}));
+      const auto stored = STARLING_TRY(store_.read_meta(name));
+      const auto time = core::from_little_endian(stored.value_or(core::Bytes{}));
       batch.meta.emplace_back(name, core::little_endian(std::min(time, bound_.value)));
     }
     return store_.write_blocking(batch);
@@ -79,52 +72,49 @@ class SetAside {
   core::Result<void> recount_what_is_hidden() {
     const auto snapshot = store_.snapshot();
     for (auto rest = core::metadata_of(core::all_databases()); !rest.is_empty();) {
-      auto part = snapshot->list(
-          rest, {ports::Want::values, part_records, core::limits::listing_bytes_max});
-      if (!part) return std::unexpected(part.error());
-      for (const auto& [key, record, bytes] : part->records) {
+      auto part = STARLING_TRY(snapshot->list(
+          rest, {ports::Want::values, part_records, core::limits::listing_bytes_max}));
+      for (const auto& [key, record, bytes] : part.records) {
         if (crdt::KeyMetadata::decode(record.value).hidden_since_ms <= bound_.ms()) continue;
         if (auto done = doubt_entry_of(core::base_of_derived(key)); !done) return done;
       }
       if (auto written = write(); !written) return written;
-      rest.begin = std::move(part->covered.end);
+      rest.begin = std::move(part.covered.end);
     }
     return {};
   }
 
   // The records leave without rows, and rows that end far ahead would never grow old.
   core::Result<void> clear_history() {
-    const auto ledger = store_.read_meta(ports::Meta::history);
-    if (!ledger) return std::unexpected(ledger.error());
-    if (!*ledger) return {};
+    const auto ledger = STARLING_TRY(store_.read_meta(ports::Meta::history));
+    if (!ledger) return {};
     ports::Batch batch;
     drop_history(batch);
     return store_.write_blocking(batch);
   }
 
   core::Result<void> move(const core::Bytes& key, const core::RecordHead& head) {
-    auto stored = store_.fetch(key, ports::Want::values);
-    if (!stored) return std::unexpected(stored.error());
+    auto stored = STARLING_TRY(store_.fetch(key, ports::Want::values));
     batch_.removals.push_back({key, head});
     const auto space = core::space_of(key);
     if (space != 0 && !head.tombstone) --live_[space];
     ++moved_;
     if (auto done = doubt_entry_of(key); !done) return done;
-    if (stored->presence != ports::Presence::found) return {};
-    batch_.bytes += key.size() + stored->record.value.size();
-    if (!core::is_element(key) && crdt::is_stub(key, stored->record)) {
+    if (stored.presence != ports::Presence::found) return {};
+    batch_.bytes += key.size() + stored.record.value.size();
+    if (!core::is_element(key) && crdt::is_stub(key, stored.record)) {
       batch_.rescues.push_back(
-          {core::Bytes{core::key_for_users(key)}, std::move(stored->record), ports::Mark::none});
+          {core::Bytes{core::key_for_users(key)}, std::move(stored.record), ports::Mark::none});
     } else if (space == core::siblings) {
       // A sibling has lost to a newer write, so only the journal can restore it.
-      const auto bytes = stored->record.value.size();
+      const auto bytes = stored.record.value.size();
       batch_.conflicts.push_back({core::Bytes{core::key_for_users(key)},
-                                  std::move(stored->record),
+                                  std::move(stored.record),
                                   {head, {}, true},
                                   head.stamp.hlc,
                                   bytes});
     } else {
-      batch_.rescues.push_back({key, std::move(stored->record)});
+      batch_.rescues.push_back({key, std::move(stored.record)});
     }
     const bool is_full =
         batch_.removals.size() >= part_records || batch_.bytes >= core::limits::batch_bytes_max;
@@ -135,9 +125,8 @@ class SetAside {
   core::Result<void> recount_if_stub(const core::Bytes& key, const core::RecordHead& head) {
     if (!core::is_element(key) || !head.is_live(bound_.ms())) return {};
     if (core::key_for_users(key) == recounted_) return {};
-    const auto stored = store_.fetch(key, ports::Want::values);
-    if (!stored) return std::unexpected(stored.error());
-    if (!crdt::is_stub(key, stored->record)) return {};
+    const auto stored = STARLING_TRY(store_.fetch(key, ports::Want::values));
+    if (!crdt::is_stub(key, stored.record)) return {};
     recounted_ = core::key_for_users(key);
     if (auto done = doubt_entry_of(key); !done) return done;
     return batch_.records.all().size() >= part_records ? write() : core::Result<void>{};
@@ -147,10 +136,9 @@ class SetAside {
   // would skip lower ones.
   core::Result<void> doubt_entry_of(core::BytesView key) {
     auto place = core::metadata_key(core::key_for_users(key));
-    const auto entry = store_.fetch(place, ports::Want::values);
-    if (!entry) return std::unexpected(entry.error());
-    if (entry->presence != ports::Presence::absent) {
-      auto doubted = crdt::KeyMetadata::in_doubt(entry->record.value);
+    const auto entry = STARLING_TRY(store_.fetch(place, ports::Want::values));
+    if (entry.presence != ports::Presence::absent) {
+      auto doubted = crdt::KeyMetadata::in_doubt(entry.record.value);
       doubted.writers.clear();
       batch_.records.add_derived(place, doubted.stream.added > 0 ? doubted.encode() : "");
     }
@@ -179,9 +167,8 @@ core::Result<std::uint64_t> set_aside_above(ports::Store& store, core::Hlc bound
 }
 
 core::Result<std::uint64_t> rewind_to(ports::Store& store, core::Hlc bound) {
-  const auto clock = read_clock(store);
-  if (!clock) return std::unexpected(clock.error());
-  return set_aside_above(store, std::max(bound, clock->floor));
+  const auto clock = STARLING_TRY(read_clock(store));
+  return set_aside_above(store, std::max(bound, clock.floor));
 }
 
 }

@@ -64,9 +64,8 @@ void Datagrams::send_beacon() {
 }
 
 core::Result<node::Datagram> Datagrams::read(core::BytesView bytes) {
-  const auto opened = channels_.unseal(bytes, loop_.now().instant);
-  if (!opened) return std::unexpected(opened.error());
-  return wire::decode_sealed_datagram(opened->plain, opened->sender, self_);
+  const auto opened = STARLING_TRY(channels_.unseal(bytes, loop_.now().instant));
+  return wire::decode_sealed_datagram(opened.plain, opened.sender, self_);
 }
 
 void Datagrams::on_receive(const net::SocketAddress& from, core::BytesView bytes) {

@@ -122,7 +122,7 @@ void Enrolment::on_ready() {
 void Enrolment::show_pass() {
   greet(invitation()->cluster,
         [work = before_pass_, pass = invitation()->pass]() -> core::Result<core::Bytes> {
-          if (auto done = work(); !done) return std::unexpected(done.error());
+          STARLING_TRY(work());
           return pass;
         });
 }

@@ -122,12 +122,10 @@ core::Result<void> MessageCodec::decode(core::BytesView message, std::uint16_t v
     if (!plain) return std::unexpected(plain.error());
     message = *plain;
   }
-  const auto parts = split_bundle(message);
-  if (!parts) return std::unexpected(parts.error());
-  for (const auto part : *parts) {
-    auto frame = wire::decode_link_frame(part, version);
-    if (!frame) return std::unexpected(frame.error());
-    take(*frame);
+  const auto parts = STARLING_TRY(split_bundle(message));
+  for (const auto part : parts) {
+    auto frame = STARLING_TRY(wire::decode_link_frame(part, version));
+    take(frame);
   }
   return {};
 }

@@ -116,9 +116,8 @@ core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
     Read read{from, intake};
     fields(read, decoded, rules...);
   };
-  const auto outcome = packed_max > 0 && is_packed(bytes) ? decode_packed(bytes, packed_max, take)
-                                                          : decode_message(bytes, take);
-  if (!outcome) return std::unexpected(outcome.error());
+  STARLING_TRY(packed_max > 0 && is_packed(bytes) ? decode_packed(bytes, packed_max, take)
+                                                  : decode_message(bytes, take));
   return decoded;
 }
 
@@ -156,12 +155,11 @@ core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,
                                                     core::NodeId receiver) {
   node::Datagram datagram;
-  const auto outcome =
+  STARLING_TRY(
       decode_packed(bytes, sealed_words_max, [&](capnp::MessageReader& message, Intake& intake) {
         Read read{message.getRoot<schema::Datagram>(), intake};
         fields(read, datagram);
-      });
-  if (!outcome) return std::unexpected(outcome.error());
+      }));
   datagram.sender = sender;
   auto* const ping = std::get_if<membership::Ping>(&datagram.membership.question);
   if (ping != nullptr && !ping->target) ping->target = receiver;
@@ -189,10 +187,9 @@ core::Result<core::ClusterId> cluster_of_hello(core::BytesView bytes) {
   if (bytes.size() > core::limits::hello_bytes_max)
     return fail(Errc::over_limit, "message too long");
   core::ClusterId cluster;
-  const auto outcome = decode_message(bytes, [&](capnp::MessageReader& message, Intake&) {
+  STARLING_TRY(decode_message(bytes, [&](capnp::MessageReader& message, Intake&) {
     cluster = {message.getRoot<schema::Hello>().getCluster()};
-  });
-  if (!outcome) return std::unexpected(outcome.error());
+  }));
   return cluster;
 }
 

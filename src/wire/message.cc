@@ -67,15 +67,14 @@ core::Result<Segments> find_segments(std::span<const capnp::word> words) {
 
 core::Result<void> read_words(std::span<const capnp::word> words,
                               const std::function<void(capnp::MessageReader&, Intake&)>& read) {
-  const auto segments = find_segments(words);
-  if (!segments) return std::unexpected(segments.error());
+  const auto segments = STARLING_TRY(find_segments(words));
   // In a valid message no two pointers share a target, and codecs read everything once. A traversal
   // over more words than the message has is an attack.
   const capnp::ReaderOptions options{.traversalLimitInWords = words.size(),
                                      .nestingLimit = nesting_max};
   Intake intake{words.size_bytes()};
   try {
-    capnp::SegmentArrayMessageReader message{kj::arrayPtr(segments->all.data(), segments->count),
+    capnp::SegmentArrayMessageReader message{kj::arrayPtr(segments.all.data(), segments.count),
                                              options};
     read(message, intake);
   } catch (const kj::Exception& problem) {

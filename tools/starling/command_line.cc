@@ -204,9 +204,7 @@ class CommandLine {
     if (wants_help_ || std::ranges::contains(words_, "--help") ||
         std::ranges::contains(words_, "-h"))
       return HelpText{alias_help(name)};
-    auto steps = expand_alias(name, words_);
-    if (!steps) return std::unexpected(steps.error());
-    return *std::move(steps);
+    return STARLING_TRY(expand_alias(name, words_));
   }
 
   Outcome<void> find_command(std::size_t first) {
@@ -333,10 +331,9 @@ class CommandLine {
       invocation_.path += " " + path_[depth]->name;
     }
     invocation_.command = chosen();
-    const auto words = unambiguous_words();
-    if (!words) return std::unexpected(words.error());
+    const auto words = STARLING_TRY(unambiguous_words());
     try {
-      Arguments reversed{words->rbegin(), words->rend()};
+      Arguments reversed{words.rbegin(), words.rend()};
       program.parse(reversed);
       auto stored = store_options(root_, program);
       if (stored && chosen().run) stored = store_options(invocation_.command, *app);
@@ -371,16 +368,15 @@ class CommandLine {
     if (path_.size() == 1 && has("--version")) return HelpText{"starling " STARLING_VERSION "\n"};
     if (!chosen().run)
       return HelpText{help().text, Failure{"no command given", name_ + " COMMAND --help"}};
-    const auto address = parse_address(address_);
-    if (!address) return std::unexpected(address.error());
-    invocation_.access.address = *address;
+    const auto address = STARLING_TRY(parse_address(address_));
+    invocation_.access.address = address;
     set_hint_target(node_options(invocation_.access), database_option(invocation_.access));
     invocation_.has_timeout = has("--timeout");
     auto& look = invocation_.look;
     look.shape = has("--json") ? Shape::json : has("--plain") ? Shape::plain : Shape::people;
     look.has_color = look.shape == Shape::people && wants_color(color_);
     if (!chosen().prepare) return invocation_;
-    if (auto ready = chosen().prepare(invocation_); !ready) return std::unexpected(ready.error());
+    STARLING_TRY(chosen().prepare(invocation_));
     return invocation_;
   }
 

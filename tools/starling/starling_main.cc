@@ -33,10 +33,9 @@ Outcome<Exit> perform(const AliasSteps& steps) {
   for (const auto& command : steps.commands) {
     auto words = command;
     words.insert(words.end(), steps.options.begin(), steps.options.end());
-    auto parsed = parse_command_line(std::move(words));
-    if (!parsed) return std::unexpected(parsed.error());
-    if (!std::holds_alternative<Invocation>(*parsed)) return perform(*parsed);
-    all.push_back(*std::move(parsed));
+    auto parsed = STARLING_TRY(parse_command_line(std::move(words)));
+    if (!std::holds_alternative<Invocation>(parsed)) return perform(parsed);
+    all.push_back(std::move(parsed));
   }
   const Output output{std::get<Invocation>(all.front()).look};
   if (!steps.remark.empty()) output.note(steps.remark);

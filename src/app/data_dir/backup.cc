@@ -122,9 +122,8 @@ core::Result<Manifest> verify_backup(std::string text, const fs::path& store) {
   const std::string label = "\nchecksum ";
   if (const auto at = text.find(label); at != text.npos)
     text.erase(at + label.size(), manifest->checksum.size());
-  const auto found = checksum_of(text, store);
-  if (!found) return std::unexpected(found.error());
-  if (*found == manifest->checksum) return manifest;
+  const auto found = STARLING_TRY(checksum_of(text, store));
+  if (found == manifest->checksum) return manifest;
   return core::fail(core::Errc::corrupt,
                     "it is damaged: one of its files was changed, added or removed. Use another "
                     "backup. If you have no other, change the second line of its manifest to "
@@ -150,36 +149,34 @@ core::Result<void> create_store_file(const fs::path& target, const PartReader& r
                       "it contains " + target.filename().string() + " twice");
   if (!file) return failure(target, last_error());
   for (std::size_t unsynced = 0;;) {
-    const auto part = read();
-    if (!part) return std::unexpected(part.error());
-    for (std::string_view rest = *part; !rest.empty();) {
+    const auto part = STARLING_TRY(read());
+    for (std::string_view rest = part; !rest.empty();) {
       const auto size = ::write(file.number(), rest.data(), rest.size());
       if (size < 0) return failure(target, last_error());
       rest.remove_prefix(static_cast<std::size_t>(size));
     }
-    unsynced += part->size();
-    if (part->empty() || unsynced >= unsynced_restore_bytes_max) {
+    unsynced += part.size();
+    if (part.empty() || unsynced >= unsynced_restore_bytes_max) {
       if (::fdatasync(file.number()) != 0) return failure(target, last_error());
       ::posix_fadvise(file.number(), 0, 0, POSIX_FADV_DONTNEED);
       unsynced = 0;
     }
-    if (part->empty()) return {};
+    if (part.empty()) return {};
   }
 }
 
 using OpenFiles = std::map<fs::path, net::Descriptor>;  // By name.
 
 core::Result<OpenFiles> open_store_files(const fs::path& store) {
-  const auto directory = open_directory(store);
-  if (!directory) return std::unexpected(directory.error());
+  const auto directory = STARLING_TRY(open_directory(store));
   OpenFiles files;
   std::error_code error;
   for (const auto& entry : fs::directory_iterator{store, error}) {
     const auto name = entry.path().filename();
     if (!entry.is_regular_file() || !is_checkpoint_file(name)) continue;
     // Root would hand the target of a link to the daemon's user.
-    net::Descriptor file{::openat(directory->number(), name.c_str(),
-                                  O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
+    net::Descriptor file{
+        ::openat(directory.number(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
     if (!file && errno == ELOOP)
       return core::fail(core::Errc::malformed,
                         "the backup contains a symbolic link; use a copy without links");
@@ -209,17 +206,15 @@ core::Result<Manifest> extract_backup(TarReader& archive, const fs::path& data_d
   std::optional<std::string> manifest;
   std::optional<fs::path> root;  // The directory of the backup within the archive.
   while (true) {
-    const auto file = archive.next();
-    if (!file) return std::unexpected(file.error());
-    if (!*file) return verify_backup(manifest.value_or(""), data_dir);
-    const auto& [path, bytes] = **file;
+    const auto file = STARLING_TRY(archive.next());
+    if (!file) return verify_backup(manifest.value_or(""), data_dir);
+    const auto& [path, bytes] = *file;
     if (is_hidden_file(path)) continue;
     const auto name = path.filename();
     if (!root) root = (name == manifest_name ? path : path.parent_path()).parent_path();
     if (path == *root / manifest_name && !manifest && bytes <= manifest_bytes_max) {
-      const auto text = archive.read();
-      if (!text) return std::unexpected(text.error());
-      manifest = *text;
+      const auto text = STARLING_TRY(archive.read());
+      manifest = text;
     } else if (path == *root / store_name / name && is_checkpoint_file(name)) {
       if (auto done = create_store_file(data_dir / name, [&] { return archive.read(); }); !done)
         return std::unexpected(done.error());
@@ -272,16 +267,15 @@ core::Result<net::Descriptor> lock_for_restore(const fs::path& data_dir) {
 // Removes the files of an incomplete restore, except for its marker. Fails without a change if
 // `data_dir` contains anything else.
 core::Result<void> clear_for_restore(const fs::path& data_dir) {
-  const auto names = contents_of(data_dir);
-  if (!names) return std::unexpected(names.error());
+  const auto names = STARLING_TRY(contents_of(data_dir));
   std::error_code error;
   const bool is_incomplete = fs::exists(data_dir / mark_name, error);
-  for (const auto& name : *names) {
+  for (const auto& name : names) {
     if (is_incomplete && is_made_by_restore(name)) continue;
     return core::fail(core::Errc::bad_setting,
                       data_dir.string() + " is not empty; restore into an empty or new directory");
   }
-  for (const auto& name : *names) {
+  for (const auto& name : names) {
     if (name != mark_name) fs::remove(data_dir / name, error);
     if (error) return failure(data_dir / name, error);
   }
@@ -300,31 +294,28 @@ core::Result<void> begin_restore(const fs::path& data_dir) {
 }
 
 core::Result<void> revoke_stored_tokens(ports::Store& store) {
-  auto roster = read_roster(store);
-  if (!roster) return std::unexpected(roster.error());
-  roster->distrust_tokens();
+  auto roster = STARLING_TRY(read_roster(store));
+  roster.distrust_tokens();
   ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, roster->encode());
+  batch.meta.emplace_back(ports::Meta::roster, roster.encode());
   return write_durably(store, batch);
 }
 
 // A restored store that had other members must join them. Any other begins a new cluster.
 core::Result<void> await_members(ports::Store& store, const std::string& data_dir,
                                  const Manifest& manifest) {
-  const auto was_alone = forget_id_if_alone(store);
-  if (!was_alone) return std::unexpected(was_alone.error());
-  if (*was_alone) return revoke_stored_tokens(store);
+  const auto was_alone = STARLING_TRY(forget_id_if_alone(store));
+  if (was_alone) return revoke_stored_tokens(store);
   return set_restored_from(data_dir, manifest.cluster);
 }
 
 core::Result<void> renew_restored_store(const std::string& data_dir, const Manifest& manifest) {
-  auto store = store::RocksStore::open({.path = data_dir});
-  if (!store) return std::unexpected(store.error());
-  if (auto renewed = renew_identity(**store); !renewed) return renewed;
+  auto store = STARLING_TRY(store::RocksStore::open({.path = data_dir}));
+  if (auto renewed = renew_identity(*store); !renewed) return renewed;
   ports::Batch thaw;
   thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
-  if (auto written = write_durably(**store, thaw); !written) return written;
-  return await_members(**store, data_dir, manifest);
+  if (auto written = write_durably(*store, thaw); !written) return written;
+  return await_members(*store, data_dir, manifest);
 }
 
 core::Result<void> end_restore(const fs::path& data_dir) {
@@ -337,23 +328,21 @@ core::Result<void> end_restore(const fs::path& data_dir) {
 using BackupSource = std::function<core::Result<Manifest>()>;
 
 core::Result<Manifest> fill_from(const BackupSource& source, const std::string& data_dir) {
-  if (auto begun = begin_restore(data_dir); !begun) return std::unexpected(begun.error());
+  STARLING_TRY(begin_restore(data_dir));
   auto manifest = source();
   if (!manifest) return manifest;
-  if (auto renewed = renew_restored_store(data_dir, *manifest); !renewed)
-    return std::unexpected(renewed.error());
-  if (auto ended = end_restore(data_dir); !ended) return std::unexpected(ended.error());
+  STARLING_TRY(renew_restored_store(data_dir, *manifest));
+  STARLING_TRY(end_restore(data_dir));
   return manifest;
 }
 
 core::Result<Manifest> fill_or_leave_empty(const BackupSource& source,
                                            const std::string& data_dir) {
-  const auto lock = lock_for_restore(data_dir);
-  if (!lock) return std::unexpected(lock.error());
-  if (auto empty = clear_for_restore(data_dir); !empty) return std::unexpected(empty.error());
+  STARLING_TRY(lock_for_restore(data_dir));
+  STARLING_TRY(clear_for_restore(data_dir));
   restrict_data_dir(data_dir, "");
   // Until now, its group may have been able to add a link.
-  if (auto empty = clear_for_restore(data_dir); !empty) return std::unexpected(empty.error());
+  STARLING_TRY(clear_for_restore(data_dir));
   auto manifest = fill_from(source, data_dir);
   if (!manifest && clear_for_restore(data_dir)) static_cast<void>(end_restore(data_dir));
   return manifest;
@@ -418,9 +407,8 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   if (error) return failure(folder, error);
   if (auto made = store.checkpoint((path / store_name).string()); !made) return made;
   manifest.checksum.clear();
-  const auto checksum = checksum_of(to_text(manifest), path / store_name);
-  if (!checksum) return std::unexpected(checksum.error());
-  manifest.checksum = *checksum;
+  const auto checksum = STARLING_TRY(checksum_of(to_text(manifest), path / store_name));
+  manifest.checksum = checksum;
   if (auto written = write_file(path / manifest_name, to_text(manifest)); !written) return written;
   if (auto durable = make_durable(path); !durable) return durable;
   return make_durable(path / "..");  // Holds the entry of the new directory.
@@ -435,7 +423,7 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
   if (fs::create_directory(parent, error); error) return failure(parent, error);
   // A name of its own: an earlier client may still copy, and then remove, its backup.
   const auto folder = (parent / std::to_string(manifest.time.ms)).string();
-  if (auto made = back_up(store, folder, manifest); !made) return std::unexpected(made.error());
+  STARLING_TRY(back_up(store, folder, manifest));
   return folder;
 }
 
@@ -461,21 +449,19 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
                       folder + " cannot be restored: " + manifest.error().detail);
   }
   // The owner of `data_dir` may have no access to the backup.
-  auto files = open_store_files(path / store_name);
-  if (!files) return std::unexpected(files.error());
-  if (auto owned = become_owner_of_data(data_dir); !owned) return std::unexpected(owned.error());
+  auto files = STARLING_TRY(open_store_files(path / store_name));
+  STARLING_TRY(become_owner_of_data(data_dir));
   const bool is_in_place = folder == data_dir && !has_whole_store(data_dir);
   const auto copy = [&]() -> core::Result<Manifest> {
     if (is_in_place) remove_old_logs(data_dir);
-    if (auto copied = copy_files(*std::move(files), data_dir); !copied)
-      return std::unexpected(copied.error());
+    STARLING_TRY(copy_files(std::move(files), data_dir));
     return manifest;
   };
   return is_in_place ? fill_from(copy, data_dir) : fill_or_leave_empty(copy, data_dir);
 }
 
 core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir) {
-  if (auto owned = become_owner_of_data(data_dir); !owned) return std::unexpected(owned.error());
+  STARLING_TRY(become_owner_of_data(data_dir));
   const auto extract = [&] {
     TarReader archive{descriptor};
     auto manifest = extract_backup(archive, data_dir);
@@ -487,7 +473,7 @@ core::Result<Manifest> restore_archive(int descriptor, const std::string& data_d
 
 core::Result<void> link_backup(const std::string& folder, const std::string& data_dir) {
   if (::access(folder.c_str(), R_OK | X_OK) != 0) return failure(folder, last_error());
-  if (auto manifest = read_manifest(folder); !manifest) return std::unexpected(manifest.error());
+  STARLING_TRY(read_manifest(folder));
   std::error_code error;
   for (const auto& entry : fs::directory_iterator{fs::absolute(folder) / store_name, error}) {
     const auto& path = entry.path();
@@ -508,8 +494,7 @@ core::Result<void> check_whole(const std::string& data_dir) {
   std::error_code error;
   const bool is_half_restored = fs::exists(fs::path{data_dir} / mark_name, error);
   if (is_backup(data_dir) && !has_whole_store(data_dir)) {
-    const auto restored = restore(data_dir, data_dir);
-    if (!restored) return std::unexpected(restored.error());
+    STARLING_TRY(restore(data_dir, data_dir));
     return {};
   }
   if (!is_half_restored) return {};

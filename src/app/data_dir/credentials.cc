@@ -42,10 +42,9 @@ constexpr std::size_t secret_bytes = 32;
 
 // None if there is no such file.
 core::Result<std::optional<std::uint64_t>> read_id_file(const fs::path& path) {
-  const auto text = read_private(path);
-  if (!text) return std::unexpected(text.error());
-  if (!*text) return std::nullopt;
-  return core::from_hex(**text).value_or(0);
+  const auto text = STARLING_TRY(read_private(path));
+  if (!text) return std::nullopt;
+  return core::from_hex(*text).value_or(0);
 }
 
 core::BytesView word_of(Admission admission) {
@@ -53,17 +52,15 @@ core::BytesView word_of(Admission admission) {
 }
 
 core::Result<Admission> read_admission(const fs::path& folder) {
-  const auto text = read_private(folder / admission_name);
-  if (!text) return std::unexpected(text.error());
-  const bool is_confirmed = !*text || **text == word_of(Admission::confirmed);
+  const auto text = STARLING_TRY(read_private(folder / admission_name));
+  const bool is_confirmed = !text || *text == word_of(Admission::confirmed);
   return is_confirmed ? Admission::confirmed : Admission::unconfirmed;
 }
 
 core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
-  const auto stored = read_private(path);
-  if (!stored) return std::unexpected(stored.error());
-  if (!*stored) return std::nullopt;
-  auto key = identity::NodeKey::from_stored(**stored);
+  const auto stored = STARLING_TRY(read_private(path));
+  if (!stored) return std::nullopt;
+  auto key = identity::NodeKey::from_stored(*stored);
   if (!key) {
     return core::fail(core::Errc::bad_setting,
                       path.string() + " is not a valid node key (" + key.error().detail +
@@ -107,25 +104,22 @@ core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
                                  const node::StoredIdentity& stored,
                                  const std::optional<identity::NodeKey>& old,
                                  const KeyMaker& make_key) {
-  const auto roster = read_roster(store);
-  if (!roster) return std::unexpected(roster.error());
-  const bool is_new = stored.phase == IdentityPhase::fresh && roster->size() == 0;
+  const auto roster = STARLING_TRY(read_roster(store));
+  const bool is_new = stored.phase == IdentityPhase::fresh && roster.size() == 0;
   // A next key that a join or a rotation has left would give all copies of this disk the same id.
   if (!is_new) {
-    if (auto made = make_next_key(folder, make_key); !made) return std::unexpected(made.error());
+    STARLING_TRY(make_next_key(folder, make_key));
   }
-  const auto fresh = key_to_change_to(folder);
-  if (!fresh) return std::unexpected(fresh.error());
-  node::Entry entry{.id = fresh->id(), .key = fresh->hash()};
+  const auto fresh = STARLING_TRY(key_to_change_to(folder));
+  node::Entry entry{.id = fresh.id(), .key = fresh.hash()};
   // Without free space there, the node starts alone and needs an invitation.
-  if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
+  if (roster.size() < core::limits::roster_members_max) entry.roster = roster;
   // Without the old key, the new one signs. That admits nobody, but it names the former id, so that
   // members can tell this node if they have forgotten that id.
   if (stored.id) {
-    auto made = identity::make_voucher(old ? *old : *fresh,
-                                       {identity::VoucherKind::new_id, stored.id, fresh->hash()});
-    if (!made) return std::unexpected(made.error());
-    entry.voucher = old ? extended_chain(*made, stored.voucher) : *made;
+    auto made = STARLING_TRY(identity::make_voucher(
+        old ? *old : fresh, {identity::VoucherKind::new_id, stored.id, fresh.hash()}));
+    entry.voucher = old ? extended_chain(made, stored.voucher) : made;
   }
   ports::Batch batch;
   if (is_new) {
@@ -133,12 +127,10 @@ core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
         node::StoredIdentity{.phase = IdentityPhase::member, .id = entry.id, .key = entry.key}
             .fact()};
   } else {
-    auto facts = node::facts_of_entry(stored, std::move(entry));
-    if (!facts) return std::unexpected(facts.error());
-    batch.meta = *std::move(facts);
+    batch.meta = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
   }
   if (auto written = write_durably(store, batch); !written) return written;
-  return finish_change(folder, fresh->hash());
+  return finish_change(folder, fresh.hash());
 }
 
 // `starling node adopt` forgets the members of the backup, and then removes the mark of the
@@ -151,13 +143,12 @@ core::Result<void> finish_adoption(const ports::Store& store, const std::string&
 
 // A node that has its key once had the secret, too.
 core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_missing) {
-  auto known = read_private(folder / secret_name);
-  if (!known) return std::unexpected(known.error());
+  auto known = STARLING_TRY(read_private(folder / secret_name));
   // A power cut can leave a file of zeros.
-  const bool is_whole = *known && (*known)->size() == secret_bytes &&
-                        std::ranges::any_of(**known, [](char byte) { return byte != '\0'; });
-  if (is_whole) return std::move(**known);
-  if (*known || !may_be_missing) {
+  const bool is_whole = known && known->size() == secret_bytes &&
+                        std::ranges::any_of(*known, [](char byte) { return byte != '\0'; });
+  if (is_whole) return std::move(*known);
+  if (known || !may_be_missing) {
     return core::fail(core::Errc::bad_setting,
                       (folder / secret_name).string() +
                           " does not contain a 32-byte cluster secret; copy the file from another "
@@ -185,9 +176,7 @@ identity::KnownExpulsions expulsions_in(const membership::Roster& roster) {
 core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
   std::error_code error;
   if (!fs::exists(path, error) && !error) return std::nullopt;
-  auto bytes = config::read_file(path, file_bytes_max, config::Privacy::closed_to_others);
-  if (!bytes) return std::unexpected(bytes.error());
-  return std::move(*bytes);
+  return STARLING_TRY(config::read_file(path, file_bytes_max, config::Privacy::closed_to_others));
 }
 
 core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
@@ -259,19 +248,15 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
       read_id_file(folder / next_joined_name).value_or(std::nullopt).value_or(0) != 0;
   if (std::error_code error; !is_bound && !fs::exists(folder / next_secret_name, error))
     fs::remove(folder / next_key_name, error);
-  auto secret = recall_secret(folder, !has_key);
-  if (!secret) return std::unexpected(secret.error());
-  const auto invitation = read_id_file(folder / joined_name);
-  if (!invitation) return std::unexpected(invitation.error());
-  if (auto done = finish_adoption(store, data_dir); !done) return std::unexpected(done.error());
-  const auto restored = read_id_file(folder / restored_name);
-  if (!restored) return std::unexpected(restored.error());
-  const auto admission = read_admission(folder);
-  if (!admission) return std::unexpected(admission.error());
-  Credentials credentials{stored->id, *std::move(*key), *std::move(secret), stored->voucher,
-                          invitation->value_or(0)};
-  if (*restored) credentials.restored_from = core::ClusterId{**restored};
-  credentials.admission = *admission;
+  auto secret = STARLING_TRY(recall_secret(folder, !has_key));
+  const auto invitation = STARLING_TRY(read_id_file(folder / joined_name));
+  STARLING_TRY(finish_adoption(store, data_dir));
+  const auto restored = STARLING_TRY(read_id_file(folder / restored_name));
+  const auto admission = STARLING_TRY(read_admission(folder));
+  Credentials credentials{stored->id, *std::move(*key), std::move(secret), stored->voucher,
+                          invitation.value_or(0)};
+  if (restored) credentials.restored_from = core::ClusterId{*restored};
+  credentials.admission = admission;
   return credentials;
 }
 
@@ -292,14 +277,12 @@ core::Result<void> discard_next_key(const std::string& data_dir, const Credentia
 
 core::Result<Credentials> prepare_rotation(const std::string& data_dir,
                                            const Credentials& present) {
-  const auto fresh = key_to_change_to(data_dir);
-  if (!fresh) return std::unexpected(fresh.error());
-  auto vouchers = identity::make_voucher(
-      present.key, {identity::VoucherKind::key_change, present.id, fresh->hash()});
-  if (!vouchers) return std::unexpected(vouchers.error());
+  const auto fresh = STARLING_TRY(key_to_change_to(data_dir));
+  auto vouchers = STARLING_TRY(identity::make_voucher(
+      present.key, {identity::VoucherKind::key_change, present.id, fresh.hash()}));
   auto next = present;
-  next.key = *fresh;
-  next.vouchers = extended_chain(*vouchers, present.vouchers);
+  next.key = fresh;
+  next.vouchers = extended_chain(vouchers, present.vouchers);
   return next;
 }
 
@@ -314,8 +297,7 @@ core::Result<identity::NodeKey> next_key_for(const std::string& data_dir,
   const auto path = fs::path{data_dir} / next_joined_name;
   const auto bound_to = read_id_file(path);
   if (!bound_to || bound_to->value_or(invitation) != invitation) {
-    if (auto done = discard_next_key(data_dir, present); !done)
-      return std::unexpected(done.error());
+    STARLING_TRY(discard_next_key(data_dir, present));
     std::error_code error;
     fs::remove(path, error);
   }
@@ -359,13 +341,11 @@ core::Result<core::Bytes> next_decision(const std::string& data_dir) {
 }
 
 core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation) {
-  auto stored = read_identity(store);
-  if (!stored) return std::unexpected(stored.error());
-  stored->invitation = std::move(invitation);
-  auto facts = node::facts_of_entry(*stored, std::move(entry));
-  if (!facts) return std::unexpected(facts.error());
+  auto stored = STARLING_TRY(read_identity(store));
+  stored.invitation = std::move(invitation);
+  auto facts = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
   ports::Batch batch;
-  batch.meta = *std::move(facts);
+  batch.meta = std::move(facts);
   batch.meta.emplace_back(ports::Meta::first_sync,
                           core::little_endian(std::to_underlying(node::FirstSync::blocking)));
   return write_durably(store, batch);
@@ -374,11 +354,9 @@ core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes i
 core::Result<identity::Certificate> recall_client_certificate(
     const std::string& data_dir, const std::string& title, const std::vector<std::string>& names) {
   const fs::path folder{data_dir};
-  const auto chain = read_private(folder / certificate_name);
-  if (!chain) return std::unexpected(chain.error());
-  const auto key = read_private(folder / certificate_key_name);
-  if (!key) return std::unexpected(key.error());
-  if (*chain && *key) return identity::Certificate{**chain, **key};
+  const auto chain = STARLING_TRY(read_private(folder / certificate_name));
+  const auto key = STARLING_TRY(read_private(folder / certificate_key_name));
+  if (chain && key) return identity::Certificate{*chain, *key};
   auto made = identity::make_certificate(title, names);
   if (!made) return made;
   for (const auto& [name, bytes] :

@@ -46,12 +46,10 @@ void set_first_sync(ports::Batch& batch, node::FirstSync state) {
 
 // The former process found that its clock had been ahead. `name` says how it wants to go back.
 core::Result<void> go_back_if_due(ports::Store& store, ports::Meta name) {
-  const auto bound = read_number(store, name);
-  if (!bound) return std::unexpected(bound.error());
-  if (*bound == 0) return {};
-  const auto done = name == ports::Meta::rewind_to ? store::rewind_to(store, {*bound})
-                                                   : store::set_aside_above(store, {*bound});
-  if (!done) return std::unexpected(done.error());
+  const auto bound = STARLING_TRY(read_number(store, name));
+  if (bound == 0) return {};
+  STARLING_TRY(name == ports::Meta::rewind_to ? store::rewind_to(store, {bound})
+                                              : store::set_aside_above(store, {bound}));
   ports::Batch batch;
   batch.meta.emplace_back(name, core::little_endian(0));
   // It has the newest stamps. Above those the node would send no root until real time has come so
@@ -62,10 +60,9 @@ core::Result<void> go_back_if_due(ports::Store& store, ports::Meta name) {
 
 // The store has joined without its data.
 core::Result<void> discard_dead_keys_if_due(ports::Store& store) {
-  const auto at = read_number(store, ports::Meta::discard_dead_at);
-  if (!at) return std::unexpected(at.error());
-  if (*at == 0) return {};
-  if (auto done = store::discard_dead_keys(store, {*at}); !done) return done;
+  const auto at = STARLING_TRY(read_number(store, ports::Meta::discard_dead_at));
+  if (at == 0) return {};
+  if (auto done = store::discard_dead_keys(store, {at}); !done) return done;
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::discard_dead_at, core::little_endian(0));
   return write_durably(store, batch);
@@ -77,11 +74,11 @@ core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports:
   constexpr std::size_t part_records = 4096;
   const auto snapshot = store.snapshot();
   while (!rest.is_empty()) {
-    auto part = snapshot->list(rest, {want, part_records, core::limits::listing_bytes_max});
-    if (!part) return std::unexpected(part.error());
-    for (const auto& listed : part->records) visit(listed.key, listed.record.value);
-    for (const auto& key : part->corrupt) visit(key, {});
-    rest.begin = std::move(part->covered.end);
+    auto part =
+        STARLING_TRY(snapshot->list(rest, {want, part_records, core::limits::listing_bytes_max}));
+    for (const auto& listed : part.records) visit(listed.key, listed.record.value);
+    for (const auto& key : part.corrupt) visit(key, {});
+    rest.begin = std::move(part.covered.end);
   }
   return {};
 }
@@ -98,9 +95,8 @@ core::Result<void> recall_places(const ports::Store& store, replica::Persisted& 
 }
 
 core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name) {
-  auto bytes = store.read_meta(name);
-  if (!bytes) return std::unexpected(bytes.error());
-  return *bytes ? node::decode_meta_number(**bytes) : 0;
+  auto bytes = STARLING_TRY(store.read_meta(name));
+  return bytes ? node::decode_meta_number(*bytes) : 0;
 }
 
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch) {
@@ -109,9 +105,9 @@ core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch)
 }
 
 core::Result<Identity> recall_identity(ports::Store& store) {
-  if (auto done = discard_dead_keys_if_due(store); !done) return std::unexpected(done.error());
+  STARLING_TRY(discard_dead_keys_if_due(store));
   for (const auto name : {ports::Meta::stamped_up_to, ports::Meta::rewind_to}) {
-    if (auto done = go_back_if_due(store, name); !done) return std::unexpected(done.error());
+    STARLING_TRY(go_back_if_due(store, name));
   }
   Identity identity;
   Facts facts{store};
@@ -142,7 +138,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
   persisted.max_ttl_seconds = core::decode_by_space(facts.bytes(ports::Meta::max_ttl));
   persisted.purgeable = facts.take(store.count_purgeable(persisted.horizon, passed_keys_max));
-  if (auto done = recall_places(store, persisted); !done) return std::unexpected(done.error());
+  STARLING_TRY(recall_places(store, persisted));
   persisted.incarnation = facts.number(ports::Meta::incarnation);
   persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
   persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');
@@ -161,9 +157,8 @@ core::Result<Identity> recall_identity(ports::Store& store) {
 }
 
 core::Result<node::StoredIdentity> read_identity(const ports::Store& store) {
-  const auto bytes = store.read_meta(ports::Meta::identity);
-  if (!bytes) return std::unexpected(bytes.error());
-  return node::StoredIdentity::decode(bytes->value_or(""));
+  const auto bytes = STARLING_TRY(store.read_meta(ports::Meta::identity));
+  return node::StoredIdentity::decode(bytes.value_or(""));
 }
 
 core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity) {
@@ -173,29 +168,26 @@ core::Result<void> write_identity(ports::Store& store, const node::StoredIdentit
 }
 
 core::Result<membership::Roster> read_roster(const ports::Store& store) {
-  auto bytes = store.read_meta(ports::Meta::roster);
-  if (!bytes) return std::unexpected(bytes.error());
-  return *bytes && !(*bytes)->empty() ? membership::Roster::decode(**bytes) : membership::Roster{};
+  auto bytes = STARLING_TRY(store.read_meta(ports::Meta::roster));
+  return bytes && !bytes->empty() ? membership::Roster::decode(*bytes) : membership::Roster{};
 }
 
 core::Result<void> renew_identity(ports::Store& store) {
-  auto identity = read_identity(store);
-  if (!identity) return std::unexpected(identity.error());
-  if (identity->phase == node::StoredIdentity::Phase::fresh) return {};
-  identity->phase = node::StoredIdentity::Phase::retired;
-  return write_identity(store, *identity);
+  auto identity = STARLING_TRY(read_identity(store));
+  if (identity.phase == node::StoredIdentity::Phase::fresh) return {};
+  identity.phase = node::StoredIdentity::Phase::retired;
+  return write_identity(store, identity);
 }
 
 core::Result<bool> forget_id_if_alone(ports::Store& store) {
-  auto roster = read_roster(store);
-  if (!roster) return std::unexpected(roster.error());
-  if (roster->size() > 1) return false;
-  auto history = roster->membership_history();
-  for (const auto id : roster->ids()) history.forget(id, {});
-  if (auto fine = roster->follow(std::move(history)); !fine) return std::unexpected(fine.error());
+  auto roster = STARLING_TRY(read_roster(store));
+  if (roster.size() > 1) return false;
+  auto history = roster.membership_history();
+  for (const auto id : roster.ids()) history.forget(id, {});
+  STARLING_TRY(roster.follow(std::move(history)));
   ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, roster->encode());
-  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  batch.meta.emplace_back(ports::Meta::roster, roster.encode());
+  STARLING_TRY(write_durably(store, batch));
   return true;
 }
 
@@ -225,26 +217,22 @@ core::Result<void> note_loss(ports::Store& store) {
 }
 
 core::Result<void> await_join_if_new(ports::Store& store) {
-  const auto identity = read_identity(store);
-  if (!identity) return std::unexpected(identity.error());
-  if (identity->phase != node::StoredIdentity::Phase::fresh) return {};
+  const auto identity = STARLING_TRY(read_identity(store));
+  if (identity.phase != node::StoredIdentity::Phase::fresh) return {};
   ports::Batch batch;
   set_first_sync(batch, node::FirstSync::blocking);
   return write_durably(store, batch);
 }
 
 core::Result<bool> await_join_if_unused(ports::Store& store) {
-  const auto roster = read_roster(store);
-  if (!roster) return std::unexpected(roster.error());
-  if (roster->size() > 1 || roster->forgotten_count() > 0 || !roster->tokens().empty())
-    return false;
-  const auto listed = store.snapshot()->list(
-      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
-  if (!listed) return std::unexpected(listed.error());
-  if (!listed->records.empty()) return false;
+  const auto roster = STARLING_TRY(read_roster(store));
+  if (roster.size() > 1 || roster.forgotten_count() > 0 || !roster.tokens().empty()) return false;
+  const auto listed = STARLING_TRY(store.snapshot()->list(
+      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1}));
+  if (!listed.records.empty()) return false;
   ports::Batch batch;
   set_first_sync(batch, node::FirstSync::blocking);
-  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  STARLING_TRY(write_durably(store, batch));
   return true;
 }
 

@@ -26,9 +26,8 @@ node::StoredIdentity identity_in(const CopiedFacts& facts) {
 core::Result<CopiedFacts> facts_in_store(const ports::Store& store) {
   CopiedFacts facts;
   for (const auto name : copied_names) {
-    const auto value = store.read_meta(name);
-    if (!value) return std::unexpected(value.error());
-    facts[name] = value->value_or(core::Bytes{});
+    const auto value = STARLING_TRY(store.read_meta(name));
+    facts[name] = value.value_or(core::Bytes{});
   }
   return facts;
 }
@@ -61,30 +60,27 @@ bool has_lost_facts(const CopiedFacts& stored, const CopiedFacts& copy) {
 }
 
 core::Result<void> save_identity_copy(const ports::Store& store, const std::string& data_dir) {
-  const auto facts = facts_in_store(store);
-  if (!facts) return std::unexpected(facts.error());
-  const bool is_changing_id = identity_in(*facts).phase == node::StoredIdentity::Phase::retired;
-  if (is_changing_id || *facts == facts_in_copy(data_dir)) return {};
+  const auto facts = STARLING_TRY(facts_in_store(store));
+  const bool is_changing_id = identity_in(facts).phase == node::StoredIdentity::Phase::retired;
+  if (is_changing_id || facts == facts_in_copy(data_dir)) return {};
   std::vector<core::Bytes> values;
-  for (const auto name : copied_names) values.push_back(facts->at(name));
+  for (const auto name : copied_names) values.push_back(facts.at(name));
   const auto bytes = node::encode_meta_list(values);
   return write_private(data_dir + copy_name, identity::sha256(bytes) + bytes);
 }
 
 core::Result<bool> recover_identity(ports::Store& store, const std::string& data_dir) {
-  const auto stored = facts_in_store(store);
-  if (!stored) return std::unexpected(stored.error());
-  if (auto done = finish_change(data_dir, identity_in(*stored).key); !done)
-    return std::unexpected(done.error());
+  const auto stored = STARLING_TRY(facts_in_store(store));
+  STARLING_TRY(finish_change(data_dir, identity_in(stored).key));
   auto copy = facts_in_copy(data_dir);
   const bool is_usable = !copy.empty() && identity_in(copy).key == hash_of_key_file(data_dir);
-  if (!is_usable || !has_lost_facts(*stored, copy)) return false;
+  if (!is_usable || !has_lost_facts(stored, copy)) return false;
   auto retired = identity_in(copy);
   retired.phase = node::StoredIdentity::Phase::retired;
   copy[Meta::identity] = retired.fact().second;
   ports::Batch batch;
   batch.meta.assign(copy.begin(), copy.end());
-  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  STARLING_TRY(write_durably(store, batch));
   if (auto done = forget_id_if_alone(store); !done) return done;
   return true;
 }

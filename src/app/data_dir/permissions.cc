@@ -136,26 +136,23 @@ bool is_root() {
 }
 
 core::Result<net::Descriptor> open_directory(const std::string& path) {
-  auto end = follow_path(path);
-  if (!end) return std::unexpected(end.error());
-  if (end->error != 0) return core::fail(core::Errc::io, path + ": " + std::strerror(end->error));
-  return std::move(end->directory);
+  auto end = STARLING_TRY(follow_path(path));
+  if (end.error != 0) return core::fail(core::Errc::io, path + ": " + std::strerror(end.error));
+  return std::move(end.directory);
 }
 
 core::Result<void> become_owner_of(const std::string& path) {
   if (!is_root()) return {};
-  const auto end = follow_path(path);
-  if (!end) return std::unexpected(end.error());
-  return switch_to_owner(end->status, path);
+  const auto end = STARLING_TRY(follow_path(path));
+  return switch_to_owner(end.status, path);
 }
 
 core::Result<void> become_owner_of_data(const std::string& data_dir) {
   if (!is_root()) return {};
-  const auto end = follow_path(data_dir);
-  if (!end) return std::unexpected(end.error());
-  const bool exists_for_root = end->error == 0 && end->status.st_uid == 0;
+  const auto end = STARLING_TRY(follow_path(data_dir));
+  const bool exists_for_root = end.error == 0 && end.status.st_uid == 0;
   struct stat parent{};
-  if (exists_for_root && ::fstatat(end->directory.number(), "..", &parent, 0) == 0 &&
+  if (exists_for_root && ::fstatat(end.directory.number(), "..", &parent, 0) == 0 &&
       parent.st_uid != 0) {
     const auto user = user_name(parent.st_uid);
     return core::fail(core::Errc::bad_setting,
@@ -163,7 +160,7 @@ core::Result<void> become_owner_of_data(const std::string& data_dir) {
                           " can replace it. Move it, or give it to that user: chown -R " + user +
                           " " + data_dir);
   }
-  return switch_to_owner(end->status, data_dir);
+  return switch_to_owner(end.status, data_dir);
 }
 
 core::Result<void> check_owner_of_files(const std::string& data_dir) {

@@ -64,20 +64,18 @@ core::Result<TarHeader> parse_tar_header(std::string block) {
 
 core::Result<std::optional<TarReader::File>> TarReader::next() {
   while (++entries_ <= tar_entries_max) {
-    if (auto finished = finish_entry(); !finished) return std::unexpected(finished.error());
-    const auto block = read_exactly(tar_block_bytes);
-    if (!block) return std::unexpected(block.error());
-    if (is_padding(*block)) {
-      if (auto finished = finish_archive(); !finished) return std::unexpected(finished.error());
+    STARLING_TRY(finish_entry());
+    const auto block = STARLING_TRY(read_exactly(tar_block_bytes));
+    if (is_padding(block)) {
+      STARLING_TRY(finish_archive());
       return std::nullopt;
     }
-    const auto header = parse_tar_header(*block);
-    if (!header) return std::unexpected(header.error());
-    const auto& [type, file] = *header;
+    const auto header = STARLING_TRY(parse_tar_header(block));
+    const auto& [type, file] = header;
     unread_bytes_ = file.bytes;
     if (type == REGTYPE || type == AREGTYPE) return file;
     if (type == pax_header_type) {
-      if (auto fine = check_extended_header(); !fine) return std::unexpected(fine.error());
+      STARLING_TRY(check_extended_header());
     } else if (type != DIRTYPE || file.bytes != 0) {
       return bad_tar(file.path.string() + " is not a regular file with a short name");
     }
@@ -94,10 +92,9 @@ core::Result<std::string> TarReader::read() {
 // Times and attributes can be ignored. With another name or size, tar would extract other files.
 core::Result<void> TarReader::check_extended_header() {
   if (unread_bytes_ > tar_part_bytes) return bad_tar("an extended header is too large");
-  const auto records = read();
-  if (!records) return std::unexpected(records.error());
+  const auto records = STARLING_TRY(read());
   for (const auto* keyword : {" path=", " size=", " GNU.sparse."}) {
-    if (records->contains(keyword))
+    if (records.contains(keyword))
       return bad_tar("it has an extended name or size. Create it with: tar -c -C DIR .");
   }
   return {};
@@ -105,12 +102,11 @@ core::Result<void> TarReader::check_extended_header() {
 
 core::Result<void> TarReader::finish_entry() {
   while (unread_bytes_ > 0) {
-    if (const auto skipped = read(); !skipped) return std::unexpected(skipped.error());
+    STARLING_TRY(read());
   }
   const auto padding =
-      read_exactly((tar_block_bytes - offset_ % tar_block_bytes) % tar_block_bytes);
-  if (!padding) return std::unexpected(padding.error());
-  if (!is_padding(*padding)) return bad_tar("it is damaged before byte " + std::to_string(offset_));
+      STARLING_TRY(read_exactly((tar_block_bytes - offset_ % tar_block_bytes) % tar_block_bytes));
+  if (!is_padding(padding)) return bad_tar("it is damaged before byte " + std::to_string(offset_));
   return {};
 }
 

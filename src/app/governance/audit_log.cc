@@ -34,9 +34,8 @@ void AuditLog::on_time(core::Instant now, core::WallTime trusted_now, bool is_di
   if (trims) trim_due_at_ = now + std::chrono::hours{1};
   const auto write = [=, this]() -> core::Result<void> {
     if (trims) {
-      const auto removals = policy::trim_audit(*store_.snapshot(), trusted_now);
-      if (!removals) return std::unexpected(removals.error());
-      batch->tables.insert(batch->tables.begin(), removals->begin(), removals->end());
+      const auto removals = STARLING_TRY(policy::trim_audit(*store_.snapshot(), trusted_now));
+      batch->tables.insert(batch->tables.begin(), removals.begin(), removals.end());
     }
     return write_durably(store_, *batch);
   };

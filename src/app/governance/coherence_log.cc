@@ -32,9 +32,8 @@ CoherenceTally decode_tally(core::BytesView bytes) {
 }
 
 core::Result<node::CoherenceHours> CoherenceLog::load(const ports::Snapshot& store) {
-  const auto entries = policy::read_audit(store, policy::AuditKind::coherence);
-  if (!entries) return std::unexpected(entries.error());
-  for (const auto& entry : *entries) {
+  const auto entries = STARLING_TRY(policy::read_audit(store, policy::AuditKind::coherence));
+  for (const auto& entry : entries) {
     const std::chrono::milliseconds at{entry.at.ms};
     saved_[std::chrono::floor<std::chrono::hours>(at)] = decode_tally(entry.text);
     if (saved_.size() > node::limits::coherence_hours_max) saved_.erase(saved_.begin());

@@ -192,12 +192,11 @@ FleetPolicy::FleetPolicy(net::WorkerPool& workers, ports::Store& store, AuditLog
 core::Result<void> FleetPolicy::begin(core::Now now, core::NodeId self, core::BytesView welcomed) {
   self_ = self;
   if (auto begun = votes_.begin(welcomed); !begun) return begun;
-  const auto stored = store_.read_meta(ports::Meta::followed);
-  if (!stored) return std::unexpected(stored.error());
+  const auto stored = STARLING_TRY(store_.read_meta(ports::Meta::followed));
   documents_ = read_documents(store_, votes_.followed().get(), self,
                               static_cast<std::uint64_t>(now.wall.ms));
-  followed_ = policy::decode_member_report(stored->value_or("")).value_or(policy::MemberReport{});
-  dropped_for_ = noted_drop_ = noted_drop_in(stored->value_or(""));
+  followed_ = policy::decode_member_report(stored.value_or("")).value_or(policy::MemberReport{});
+  dropped_for_ = noted_drop_ = noted_drop_in(stored.value_or(""));
   corrector_.set_documents(documents_, followed_);
   follow_max_ttls();
   follow_history_rules();

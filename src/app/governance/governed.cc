@@ -37,14 +37,13 @@ core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std
                               const auto& visit) {
   const auto snapshot = store.snapshot();
   for (auto rest = core::range_of_prefix(prefix, core::documents); !rest.is_empty();) {
-    const auto listing =
-        snapshot->list(rest, {ports::Want::values, documents_max, core::limits::listing_bytes_max});
-    if (!listing) return std::unexpected(listing.error());
-    for (const auto& [encoded, record, bytes] : listing->records) {
+    const auto listing = STARLING_TRY(snapshot->list(
+        rest, {ports::Want::values, documents_max, core::limits::listing_bytes_max}));
+    for (const auto& [encoded, record, bytes] : listing.records) {
       const auto key = core::decode_key(encoded);
       if (key && record.head.is_live(now_ms) && !visit(*key, record)) return {};
     }
-    rest.begin = listing->covered.end;
+    rest.begin = listing.covered.end;
   }
   return {};
 }
@@ -81,8 +80,7 @@ core::Result<std::map<std::string, core::Record>> read_kind(const ports::Store& 
     live_bytes += record.value.size();
     return records.size() < documents_max && live_bytes < documents_bytes_max;
   };
-  if (auto done = visit_kind(store, prefix, now_ms, keep); !done)
-    return std::unexpected(done.error());
+  STARLING_TRY(visit_kind(store, prefix, now_ms, keep));
   return records;
 }
 
@@ -90,9 +88,8 @@ core::Result<policy::GovernedDocuments> read_governed(const ports::Store& store,
                                                       std::uint64_t now_ms) {
   policy::GovernedDocuments documents;
   for (const auto* prefix : governed_prefixes) {
-    const auto records = read_kind(store, prefix, now_ms);
-    if (!records) return std::unexpected(records.error());
-    for (const auto& [key, record] : *records) {
+    const auto records = STARLING_TRY(read_kind(store, prefix, now_ms));
+    for (const auto& [key, record] : records) {
       if (auto text = governed_text(key, record.value))
         documents[key] = {*std::move(text), record.head.stamp, record.head.expiry_ms};
     }
@@ -105,10 +102,9 @@ core::Result<policy::DocumentChanges> as_records(policy::DocumentChanges changes
   for (auto& [name, document] : changes) {
     const bool is_specification = name.starts_with("spec/");
     if (!document || !(is_specification || name.starts_with("precedent/"))) continue;
-    auto value = identity::sign_text(key, document->text,
-                                     is_specification ? specification_use : precedent_use);
-    if (!value) return std::unexpected(value.error());
-    document->text = *std::move(value);
+    auto value = STARLING_TRY(identity::sign_text(
+        key, document->text, is_specification ? specification_use : precedent_use));
+    document->text = std::move(value);
   }
   return changes;
 }
@@ -121,20 +117,18 @@ core::Result<policy::DocumentChanges> unapproved_records(const ports::Store& sto
                                                          const policy::Decision& decision,
                                                          bool is_last, std::uint64_t now_ms) {
   policy::DocumentChanges removals;
-  const auto decided = decided_limits(store, now_ms);
-  if (!decided) return std::unexpected(decided.error());
+  const auto decided = STARLING_TRY(decided_limits(store, now_ms));
   const auto judge = [&](const std::string& key, const core::Record& record) {
     if (removals.size() == documents_max) return false;
     const auto governing = governing_key(key);
     if (decision.documents.contains(governing)) return true;
     const bool is_firm = is_max_ttl(key) && record.value.empty();
-    if (is_last || is_firm || (key.starts_with("life/") && !decided->contains(governing)))
+    if (is_last || is_firm || (key.starts_with("life/") && !decided.contains(governing)))
       removals[key] = std::nullopt;
     return true;
   };
   for (const auto* prefix : governed_prefixes) {
-    if (auto done = visit_kind(store, prefix, now_ms, judge); !done)
-      return std::unexpected(done.error());
+    STARLING_TRY(visit_kind(store, prefix, now_ms, judge));
   }
   return removals;
 }

@@ -138,7 +138,7 @@ std::uint64_t VoteJob::now_ms() const { return core::hlc_of(around_.now.wall).ms
 core::Result<policy::DocumentChanges> VoteJob::step() {
   voting_.step(*this, around_.now.instant);
   auto effects = voting_.take_effects();
-  if (auto stored = persist(effects); !stored) return std::unexpected(stored.error());
+  STARLING_TRY(persist(effects));
   // Members that trust no decision read the documents from their own keys.
   auto records = as_records(std::move(effects.enacted), key_);
   if (!records) return records;
@@ -192,50 +192,45 @@ VoteJob::Text VoteJob::show(const std::string& digits) {
     });
     return reports::voters_json(followed, proposals, around_.status);
   }
-  auto found = voting_.find(*this, digits);
-  if (!found) return std::unexpected(found.error());
+  auto found = STARLING_TRY(voting_.find(*this, digits));
   std::map<core::Bytes, std::string> objections;
-  for (const auto& list : found->lists()) {
+  for (const auto& list : found.lists()) {
     for (const auto& [key, weight] : list) {
       const auto text = read(policy::key_of_objection(key));
-      if (text.starts_with(found->hash))
-        objections[key] = text.substr(found->hash.size(), objection_bytes_max);
+      if (text.starts_with(found.hash))
+        objections[key] = text.substr(found.hash.size(), objection_bytes_max);
     }
   }
-  return reports::proposal_json(*found, followed, objections, around_.status);
+  return reports::proposal_json(found, followed, objections, around_.status);
 }
 
 core::Result<policy::Attendance> VoteJob::last_week() const {
-  const auto hours = policy::read_audit(
+  const auto hours = STARLING_TRY(policy::read_audit(
       *store_.snapshot(), policy::AuditKind::attendance,
       {std::max<std::int64_t>(
-          around_.now.wall.ms - around_.status.clock_lead_ms - attendance_counts_ms, 0)});
-  if (!hours) return std::unexpected(hours.error());
+          around_.now.wall.ms - around_.status.clock_lead_ms - attendance_counts_ms, 0)}));
   auto attendance = around_.attendance;
   attendance.note(around_.status);
-  for (const auto& hour : *hours) attendance.add_encoded(hour.text);
+  for (const auto& hour : hours) attendance.add_encoded(hour.text);
   return attendance;
 }
 
 VoteJob::Text VoteJob::plan() const {
-  const auto attendance = last_week();
-  if (!attendance) return std::unexpected(attendance.error());
-  return reports::voter_plan_json(policy::plan_voters(around_.status, *attendance));
+  const auto attendance = STARLING_TRY(last_week());
+  return reports::voter_plan_json(policy::plan_voters(around_.status, attendance));
 }
 
 core::Result<policy::VoterList> VoteJob::voters_for(const policy::VoteOrder& order) const {
-  const auto attendance = last_week();
-  if (!attendance) return std::unexpected(attendance.error());
+  const auto attendance = STARLING_TRY(last_week());
   std::vector<policy::Candidate> voters;
   for (const auto& [name, weight] : order.voters) {
-    const auto member = member_called(around_.status, name);
-    if (!member) return std::unexpected(member.error());
-    voters.push_back({*member, attendance->of((*member)->id)});
+    const auto member = STARLING_TRY(member_called(around_.status, name));
+    voters.push_back({member, attendance.of(member->id)});
   }
   policy::assign_weights(voters);
   for (std::size_t at = 0; at < voters.size(); ++at)
     voters[at].weight = order.voters[at].second.value_or(voters[at].weight);
-  if (voters.empty()) voters = policy::plan_voters(around_.status, *attendance);
+  if (voters.empty()) voters = policy::plan_voters(around_.status, attendance);
   policy::VoterList list;
   for (const auto& [member, minutes, weight] : voters) {
     if (!list.emplace(member->key, weight).second)
@@ -252,15 +247,12 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   } else {
     if (!order.documents.empty())
       return order_refused("this node does not trust any decision; see starling policy voters");
-    auto documents = read_governed(store_, now_ms());
-    if (!documents) return std::unexpected(documents.error());
-    draft.documents = *std::move(documents);
+    draft.documents = STARLING_TRY(read_governed(store_, now_ms()));
   }
   const bool is_about_else = order.guarded || !order.permit.empty() || !order.documents.empty();
   if (draft.voters.empty() || !order.voters.empty() || !is_about_else) {
-    const auto voters = voters_for(order);
-    if (!voters) return std::unexpected(voters.error());
-    draft.voters = *voters;
+    const auto voters = STARLING_TRY(voters_for(order));
+    draft.voters = voters;
   }
   for (const auto& [key, document] : order.documents) {
     draft.documents.erase(key);
@@ -276,34 +268,30 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   if (draft.allows(order.permit, {}, now_ms()))
     return order_refused(order.permit +
                          " is not guarded and needs no permit; see starling policy voters");
-  const auto holder =
-      member_called(status, order.permit_on.empty() ? core::to_text(status.id) : order.permit_on);
-  if (!holder) return std::unexpected(holder.error());
-  draft.permits.push_back({order.permit, (*holder)->id, now_ms() + policy::permit_ms});
+  const auto holder = STARLING_TRY(
+      member_called(status, order.permit_on.empty() ? core::to_text(status.id) : order.permit_on));
+  draft.permits.push_back({order.permit, holder->id, now_ms() + policy::permit_ms});
   return draft;
 }
 
 VoteJob::Text VoteJob::propose(const policy::VoteOrder& order) {
-  if (auto fine = check_own_clock(around_.status); !fine) return std::unexpected(fine.error());
-  auto draft = draft_for(order);
-  if (!draft) return std::unexpected(draft.error());
+  STARLING_TRY(check_own_clock(around_.status));
+  auto draft = STARLING_TRY(draft_for(order));
   const auto replaced = voting_.pending() == nullptr ? "" : voting_.pending()->title();
-  const auto proposal = voting_.propose(*this, *std::move(draft), order.is_forced);
-  if (!proposal) return std::unexpected(proposal.error());
-  return reports::progress_text(*proposal, voting_.followed(), around_.status, replaced);
+  const auto proposal = STARLING_TRY(voting_.propose(*this, std::move(draft), order.is_forced));
+  return reports::progress_text(proposal, voting_.followed(), around_.status, replaced);
 }
 
 VoteJob::Text VoteJob::approve(const policy::VoteOrder& order) {
-  if (auto fine = check_in_touch(around_.status); !fine) return std::unexpected(fine.error());
+  STARLING_TRY(check_in_touch(around_.status));
   const auto& followed = voting_.followed();
   const auto found = voting_.find(*this, order.hash);
   if (found && followed && !found->is_first() && found->basis == followed->hash) {
     auto veto = veto_reason(policy::changes_between(followed->documents, found->documents));
     if (!veto.empty()) return order_refused(std::move(veto));
   }
-  const auto proposal = voting_.approve(*this, order.hash, order.is_forced);
-  if (!proposal) return std::unexpected(proposal.error());
-  return reports::progress_text(*proposal, followed, around_.status);
+  const auto proposal = STARLING_TRY(voting_.approve(*this, order.hash, order.is_forced));
+  return reports::progress_text(proposal, followed, around_.status);
 }
 
 core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool is_forced) const {
@@ -341,10 +329,8 @@ VoteJob::Text VoteJob::trust(const policy::VoteOrder& order) {
     return "this node does not trust any decision and accepts policy changes from any member";
   }
   auto trusting = voting_;
-  if (auto done = trusting.trust(*this, order.hash, order.is_forced); !done)
-    return std::unexpected(done.error());
-  if (auto fine = check_trust(*trusting.followed(), order.is_forced); !fine)
-    return std::unexpected(fine.error());
+  STARLING_TRY(trusting.trust(*this, order.hash, order.is_forced));
+  STARLING_TRY(check_trust(*trusting.followed(), order.is_forced));
   voting_ = std::move(trusting);
   return "this node follows " + voting_.followed()->title();
 }

@@ -43,13 +43,11 @@ struct Votes::Run {
 };
 
 core::Result<void> Votes::begin(core::BytesView welcomed) {
-  const auto decision = store_.read_meta(ports::Meta::decision);
-  if (!decision) return std::unexpected(decision.error());
-  const auto ballot = store_.read_meta(ports::Meta::ballot);
-  if (!ballot) return std::unexpected(ballot.error());
+  const auto decision = STARLING_TRY(store_.read_meta(ports::Meta::decision));
+  const auto ballot = STARLING_TRY(store_.read_meta(ports::Meta::ballot));
   voting_ = policy::Voting{callbacks_.cluster()};
   VoteJob job{store_, key_, voting_, {}};
-  voting_.start(job, {decision->value_or(""), ballot->value_or("")});
+  voting_.start(job, {decision.value_or(""), ballot.value_or("")});
   voting_.on_welcome(job, welcomed);
   copy_state();
   return job.persist(voting_.take_effects());

@@ -47,16 +47,14 @@ struct Invitations::Job {
   Outcome outcome{};
 
   Outcome run() {
-    const auto stored = read_private(path);
-    if (!stored) return std::unexpected(stored.error());
-    Passes passes{key, stored->value_or(core::Bytes{})};
+    const auto stored = STARLING_TRY(read_private(path));
+    Passes passes{key, stored.value_or(core::Bytes{})};
     const auto before = passes.encode();
     ended = passes.end_for(expelled);
     auto result = step(passes);
     const auto after = passes.encode();
     if (after == before) return result;
-    if (auto written = write_private(path, after); !written)
-      return std::unexpected(written.error());
+    STARLING_TRY(write_private(path, after));
     return result;
   }
 };
@@ -141,7 +139,7 @@ void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
                id = ours_.id, expulsions = expulsions_in(roster_),
                now = now_()](Passes& passes) -> Outcome {
-    if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
+    STARLING_TRY(passes.use(pass, joiner_key, now));
     return identity::make_voucher(key,
                                   {identity::VoucherKind::invitation, id, joiner_key, expulsions});
   };

@@ -29,10 +29,9 @@ core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
                                         [&](auto stream, auto, core::BytesView first) {
                                           join.peers.security().accept_inviter(stream, first);
                                         }};
-  const auto listener =
-      net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,
-                            [&](auto stream) { incoming.add(std::move(stream)); });
-  if (!listener) return std::unexpected(listener.error());
+  STARLING_TRY(net::Listener::on_tcp(join.loop, join.settings.listen,
+                                     transport::DialOptions{}.limits,
+                                     [&](auto stream) { incoming.add(std::move(stream)); }));
   while (true) {
     std::optional<core::Result<SecurePeers::Joined>> outcome;
     join.peers.join(invitation, join.self, join.prng, inviter_wait_at_start,
@@ -177,11 +176,10 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
             ", which did not prove the token. Either that node is not configured with the same "
             "token, or it joined through a seed that was not");
   }
-  const auto theirs = membership::Roster::decode(joined.welcome.roster);
-  if (!theirs) return std::unexpected(theirs.error());
+  const auto theirs = STARLING_TRY(membership::Roster::decode(joined.welcome.roster));
   const membership::Rejoin rejoin{credentials.id, holdings(),         ours,
-                                  *theirs,        joined.inviter_key, parts_.peers.is_confirmed()};
-  if (!theirs->contains(credentials.id)) return membership::may_rejoin(rejoin);
+                                  theirs,         joined.inviter_key, parts_.peers.is_confirmed()};
+  if (!theirs.contains(credentials.id)) return membership::may_rejoin(rejoin);
   if (auto fine = membership::may_link_to_inviter(rejoin); !fine) return fine;
   parts_.peers.trust_inviter(joined);
   return core::fail(core::Errc::refused, "it is still a member and only needs to reconnect");
@@ -230,46 +228,38 @@ void JoinService::on_entered(node::LocalReply reply) {
 
 core::Result<bool> join_before_start(const StartupJoin& join) {
   if (join.settings.join.empty()) return false;
-  const auto invitation = identity::parse_invitation(join.settings.join);
-  if (!invitation) return std::unexpected(invitation.error());
-  auto stored = read_identity(join.store);
-  if (!stored) return std::unexpected(stored.error());
+  const auto invitation = STARLING_TRY(identity::parse_invitation(join.settings.join));
+  auto stored = STARLING_TRY(read_identity(join.store));
   const auto hash = identity::sha256(join.settings.join);
-  if (stored->invitation == hash) return false;
-  if (join.peers.cluster_of_data() == invitation->cluster) {
+  if (stored.invitation == hash) return false;
+  if (join.peers.cluster_of_data() == invitation.cluster) {
     join.notice({core::Severity::info, "join",
                  "[peers] join is ignored because this node already belongs to that cluster; if it "
                  "was forgotten or restored, run: starling join --keep-data INVITATION"});
     // It must stay ignored when this node is in another cluster, as after `adopt`.
-    stored->invitation = hash;
-    if (auto done = write_identity(join.store, *stored); !done)
-      return std::unexpected(done.error());
+    stored.invitation = hash;
+    STARLING_TRY(write_identity(join.store, stored));
     return false;
   }
   // After a start with an old date, the clock lease is closer to the truth.
-  const auto lease = read_number(join.store, ports::Meta::clock_lease);
-  if (!lease) return std::unexpected(lease.error());
+  const auto lease = STARLING_TRY(read_number(join.store, ports::Meta::clock_lease));
   const auto wall_ms =
       static_cast<std::uint64_t>(std::max<std::int64_t>(join.loop.now().wall.ms, 1));
-  const auto now = std::max(core::Hlc{*lease}, core::Hlc::from_ms(wall_ms));
-  const auto has_data = store::has_live_keys(join.store, now);
-  if (!has_data) return std::unexpected(has_data.error());
-  if (*has_data) {
+  const auto now = std::max(core::Hlc{lease}, core::Hlc::from_ms(wall_ms));
+  const auto has_data = STARLING_TRY(store::has_live_keys(join.store, now));
+  if (has_data) {
     return core::fail(core::Errc::bad_setting,
                       "[peers] join: this node holds data. Empty its data directory or, to merge "
                       "its writes and deletes into the cluster, start the node without this "
                       "setting and run: starling join --keep-data INVITATION");
   }
-  const auto joined = await_welcome(join, *invitation);
-  if (!joined) return std::unexpected(joined.error());
-  const auto& [key, welcome, address, inviter_key] = *joined;
-  const auto roster = membership::Roster::decode(welcome.roster);
-  if (!roster) return std::unexpected(roster.error());
-  const auto taken = join_as(
+  const auto joined = STARLING_TRY(await_welcome(join, invitation));
+  const auto& [key, welcome, address, inviter_key] = joined;
+  const auto roster = STARLING_TRY(membership::Roster::decode(welcome.roster));
+  STARLING_TRY(join_as(
       join.store,
-      {identity::id_of_key(key), key, welcome.voucher, *roster, invitation->key, address, now},
-      hash);
-  if (!taken) return std::unexpected(taken.error());
+      {identity::id_of_key(key), key, welcome.voucher, roster, invitation.key, address, now},
+      hash));
   return true;
 }
 

@@ -31,10 +31,9 @@ struct SecurePeers::Attempt {
 core::Result<std::unique_ptr<SecurePeers>> SecurePeers::make(net::EventLoop& loop,
                                                              Credentials credentials,
                                                              std::string data_dir) {
-  auto tls = identity::Tls::make(credentials.key);
-  if (!tls) return std::unexpected(tls.error());
+  auto tls = STARLING_TRY(identity::Tls::make(credentials.key));
   return std::make_unique<SecurePeers>(loop, std::move(credentials), std::move(data_dir),
-                                       std::move(*tls));
+                                       std::move(tls));
 }
 
 SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::string data_dir,

@@ -90,9 +90,8 @@ void Driver::perform(node::WriteBatch&& effect) {
 }
 
 core::Result<void> Driver::write_on_worker(const ports::Batch& changes) {
-  const auto outcome = store_.write(changes);
-  if (!outcome) return std::unexpected(outcome.error());
-  if (*outcome == ports::WriteOutcome::written) return {};
+  const auto outcome = STARLING_TRY(store_.write(changes));
+  if (outcome == ports::WriteOutcome::written) return {};
   ++stalls_;
   return store_.write_blocking(changes);
 }
@@ -106,7 +105,7 @@ void Driver::on_written(node::Written written) {
 
 void Driver::perform(node::SyncStore&& effect) {
   on_worker([&store = store_, sync = effect.sync]() -> core::Result<node::Event> {
-    if (auto synced = store.sync(); !synced) return std::unexpected(synced.error());
+    STARLING_TRY(store.sync());
     return node::Synced{sync};
   });
 }

@@ -51,7 +51,7 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   history.add({.id = entry.id,
                .since = {core::holds(Guard::entry_since) ? 1U : 0U},
                .former = history.find(identity.former_id) ? identity.former_id : core::NodeId{}});
-  if (auto fine = roster.follow(history); !fine) return std::unexpected(fine.error());
+  STARLING_TRY(roster.follow(history));
 
   identity.phase = StoredIdentity::Phase::entered;
   identity.id = entry.id;

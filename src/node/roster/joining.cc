@@ -325,17 +325,17 @@ bool Joining::has_all_parts(core::NodeId peer, const Introduction& theirs) {
 core::Result<std::optional<membership::Roster>> Joining::roster_of(core::NodeId peer,
                                                                    const Introduction& theirs) {
   if (theirs.parts == rosters_.parts() && rosters_.committed().contains(peer)) return std::nullopt;
-  auto roster = theirs.parts.empty()
-                    ? membership::Roster::from(theirs.roster)
-                    : rosters_.committed().rebuild(theirs.roster, theirs.parts_sent, theirs.parts);
-  if (!roster) return std::unexpected(roster.error());
-  if (roster->membership_history().find(peer) == nullptr) {
+  auto roster =
+      STARLING_TRY(theirs.parts.empty() ? membership::Roster::from(theirs.roster)
+                                        : rosters_.committed().rebuild(
+                                              theirs.roster, theirs.parts_sent, theirs.parts));
+  if (roster.membership_history().find(peer) == nullptr) {
     return core::fail(core::Errc::malformed, "a roster that does not contain its sender");
   }
-  if (theirs.parts.empty()) parts_of_peers_.insert_or_assign(peer, roster->parts());
-  roster->set_keys(with_keys(peer, links_.keys_of(peer)));
-  roster->set_contact({.id = peer, .inviter = links_.inviter_of(peer)});
-  return *std::move(roster);
+  if (theirs.parts.empty()) parts_of_peers_.insert_or_assign(peer, roster.parts());
+  roster.set_keys(with_keys(peer, links_.keys_of(peer)));
+  roster.set_contact({.id = peer, .inviter = links_.inviter_of(peer)});
+  return roster;
 }
 
 core::Result<void> Joining::on_introduction(core::NodeId peer, const Introduction& theirs,
@@ -350,9 +350,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     return core::fail(core::Errc::refused, "the member that admitted it was forgotten");
   }
   if (!has_all_parts(peer, theirs)) return {};
-  const auto other = roster_of(peer, theirs);
-  if (!other) return std::unexpected(other.error());
-  const auto& roster = other->has_value() ? **other : rosters_.committed();
+  const auto other = STARLING_TRY(roster_of(peer, theirs));
+  const auto& roster = other.has_value() ? *other : rosters_.committed();
   // The parts that were not sent are copied from our own roster. An expelled host can plant an
   // entry there and cancel it out of the hash, so that the peer would seem to vouch for it.
   const bool is_whole = theirs.parts.empty() || theirs.parts_sent == membership::all_parts;
@@ -360,7 +359,7 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     request_whole_roster(peer, theirs.parts);
     return {};
   }
-  auto merged = check_and_merge(theirs, *other, effects);
+  auto merged = check_and_merge(theirs, other, effects);
   if (merged && !membership::has_missed_expulsion(roster, rosters_.newest()))
     links_.on_expulsions_shown(peer);
   if (!membership::has_missed_expulsion(rosters_.newest(), roster))

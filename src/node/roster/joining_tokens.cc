@@ -22,9 +22,8 @@ core::Result<membership::TokenTable> tokens_after(LocalToken request,
                           ". If you are sure that none does, run starling cluster token add FILE");
   }
   if (request.act == LocalToken::Act::offer) request.token.answer_key.clear();
-  const auto done =
-      request.act == LocalToken::Act::revoke ? tokens.revoke(id) : tokens.add(request.token);
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(request.act == LocalToken::Act::revoke ? tokens.revoke(id)
+                                                      : tokens.add(request.token));
   return tokens;
 }
 

@@ -255,9 +255,8 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   auto source = text;
   if (text.starts_with(shebang)) {
     const auto end = std::min(text.find('\n'), text.size());
-    const auto only_reads = parse_shebang(text.substr(0, end));
-    if (!only_reads) return std::unexpected(only_reads.error());
-    script.only_reads = *only_reads;
+    const auto only_reads = STARLING_TRY(parse_shebang(text.substr(0, end)));
+    script.only_reads = only_reads;
     source = text.substr(end);  // Its line end stays, so that the other lines keep their numbers.
   }
   struct Task {

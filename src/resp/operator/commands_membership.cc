@@ -81,9 +81,8 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
     } else if (core::equals_ignoring_case(words[at], "after")) {
       precedent.after = value;
     } else if (core::equals_ignoring_case(words[at], "prefer")) {
-      const auto node = preferred_node(value, status);
-      if (!node) return std::unexpected(node.error());
-      precedent.rule.preferred.push_back(*node);
+      const auto node = STARLING_TRY(preferred_node(value, status));
+      precedent.rule.preferred.push_back(node);
     } else if (const auto ms = parse_unsigned(value);
                ms && core::equals_ignoring_case(words[at], "until")) {
       precedent.until_ms = *ms;

@@ -53,12 +53,11 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
     stored.value_bytes = core::from_little_endian(bytes.substr(1, length_bytes));
     bytes.remove_prefix(1 + length_bytes);
   }
-  auto header = core::decode_record_header(bytes);
-  if (!header) return std::unexpected(header.error());
-  if (header->is_bare)
+  auto header = STARLING_TRY(core::decode_record_header(bytes));
+  if (header.is_bare)
     return core::fail(core::Errc::malformed, "a stored record is missing its value");
-  stored.value = bytes.substr(header->bytes);
-  stored.header = *std::move(header);
+  stored.value = bytes.substr(header.bytes);
+  stored.header = std::move(header);
   if (!stored.is_apart) {
     stored.value_bytes = stored.value.size();
   } else if (!stored.value.empty()) {

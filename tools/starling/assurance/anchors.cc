@@ -174,9 +174,8 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
                 " is not alive. If its host is gone or has a new id, run starling cluster forget " +
                 escaped(one->id) + ", then repeat this command");
   }
-  const auto reply = asked.client.ask({"STARLING", "ANCHORS", "KEYS"});
-  if (!reply) return std::unexpected(reply.error());
-  const auto keys = parse_json(reply->text);
+  const auto reply = STARLING_TRY(asked.client.ask({"STARLING", "ANCHORS", "KEYS"}));
+  const auto keys = parse_json(reply.text);
   std::map<std::string, std::string> witnesses;
   for (const auto& one : part(keys, "members")) {
     const auto member = std::ranges::find(chosen, text_field(one, "id"), &Member::id);
@@ -208,9 +207,8 @@ std::string next_version_of(std::string_view document, std::uint64_t version) {
 }
 
 Outcome<std::string> document_to_extend(const std::string& id, const Access& access) {
-  const auto rules = ask_for_object(access, {"STARLING", "SPEC", "LIST"});
-  if (!rules) return std::unexpected(rules.error());
-  for (const auto& one : part(rules->object, "specifications")) {
+  const auto rules = STARLING_TRY(ask_for_object(access, {"STARLING", "SPEC", "LIST"}));
+  for (const auto& one : part(rules.object, "specifications")) {
     const auto& versions = part(one, "versions");
     if (text_field(one, "id") == id && !versions.empty())
       return next_version_of(text_field(versions.back(), "text"), number_field(one, "newest") + 1);
@@ -251,11 +249,9 @@ struct AnchorTerms {
 Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& output) {
   if (!std::ranges::all_of(command.prefixes, is_utf8))
     return failure("--prefix: prefixes in a specification must be valid UTF-8", "a shorter prefix");
-  const auto roster = ask_roster(asked.client);
-  if (!roster) return std::unexpected(roster.error());
-  const auto witnesses = witnesses_for(command, *roster, asked, output);
-  if (!witnesses) return std::unexpected(witnesses.error());
-  AnchorTerms terms{Json::array({""}), *witnesses, "witnesses"};
+  const auto roster = STARLING_TRY(ask_roster(asked.client));
+  const auto witnesses = STARLING_TRY(witnesses_for(command, roster, asked, output));
+  AnchorTerms terms{Json::array({""}), witnesses, "witnesses"};
   if (is_true(asked.object, "on")) {
     terms.prefixes = part(asked.object, "prefixes");
     terms.verification = text_field(asked.object, "verification");
@@ -293,25 +289,23 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
     return failure(
         "only one specification can have [anchors], and " + escaped(present) + " already does",
         "the same command without --spec");
-  const auto terms = terms_for(command, asked, context.output);
-  if (!terms) return std::unexpected(terms.error());
-  if (terms->is_followed(asked.object) && !command.is_dry_run)
+  const auto terms = STARLING_TRY(terms_for(command, asked, context.output));
+  if (terms.is_followed(asked.object) && !command.is_dry_run)
     return show_done(context, "anchors are already configured this way; nothing was changed",
                      "apply", id, "starling audit anchors");
-  auto text = document_to_extend(id, context.access);
-  if (!text) return std::unexpected(text.error());
-  if (!text->contains("[check.anchors]")) *text += "\n[check.anchors]\n";
+  auto text = STARLING_TRY(document_to_extend(id, context.access));
+  if (!text.contains("[check.anchors]")) text += "\n[check.anchors]\n";
   const auto since = (number_field(asked.object, "now_ms") / 1000 / first_anchor_step_seconds + 1) *
                      first_anchor_step_seconds;
-  *text += terms->section(since);
+  text += terms.section(since);
   if (command.is_dry_run) {
     context.output.bytes(context.output.is_json()
-                             ? Json{{"type", "specification"}, {"text", *text}}.dump() + "\n"
-                             : *text);
+                             ? Json{{"type", "specification"}, {"text", text}}.dump() + "\n"
+                             : text);
     return Exit::yes;
   }
   std::string names;
-  for (const auto& [key, name] : terms->witnesses)
+  for (const auto& [key, name] : terms.witnesses)
     names += (names.empty() ? "" : ", ") + escaped(name);
   context.output.note("witnesses: " + names + "; they will sign the data as of " +
                       moment_word(since * 1000) +
@@ -319,16 +313,15 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
   Spec apply;
   apply.action = Spec::Action::apply;
   apply.is_sure = command.has_yes;
-  const auto applied = apply_specification(apply, *text, start_as_typed(command), context);
+  const auto applied = apply_specification(apply, text, start_as_typed(command), context);
   if (applied && *applied == Exit::yes) await_anchors(asked.client, since);
   return applied;
 }
 
 Outcome<Exit> run(const Anchors& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
-  if (!asked) return std::unexpected(asked.error());
-  return command.starts ? start_anchors(command, *asked, context)
-                        : list_anchors(command, *asked, context.output);
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"}));
+  return command.starts ? start_anchors(command, asked, context)
+                        : list_anchors(command, asked, context.output);
 }
 
 Command declare_anchors_list() {

@@ -50,14 +50,13 @@ std::string command_for(const Json& advice) {
 }
 
 Outcome<Exit> list(Context context) {
-  const auto reply = ask_for_object(context.access, {"STARLING", "PRECEDENTS"});
-  if (!reply) return std::unexpected(reply.error());
+  const auto reply = STARLING_TRY(ask_for_object(context.access, {"STARLING", "PRECEDENTS"}));
   if (context.output.is_json()) {
-    context.output.line(reply->text);
+    context.output.line(reply.text);
     return Exit::yes;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(reply->object, "rules")) {
+  for (const auto& one : part(reply.object, "rules")) {
     rows.push_back({text_field(one, "id"), place_text(one), rule_text(one), state_text(one),
                     date_text(number_field(one, "approved_ms")) + " on " +
                         escaped(text_field(one, "approved_on")),
@@ -68,7 +67,7 @@ Outcome<Exit> list(Context context) {
   } else {
     context.output.table({"ID", "PREFIX", "RULE", "STATE", "APPROVED", "AFTER"}, rows);
   }
-  for (const auto& one : part(reply->object, "advice")) {
+  for (const auto& one : part(reply.object, "advice")) {
     context.output.note(targeted("in " + std::to_string(number_field(one, "hits")) + " of " +
                                  std::to_string(number_field(one, "decisions")) +
                                  " conflicts under " + place_text(one) +
@@ -90,21 +89,18 @@ std::vector<std::string> words_of(const char* act, const ConflictRule& command) 
 }
 
 Outcome<Exit> test(const ConflictRule& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto draft = client->ask(words_of("DRAFT", command));
-  if (!draft) return std::unexpected(draft.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto draft = STARLING_TRY(client.ask(words_of("DRAFT", command)));
   std::vector<std::vector<std::string>> rows;
   std::uint64_t tested = 0;
   std::uint64_t unknown = 0;
   std::string next;
   do {
-    std::vector<std::string> words{"STARLING", "CONFLICTS", "TEST", draft->text};
+    std::vector<std::string> words{"STARLING", "CONFLICTS", "TEST", draft.text};
     if (!next.empty()) words.insert(words.end(), {"AFTER", next});
-    const auto reply = client->ask(words);
-    if (!reply) return std::unexpected(reply.error());
+    const auto reply = STARLING_TRY(client.ask(words));
     next.clear();
-    for (const auto& element : reply->elements) {
+    for (const auto& element : reply.elements) {
       const auto object = parse_json(element.text);
       const auto type = object.is_object() ? text_field(object, "type") : "";
       if (type == "summary") {
@@ -139,12 +135,12 @@ Outcome<Exit> test(const ConflictRule& command, Context context) {
 }
 
 Outcome<Exit> revoke_rule(const ConflictRule& command, Context context) {
-  const auto reply = ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word});
-  if (!reply) return std::unexpected(reply.error());
-  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+  const auto reply =
+      STARLING_TRY(ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word}));
+  if (show_if_proposal(reply.text, context.output)) return Exit::no;
   context.output.line(context.output.is_json()
-                          ? Json{{"type", "revoke"}, {"text", reply->text}}.dump()
-                          : escaped(reply->text));
+                          ? Json{{"type", "revoke"}, {"text", reply.text}}.dump()
+                          : escaped(reply.text));
   context.output.note(
       "keys that have not been written since a conflict may now return a different value; adding "
       "the rule again reverses this");
@@ -218,14 +214,13 @@ current value, write it again first. To change a rule, add the new one without r
 }
 
 Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
-  const auto reply = ask(context.access, words_of("ADD", command));
-  if (!reply) return std::unexpected(reply.error());
-  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+  const auto reply = STARLING_TRY(ask(context.access, words_of("ADD", command)));
+  if (show_if_proposal(reply.text, context.output)) return Exit::no;
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "conflict_rule"}, {"id", reply->text}}.dump());
+    context.output.line(Json{{"type", "conflict_rule"}, {"id", reply.text}}.dump());
     return Exit::yes;
   }
-  context.output.line("conflict rule " + escaped(reply->text) + ": concurrent writes to " +
+  context.output.line("conflict rule " + escaped(reply.text) + ": concurrent writes to " +
                       (command.prefix.value_or("").empty()
                            ? std::string{"all keys"}
                            : "keys that begin with " + escaped(*command.prefix)) +
@@ -233,7 +228,7 @@ Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
   context.output.note(
       "the rule applies to strings only; hashes, sets and sorted sets are merged element by "
       "element");
-  context.output.next("starling conflicts rules revoke " + reply->text);
+  context.output.next("starling conflicts rules revoke " + reply.text);
   return Exit::yes;
 }
 

@@ -70,19 +70,18 @@ void show_evidence_summary(const Json& summary, Output& output) {
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   restrict_output_file();
-  auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
-  if (!asked) return std::unexpected(asked.error());
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"}));
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
   if (command.at) {
-    const auto ms = parse_moment(*command.at, number_field(asked->object, "now_ms"));
+    const auto ms = parse_moment(*command.at, number_field(asked.object, "now_ms"));
     if (!ms)
       return failure("--at " + shell_word(*command.at) + ": not a valid time",
                      "--at 'yesterday 18:00' (UTC), or an hour from starling audit anchors");
     words.back() = std::to_string(*ms);
   }
   if (command.is_without_values) words.emplace_back("NOVALUES");
-  const auto reply = asked->client.ask(words);
-  if (!reply) return evidence_refused(reply.error(), asked->object);
+  const auto reply = asked.client.ask(words);
+  if (!reply) return evidence_refused(reply.error(), asked.object);
 
   const std::string_view lines = reply->text;
   const auto summary_bytes = lines.find('\n') + 1;
@@ -158,9 +157,8 @@ Outcome<Exit> verify_evidence_file(const Evidence& command, Context context) {
       return failure(shell_word(hash) + " is not a hash: pass all 64 digits",
                      "starling audit anchors");
   }
-  const auto file = read_whole(command.file, evidence_bytes_max);
-  if (!file) return std::unexpected(file.error());
-  const auto proven = verify_with_demands(*file, command);
+  const auto file = STARLING_TRY(read_whole(command.file, evidence_bytes_max));
+  const auto proven = verify_with_demands(file, command);
   if (proven) {
     show_proven(*proven, command, output);
     return Exit::yes;

@@ -148,7 +148,7 @@ class EvidenceReader {
   Outcome<Proven> verify() {
     for (const auto step : {&EvidenceReader::read_head, &EvidenceReader::read_chain,
                             &EvidenceReader::read_confirmations, &EvidenceReader::read_items}) {
-      if (const auto done = (this->*step)(); !done) return std::unexpected(done.error());
+      STARLING_TRY((this->*step)());
     }
     if (file_.substr(begin_) != end_of_evidence(file_.substr(0, begin_)))
       return wrong("the checksum does not match the file");

@@ -45,20 +45,19 @@ std::string tuned_text(const Json& row, const char* name) {
 }
 
 Outcome<Exit> show_forecast(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "FORECAST"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "FORECAST"}));
   if (context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked.text);
     return Exit::yes;
   }
-  const auto& disk = part(asked->object, "disk");
+  const auto& disk = part(asked.object, "disk");
   const auto share_of_disk = [&](std::uint64_t bytes) {
     const auto total = number_field(disk, "total");
     return total == 0 ? "?" : share_text(static_cast<double>(bytes) / static_cast<double>(total));
   };
   const auto row_of = [&](const char* name, const auto& text_of,
                           const std::string& trend) -> std::vector<std::string> {
-    const auto& one = part(asked->object, name);
+    const auto& one = part(asked.object, name);
     const bool is_good = part(one, "error").is_number() && part(one, "error") < 1;
     return {name, text_of(number_field(one, "now")),
             is_good ? text_of(number_field(one, "in_an_hour")) : "no change", forecast_score(one),
@@ -67,21 +66,20 @@ Outcome<Exit> show_forecast(Context context) {
   context.output.table(
       {"METRIC", "NOW", "IN AN HOUR", "ACCURACY", "TREND"},
       {row_of("disk", share_of_disk, disk_trend(disk)), row_of("keys", grouped, "–"),
-       row_of("deletes", size_text, deletes_trend(part(asked->object, "deletes")))});
-  if (!part(asked->object, "specifications").empty())
+       row_of("deletes", size_text, deletes_trend(part(asked.object, "deletes")))});
+  if (!part(asked.object, "specifications").empty())
     context.output.next("starling health --spec --in 1h");
   return Exit::yes;
 }
 
 Outcome<Exit> show_tuning(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "TUNING"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "TUNING"}));
   if (context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked.text);
     return Exit::yes;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked->object, "values")) {
+  for (const auto& one : part(asked.object, "values")) {
     auto& cells = rows.emplace_back();
     for (const auto* name : {"name", "value", "min", "max", "cause", "setting"})
       cells.push_back(tuned_text(one, name));

@@ -43,14 +43,12 @@ std::string pairing_problem(const Json& answer, const Member& member) {
 }
 
 Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
-  auto asked = ask_for_object(access, {"STARLING", "SURVEY"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto roster = ask_roster(asked->client);
-  if (!roster) return std::unexpected(roster.error());
+  auto asked = STARLING_TRY(ask_for_object(access, {"STARLING", "SURVEY"}));
+  const auto roster = STARLING_TRY(ask_roster(asked.client));
   std::vector<PairedMember> members;
-  for (const auto& answer : part(asked->object, "members")) {
+  for (const auto& answer : part(asked.object, "members")) {
     const auto id = text_field(answer, "id");
-    const auto* const known = roster->find(id);
+    const auto* const known = roster.find(id);
     PairedMember member{text_field(answer, "name"), id, part(answer, "pairs"),
                         pairing_problem(answer, known != nullptr ? *known : Member{})};
     const auto place = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
@@ -161,10 +159,9 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
 }
 
 Outcome<Exit> run(const Pairs& command, Context context) {
-  const auto members = survey_pairs(context.access);
-  if (!members) return std::unexpected(members.error());
-  return command.is_plan ? plan_pairs(*members, command.count, context.output)
-                         : list_pairs(*members, context.output);
+  const auto members = STARLING_TRY(survey_pairs(context.access));
+  return command.is_plan ? plan_pairs(members, command.count, context.output)
+                         : list_pairs(members, context.output);
 }
 
 Command declare_pairs_list() {

@@ -26,9 +26,8 @@ ReportFormat format_of(const Report& command, const Output& output) {
 
 Outcome<Exit> verify_report_file(const Report& command, Context context) {
   auto& output = context.output;
-  const auto file = read_whole(command.file, file_bytes_max);
-  if (!file) return std::unexpected(file.error());
-  const auto signer = verify_report(*file);
+  const auto file = STARLING_TRY(read_whole(command.file, file_bytes_max));
+  const auto signer = verify_report(file);
   if (output.is_json()) {
     Json json{{"type", "report_verification"}, {"valid", signer.has_value()}};
     json["signer"] = signer ? Json(*signer) : Json();
@@ -48,15 +47,13 @@ Outcome<Exit> verify_report_file(const Report& command, Context context) {
 
 Outcome<Exit> show_report_file(const Report& command, Context context) {
   restrict_output_file();
-  const auto file = read_whole(command.file, file_bytes_max);
-  if (!file) return std::unexpected(file.error());
-  const auto report = find_report(*file);
-  if (!report) return std::unexpected(report.error());
-  if (const auto signer = verify_report(report_file(*report, ReportFormat::json)); !signer) {
+  const auto file = STARLING_TRY(read_whole(command.file, file_bytes_max));
+  const auto report = STARLING_TRY(find_report(file));
+  if (const auto signer = verify_report(report_file(report, ReportFormat::json)); !signer) {
     context.output.note("do not trust this report: " + signer.error().what);
     return Exit::no;
   }
-  context.output.bytes(report_file(*report, format_of(command, context.output)));
+  context.output.bytes(report_file(report, format_of(command, context.output)));
   return Exit::yes;
 }
 
@@ -64,19 +61,15 @@ Outcome<Exit> create_report(const Report& command, Context context) {
   restrict_output_file();
   const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
   // The node signs the result of the verification that ran on the same connection.
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
   const auto is_sound =
-      command.is_full ? is_store_sound(*client, context.output) : Outcome<bool>{true};
-  if (!is_sound) return std::unexpected(is_sound.error());
+      STARLING_TRY(command.is_full ? is_store_sound(client, context.output) : Outcome<bool>{true});
   std::vector<std::string> request{"STARLING", "REPORT", std::to_string(minutes)};
   if (command.is_full) request.emplace_back("FULL");
-  const auto reply = client->ask(request);
-  if (!reply) return std::unexpected(reply.error());
-  const auto report = find_report(reply->text);
-  if (!report) return std::unexpected(report.error());
-  context.output.bytes(report_file(*report, format_of(command, context.output)));
-  return *is_sound ? Exit::yes : Exit::no;
+  const auto reply = STARLING_TRY(client.ask(request));
+  const auto report = STARLING_TRY(find_report(reply.text));
+  context.output.bytes(report_file(report, format_of(command, context.output)));
+  return is_sound ? Exit::yes : Exit::no;
 }
 
 Command declare_report_create() {

@@ -74,14 +74,13 @@ void show_checks(const Json& checks, Output& output) {
 }
 
 Outcome<Exit> list_specifications(Context context) {
-  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
-  if (!rules) return std::unexpected(rules.error());
+  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
   if (context.output.is_json()) {
-    context.output.line(rules->text);
+    context.output.line(rules.text);
     return Exit::yes;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(rules->object, "specifications")) {
+  for (const auto& one : part(rules.object, "specifications")) {
     const auto& members = part(one, "members");
     const auto good = std::ranges::count_if(members, [](const Json& member) {
       return text_field(member, "result") == "pass" && !part(member, "refuses").is_number();
@@ -102,29 +101,27 @@ Outcome<Exit> list_specifications(Context context) {
 }
 
 Outcome<Exit> checks(Context context) {
-  const auto reply = ask_for_object(context.access, {"STARLING", "SPEC", "CHECKS"});
-  if (!reply) return std::unexpected(reply.error());
+  const auto reply = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "CHECKS"}));
   if (context.output.is_json()) {
-    context.output.line(reply->text);
+    context.output.line(reply.text);
     return Exit::yes;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& check : part(reply->object, "checks")) {
+  for (const auto& check : part(reply.object, "checks")) {
     rows.push_back({"[check." + text_field(check, "name") + "]",
                     text_field(check, "bound") + " = " + text_field(check, "standard"),
                     text_field(check, "meaning")});
   }
   context.output.table({"CHECK", "DEFAULT", "MEANING"}, rows);
   if (!context.output.is_plain()) {
-    context.output.line("correct = one of: " + list_of(part(reply->object, "corrections")));
+    context.output.line("correct = one of: " + list_of(part(reply.object, "corrections")));
   }
   return Exit::yes;
 }
 
 Outcome<Exit> show(const Spec& command, Context context) {
-  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
-  if (!rules) return std::unexpected(rules.error());
-  const auto* const found = find_specification(rules->object, command.name);
+  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
+  const auto* const found = find_specification(rules.object, command.name);
   if (found == nullptr) {
     context.output.note("there is no specification named " + escaped(command.name));
     return Exit::no;
@@ -164,24 +161,22 @@ std::string text_of_version(const Json& specification, std::uint64_t wanted) {
 
 // A file against the newest version, or a version against the one before it.
 Outcome<Exit> diff(const Spec& command, Context context) {
-  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
-  if (!rules) return std::unexpected(rules.error());
+  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
   std::string before;
   std::string after;
-  if (const auto* const known = find_specification(rules->object, command.name)) {
+  if (const auto* const known = find_specification(rules.object, command.name)) {
     const auto newer = command.version.value_or(number_field(*known, "newest"));
     after = text_of_version(*known, newer);
     for (auto older = newer; before.empty() && older > 1;) {
       before = text_of_version(*known, --older);
     }
   } else {
-    const auto text = read_document(command.name);
-    if (!text) return std::unexpected(text.error());
-    after = *text;
+    const auto text = STARLING_TRY(read_document(command.name));
+    after = text;
     // The node finds the id, and says whether it can read the document.
-    const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", *text});
-    if (!trial) return std::unexpected(trial.error());
-    const auto* const same = find_specification(rules->object, text_field(trial->object, "id"));
+    const auto trial =
+        STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", text}));
+    const auto* const same = find_specification(rules.object, text_field(trial.object, "id"));
     if (same != nullptr) before = text_of_version(*same, number_field(*same, "newest"));
   }
   const auto lines = line_diff(before, after);
@@ -210,24 +205,22 @@ bool show_trial(const Json& trial, Output& output) {
 }
 
 Outcome<Exit> apply(const Spec& command, Context context) {
-  const auto text = read_document(command.name);
-  if (!text) return std::unexpected(text.error());
-  return apply_specification(command, *text,
+  const auto text = STARLING_TRY(read_document(command.name));
+  return apply_specification(command, text,
                              "starling policy spec apply " + shell_word(command.name), context);
 }
 
 Outcome<Exit> remove(const Spec& command, Context context) {
-  const auto is_agreed =
+  const auto is_agreed = STARLING_TRY(
       agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
-             "starling policy spec remove " + shell_word(command.name));
-  if (!is_agreed) return std::unexpected(is_agreed.error());
-  if (!*is_agreed) return Exit::no;
-  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name});
-  if (!reply) return std::unexpected(reply.error());
-  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+             "starling policy spec remove " + shell_word(command.name)));
+  if (!is_agreed) return Exit::no;
+  const auto reply =
+      STARLING_TRY(ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name}));
+  if (show_if_proposal(reply.text, context.output)) return Exit::no;
   context.output.line(context.output.is_json()
-                          ? Json{{"type", "remove"}, {"text", reply->text}}.dump()
-                          : escaped(reply->text));
+                          ? Json{{"type", "remove"}, {"text", reply.text}}.dump()
+                          : escaped(reply.text));
   return Exit::yes;
 }
 
@@ -388,22 +381,20 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
           : show_trial(trial->object, context.output);
   if (is_test) return do_all_comply ? Exit::yes : Exit::no;
   if (!do_all_comply) {
-    const auto is_agreed = agreed(
+    const auto is_agreed = STARLING_TRY(agreed(
         command.is_sure,
         "Some members would not follow this specification and would keep their current rules.",
-        typed);
-    if (!is_agreed) return std::unexpected(is_agreed.error());
-    if (!*is_agreed) return Exit::no;
+        typed));
+    if (!is_agreed) return Exit::no;
   }
-  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "APPLY", text});
-  if (!reply) return std::unexpected(reply.error());
-  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+  const auto reply = STARLING_TRY(ask(context.access, {"STARLING", "SPECIFY", "APPLY", text}));
+  if (show_if_proposal(reply.text, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(
-        Json{{"type", "apply"}, {"text", reply->text}, {"trial", trial->object}}.dump());
+        Json{{"type", "apply"}, {"text", reply.text}, {"trial", trial->object}}.dump());
     return Exit::yes;
   }
-  context.output.line(escaped(reply->text));
+  context.output.line(escaped(reply.text));
   context.output.next("starling health --spec");
   return Exit::yes;
 }
@@ -413,20 +404,18 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
 Outcome<Exit> health_by_rules(const Health& command, Context context) {
   const auto& wanted = *command.specification;
   auto& output = context.output;
-  const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
-  if (!rules) return std::unexpected(rules.error());
-  if (find_specification(rules->object, wanted) == nullptr) {
+  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
+  if (find_specification(rules.object, wanted) == nullptr) {
     return failure("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
                    "starling policy spec list");
   }
   Json forecast;
   if (command.is_ahead) {
-    auto asked = ask_for_object(context.access, {"STARLING", "FORECAST"});
-    if (!asked) return std::unexpected(asked.error());
-    forecast = std::move(asked->object);
+    auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "FORECAST"}));
+    forecast = std::move(asked.object);
   }
   std::vector<Exit> results;
-  for (const auto& one : part(rules->object, "specifications")) {
+  for (const auto& one : part(rules.object, "specifications")) {
     const auto id = text_field(one, "id");
     if (!wanted.empty() && id != wanted) continue;
     if (!results.empty() && output.shape() == Shape::people && !command.is_ahead) output.line("");

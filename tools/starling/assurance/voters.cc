@@ -116,15 +116,14 @@ void show_proposed_changes(const Json& proposal, Output& output) {
 Outcome<Exit> await_quorum(const std::string& hash, Context context) {
   const auto deadline = std::chrono::steady_clock::now() + quorum_timeout;
   for (;; std::this_thread::sleep_for(quorum_poll)) {
-    const auto asked = ask_for_object(context.access, {"STARLING", "VOTERS", hash});
-    if (!asked) return std::unexpected(asked.error());
-    const bool is_waiting = text_field(asked->object, "state") == "approved";
+    const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "VOTERS", hash}));
+    const bool is_waiting = text_field(asked.object, "state") == "approved";
     if (is_waiting && std::chrono::steady_clock::now() < deadline) continue;
-    auto text = escaped(text_field(asked->object, "text"));
-    for (const auto& one : part(asked->object, "refusals"))
+    auto text = escaped(text_field(asked.object, "text"));
+    for (const auto& one : part(asked.object, "refusals"))
       text +=
           "\n" + escaped(text_field(one, "name") + " has not signed: " + text_field(one, "why"));
-    context.output.line(context.output.is_json() ? asked->text : text);
+    context.output.line(context.output.is_json() ? asked.text : text);
     if (is_waiting) context.output.next("starling policy voters");
     return is_waiting ? Exit::no : Exit::yes;
   }
@@ -137,9 +136,8 @@ Outcome<Exit> propose_voters(const Voters& command, Context context) {
   if (!command.permit.empty()) words.insert(words.end(), {"PERMIT", command.permit});
   if (!command.permit_on.empty()) words.insert(words.end(), {"ON", command.permit_on});
   if (command.is_anew) words.emplace_back("STARTOVER");
-  const auto reply = ask(context.access, words);
-  if (!reply) return std::unexpected(reply.error());
-  show_if_proposal(reply->text, context.output);
+  const auto reply = STARLING_TRY(ask(context.access, words));
+  show_if_proposal(reply.text, context.output);
   return Exit::yes;
 }
 
@@ -153,32 +151,29 @@ Outcome<Exit> run(const Voters& command, Context context) {
   const bool plans = command.is_plan;
   std::vector<std::string> words{"STARLING", "VOTERS"};
   if (plans) words.emplace_back("PLAN");
-  const auto asked = ask_for_object(context.access, words);
-  if (!asked) return std::unexpected(asked.error());
-  if (context.output.is_json()) context.output.line(asked->text);
-  return plans ? show_voter_plan(asked->object, context.output)
-               : show_voters(asked->object, context.output);
+  const auto asked = STARLING_TRY(ask_for_object(context.access, words));
+  if (context.output.is_json()) context.output.line(asked.text);
+  return plans ? show_voter_plan(asked.object, context.output)
+               : show_voters(asked.object, context.output);
 }
 
 Outcome<Exit> run(const Approve& command, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "VOTERS", command.hash});
-  if (!asked) return std::unexpected(asked.error());
-  const auto hash = text_field(asked->object, "hash");
-  if (text_field(asked->object, "state") == "in force") return await_quorum(hash, context);
-  show_proposed_changes(asked->object, context.output);
+  const auto asked =
+      STARLING_TRY(ask_for_object(context.access, {"STARLING", "VOTERS", command.hash}));
+  const auto hash = text_field(asked.object, "hash");
+  if (text_field(asked.object, "state") == "in force") return await_quorum(hash, context);
+  show_proposed_changes(asked.object, context.output);
   context.output.flush();
-  const auto is_meant =
+  const auto is_meant = STARLING_TRY(
       agreed(command.has_yes,
-             "This signs decision " + grouped(number_field(asked->object, "number")) +
+             "This signs decision " + grouped(number_field(asked.object, "number")) +
                  ". A signature cannot be withdrawn.",
-             "starling policy approve " + escaped(hash) + (command.is_forced ? " --force" : ""));
-  if (!is_meant) return std::unexpected(is_meant.error());
-  if (!*is_meant) return Exit::no;
+             "starling policy approve " + escaped(hash) + (command.is_forced ? " --force" : "")));
+  if (!is_meant) return Exit::no;
   // With --yes nobody has read the changes, so the typed digits alone must name the decision.
   std::vector<std::string> words{"STARLING", "APPROVE", command.has_yes ? command.hash : hash};
   if (command.is_forced) words.emplace_back("FORCE");
-  const auto reply = ask(context.access, words);
-  if (!reply) return std::unexpected(reply.error());
+  STARLING_TRY(ask(context.access, words));
   return await_quorum(hash, context);
 }
 

@@ -7,15 +7,13 @@
 namespace starling::cli {
 
 Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words) {
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
-  auto reply = client->ask(words);
-  if (!reply) return std::unexpected(reply.error());
-  auto object = parse_json(reply->text);
+  auto client = STARLING_TRY(Client::connect(access));
+  auto reply = STARLING_TRY(client.ask(words));
+  auto object = parse_json(reply.text);
   if (!object.is_object()) {
     return cannot_parse("the node's reply to " + words[0] + " " + words[1]);
   }
-  return Asked{*std::move(client), std::move(reply->text), std::move(object)};
+  return Asked{std::move(client), std::move(reply.text), std::move(object)};
 }
 
 std::vector<std::string> refused_peers(const Json& object) {
@@ -29,9 +27,8 @@ std::vector<std::string> refused_peers(const Json& object) {
 }
 
 Outcome<std::uint64_t> ask_node_time(Client& client) {
-  const auto reply = client.ask({"STARLING", "STATUS"});
-  if (!reply) return std::unexpected(reply.error());
-  const auto ms = milliseconds_of_stamp(text_field(parse_json(reply->text), "hlc"));
+  const auto reply = STARLING_TRY(client.ask({"STARLING", "STATUS"}));
+  const auto ms = milliseconds_of_stamp(text_field(parse_json(reply.text), "hlc"));
   if (!ms) return cannot_parse("the node's reply to STARLING STATUS");
   return *ms;
 }

@@ -180,14 +180,12 @@ Outcome<Client> Client::connect(const Access& access) {
   const bool is_tcp = address.socket.empty();
   if (is_tcp) redisEnableKeepAliveWithInterval(context, keep_alive_seconds);
   if (is_tcp && !access.certificate_file.empty()) {
-    if (auto secured = secure(context, access); !secured) return std::unexpected(secured.error());
+    STARLING_TRY(secure(context, access));
   }
   if (!access.password_file.empty()) {
-    const auto password = read_password(access.password_file);
-    if (!password) return std::unexpected(password.error());
-    const auto answer = access.user.empty() ? client.ask({"AUTH", *password})
-                                            : client.ask({"AUTH", access.user, *password});
-    if (!answer) return std::unexpected(answer.error());
+    const auto password = STARLING_TRY(read_password(access.password_file));
+    STARLING_TRY(access.user.empty() ? client.ask({"AUTH", password})
+                                     : client.ask({"AUTH", access.user, password}));
   } else if (!access.user.empty()) {
     if (auto answer = client.ask({"AUTH", access.user, ""}); !answer)
       return std::unexpected(answer.error());
@@ -201,7 +199,7 @@ Outcome<Client> Client::connect(const Access& access) {
 }
 
 Outcome<Reply> Client::ask(const std::vector<std::string>& words) {
-  if (auto sent = send(words); !sent) return std::unexpected(sent.error());
+  STARLING_TRY(send(words));
   auto reply = receive();
   if (reply && reply->kind == Reply::Kind::error) {
     return std::unexpected(failure_of_error(reply->text));
@@ -216,12 +214,11 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
     for (std::size_t bytes = 0; end < commands.size(); ++end) {
       for (const auto& word : commands[end]) bytes += word.size() + framing_bytes;
       if (bytes > unanswered_request_bytes_max && end > replies.size()) break;
-      if (auto sent = send(commands[end]); !sent) return std::unexpected(sent.error());
+      STARLING_TRY(send(commands[end]));
     }
     while (replies.size() < end) {
-      auto reply = receive();
-      if (!reply) return std::unexpected(reply.error());
-      replies.push_back(*std::move(reply));
+      auto reply = STARLING_TRY(receive());
+      replies.push_back(std::move(reply));
     }
   }
   return replies;
@@ -244,9 +241,8 @@ Outcome<void> Client::send(const std::vector<std::string>& words) {
 }
 
 Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
-  auto reply = receive_within(access_.timeout, while_waiting);
-  if (!reply) return std::unexpected(reply.error());
-  if (*reply) return **std::move(reply);
+  auto reply = STARLING_TRY(receive_within(access_.timeout, while_waiting));
+  if (reply) return *std::move(reply);
   return failure(
       "no response from " + access_.address.to_text() + " within " + took_text(access_.timeout),
       "a longer timeout: --timeout 60s");
@@ -284,9 +280,8 @@ std::unexpected<Failure> Client::broken() const {
 }
 
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
-  return client->ask(words);
+  auto client = STARLING_TRY(Client::connect(access));
+  return client.ask(words);
 }
 
 Failure failure_of_error(const std::string& error) {

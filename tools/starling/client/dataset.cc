@@ -35,31 +35,27 @@ class ServerConnection {
       : client_{std::move(client)}, ttl_form_{ttl_form} {}
 
   Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Dataset::Take& take) {
-    const auto counts = count_keys_by_database(client_);
-    if (!counts) return std::unexpected(counts.error());
-    if (const auto beyond = counts->lower_bound(node_databases);
-        beyond != counts->end() && !filter.database) {
+    const auto counts = STARLING_TRY(count_keys_by_database(client_));
+    if (const auto beyond = counts.lower_bound(node_databases);
+        beyond != counts.end() && !filter.database) {
       return unknown_database(beyond->first);
     }
     // All of them: a count of keys may lack some that only a conflict rule shows.
     for (unsigned database = 0; database < node_databases; ++database) {
       if (filter.database.value_or(database) != database) continue;
-      if (auto done = list_database(database, filter, take); !done)
-        return std::unexpected(done.error());
+      STARLING_TRY(list_database(database, filter, take));
     }
     return {};
   }
 
   Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) {
     if (auto selected = select(keys.front().database); !selected || !has_database_) return selected;
-    const auto others = read_strings(keys, batch);
-    if (!others) return std::unexpected(others.error());
+    const auto others = STARLING_TRY(read_strings(keys, batch));
     std::vector<std::vector<std::string>> questions;
-    for (const auto index : *others) questions.push_back({"TYPE", keys[index].name});
-    const auto types = client_.ask_all(questions);
-    if (!types) return std::unexpected(types.error());
+    for (const auto index : others) questions.push_back({"TYPE", keys[index].name});
+    const auto types = STARLING_TRY(client_.ask_all(questions));
     std::vector<KeyPart> collections;
-    for (const auto& [index, reply] : std::views::zip(*others, *types)) {
+    for (const auto& [index, reply] : std::views::zip(others, types)) {
       if (reply.kind == Reply::Kind::error) return unreadable_key(keys[index].name, reply.text);
       batch.keys[index].type = reply.text;
       batch.is_torn[index] = reply.text == "string";
@@ -106,17 +102,15 @@ class ServerConnection {
     }
     std::vector<std::size_t> others;
     for (std::size_t index = 0; index < keys.size(); ++index) {
-      auto value = client_.receive();
-      if (!value) return std::unexpected(value.error());
-      const auto ttl = client_.receive();
-      if (!ttl) return std::unexpected(ttl.error());
-      if (ttl->kind == Reply::Kind::error) return unreadable_key(keys[index].name, ttl->text);
-      if (value->kind == Reply::Kind::error) {
-        if (!value->text.starts_with("WRONGTYPE"))
-          return unreadable_key(keys[index].name, value->text);
+      auto value = STARLING_TRY(client_.receive());
+      const auto ttl = STARLING_TRY(client_.receive());
+      if (ttl.kind == Reply::Kind::error) return unreadable_key(keys[index].name, ttl.text);
+      if (value.kind == Reply::Kind::error) {
+        if (!value.text.starts_with("WRONGTYPE"))
+          return unreadable_key(keys[index].name, value.text);
         others.push_back(index);
-      } else if (value->kind == Reply::Kind::text) {
-        batch.put_string(index, std::move(value->text), absolute(ttl_in(*ttl)));
+      } else if (value.kind == Reply::Kind::text) {
+        batch.put_string(index, std::move(value.text), absolute(ttl_in(ttl)));
       }
     }
     return others;
@@ -164,17 +158,15 @@ class ServerDataset final : public Dataset {
       : connect_{std::move(connect)}, ttl_form_{ttl_form} {}
 
   Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
-    auto connection = take_connection();
-    if (!connection) return std::unexpected(connection.error());
-    return connection->list(filter, take);
+    auto connection = STARLING_TRY(take_connection());
+    return connection.list(filter, take);
   }
 
   Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) override {
-    auto connection = take_connection();
-    if (!connection) return std::unexpected(connection.error());
-    auto done = connection->read(keys, batch);
+    auto connection = STARLING_TRY(take_connection());
+    auto done = connection.read(keys, batch);
     const std::lock_guard lock{mutex_};
-    if (done) idle_.push_back({*std::move(connection), std::chrono::steady_clock::now()});
+    if (done) idle_.push_back({std::move(connection), std::chrono::steady_clock::now()});
     return done;
   }
 
@@ -190,9 +182,8 @@ class ServerDataset final : public Dataset {
     const auto oldest = std::chrono::steady_clock::now() - Milliseconds{900};
     while (!idle_.empty() && idle_.front().since < oldest) idle_.pop_front();
     if (idle_.empty()) {
-      auto client = connect_();
-      if (!client) return std::unexpected(client.error());
-      return ServerConnection{*std::move(client), ttl_form_};
+      auto client = STARLING_TRY(connect_());
+      return ServerConnection{std::move(client), ttl_form_};
     }
     auto connection = std::move(idle_.front().connection);
     idle_.pop_front();
@@ -217,23 +208,22 @@ class FileDataset final : public Dataset {
     unsigned database = 0;
     for (std::optional<ListedKey> open; copy_.status();) {
       const auto offset = packed(reader.position());
-      const auto item = reader.next();
-      if (!item) return std::unexpected(item.error());
-      const auto* const part = std::get_if<KeyPart>(&*item);
+      const auto item = STARLING_TRY(reader.next());
+      const auto* const part = std::get_if<KeyPart>(&item);
       if (part != nullptr && !part->is_first) continue;
       if (auto key = std::exchange(open, std::nullopt); key && filter.admits(database, key->name)) {
         key->place += offset;
-        if (auto taken = take(*std::move(key)); !taken) return std::unexpected(taken.error());
+        STARLING_TRY(take(*std::move(key)));
       }
       if (part != nullptr) {
         open = ListedKey{database, part->key, offset};
-      } else if (const auto* const string = std::get_if<ExportedKey>(&*item)) {
+      } else if (const auto* const string = std::get_if<ExportedKey>(&item)) {
         open = ListedKey{database, string->key, offset};
-      } else if (const auto* const selected = std::get_if<ExportedDatabase>(&*item)) {
+      } else if (const auto* const selected = std::get_if<ExportedDatabase>(&item)) {
         if (selected->number >= node_databases && !filter.database)
           return unknown_database(selected->number);
         database = static_cast<unsigned>(std::min<std::uint64_t>(selected->number, node_databases));
-      } else if (std::holds_alternative<ExportEnd>(*item)) {
+      } else if (std::holds_alternative<ExportEnd>(item)) {
         return {};
       }
     }
@@ -256,11 +246,10 @@ class FileDataset final : public Dataset {
       next = unpacked(keys[index].place);
       end = unpacked(keys[index].place, packed_bytes);
       for (const auto last = reader.position() + end - next; reader.position() < last;) {
-        auto item = reader.next();
-        if (!item) return std::unexpected(item.error());
-        if (auto* const part = std::get_if<KeyPart>(&*item)) {
+        auto item = STARLING_TRY(reader.next());
+        if (auto* const part = std::get_if<KeyPart>(&item)) {
           batch.add_part(index, std::move(*part));
-        } else if (auto* const string = std::get_if<ExportedKey>(&*item)) {
+        } else if (auto* const string = std::get_if<ExportedKey>(&item)) {
           batch.put_string(index, std::move(string->value), string->expiry_ms);
         }
       }

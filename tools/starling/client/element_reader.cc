@@ -131,20 +131,18 @@ void ElementReader::Page::add_range(Reply& listed) {
 }
 
 Outcome<void> ElementReader::ask_groups(Page& page) {
-  const auto listed =
-      client_.ask_all({{"XINFO", "GROUPS", page.part.key}, {"STARLING", "BACKLOG", page.part.key}});
-  if (!listed) return std::unexpected(listed.error());
-  const auto& groups = listed->front();
+  const auto listed = STARLING_TRY(client_.ask_all(
+      {{"XINFO", "GROUPS", page.part.key}, {"STARLING", "BACKLOG", page.part.key}}));
+  const auto& groups = listed.front();
   if (groups.kind == Reply::Kind::error)
     page.miss = groups.text.contains("no such key") ? "" : groups.text;
   std::vector<std::vector<std::string>> commands;
   for (const auto& group : groups.elements)
     commands.push_back({"XPENDING", page.part.key, value_called(group, "name").text});
-  const auto pending = client_.ask_all(commands);
-  if (!pending) return std::unexpected(pending.error());
+  const auto pending = STARLING_TRY(client_.ask_all(commands));
   for (std::size_t at = 0; at < commands.size(); ++at)
-    page.groups.add(groups.elements[at], (*pending)[at]);
-  page.groups.add_others(listed->back());
+    page.groups.add(groups.elements[at], pending[at]);
+  page.groups.add_others(listed.back());
   return {};
 }
 
@@ -179,9 +177,8 @@ Outcome<void> ElementReader::scan(std::span<Page> pages) {
     commands.push_back(page.question());
     commands.push_back({ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL", page.part.key});
   }
-  auto replies = client_.ask_all(commands);
-  if (!replies) return std::unexpected(replies.error());
-  for (auto reply = replies->begin(); auto& page : pages) {
+  auto replies = STARLING_TRY(client_.ask_all(commands));
+  for (auto reply = replies.begin(); auto& page : pages) {
     auto& part = page.part;
     auto& listed = *reply++;
     const auto& ttl = *reply++;
@@ -216,10 +213,9 @@ Outcome<void> ElementReader::ask_field_ttls(std::span<Page> pages) {
     for (const auto& field : fields) commands.back().push_back(field.name);
     asked.push_back(&page);
   }
-  const auto replies = client_.ask_all(commands);
-  if (!replies) return std::unexpected(replies.error());
+  const auto replies = STARLING_TRY(client_.ask_all(commands));
   for (std::size_t at = 0; at < asked.size(); ++at) {
-    const auto& reply = (*replies)[at];
+    const auto& reply = replies[at];
     // Before Redis 7.4, fields have no TTLs.
     if (reply.text.starts_with("ERR unknown command")) continue;
     if (reply.kind == Reply::Kind::error) asked[at]->miss = reply.text;
@@ -241,12 +237,11 @@ Outcome<void> scan_keys(Client& client, const std::string& prefix,
     std::vector<std::string> words{"SCAN",  cursor, "MATCH", pattern_of_prefix(prefix),
                                    "COUNT", "1000"};
     if (only != nullptr) words.insert(words.end(), {"TYPE", std::string{only->name}});
-    auto reply = client.ask(words);
-    if (!reply) return std::unexpected(reply.error());
-    if (reply->elements.size() != 2) return failure("cannot parse the reply to SCAN");
-    cursor = reply->elements[0].text;
+    auto reply = STARLING_TRY(client.ask(words));
+    if (reply.elements.size() != 2) return failure("cannot parse the reply to SCAN");
+    cursor = reply.elements[0].text;
     std::vector<std::string> keys;
-    for (auto& key : reply->elements[1].elements) keys.push_back(std::move(key.text));
+    for (auto& key : reply.elements[1].elements) keys.push_back(std::move(key.text));
     if (auto taken = take(std::move(keys)); !taken) return taken;
   } while (cursor != "0");
   return {};
@@ -254,9 +249,8 @@ Outcome<void> scan_keys(Client& client, const std::string& prefix,
 
 Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::string& key,
                                                 std::string& refusal) {
-  const auto type = client.ask({"TYPE", key});
-  if (!type) return std::unexpected(type.error());
-  std::optional whole{KeyPart{key, collection_type(type->text)}};
+  const auto type = STARLING_TRY(client.ask({"TYPE", key}));
+  std::optional whole{KeyPart{key, collection_type(type.text)}};
   if (whole->type == nullptr) return std::nullopt;
   const ElementReader::Takers takers{
       .part = [&](KeyPart part) -> Outcome<void> {
@@ -269,8 +263,7 @@ Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::strin
         if (!error.starts_with("WRONGTYPE")) refusal = error;
         return {};
       }};
-  const auto done = ElementReader{client, TtlForm::absolute}.read({*whole}, takers);
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(ElementReader{client, TtlForm::absolute}.read({*whole}, takers));
   if (whole) put_in_order(*whole);
   return whole;
 }

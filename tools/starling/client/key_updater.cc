@@ -40,11 +40,10 @@ class KeyUpdater {
     Commands questions;
     for (const auto& key : keys)
       questions.push_back({key.wanted.type == nullptr ? "STRLEN" : "TYPE", key.wanted.key});
-    const auto replies = client_.ask_all(questions);
-    if (!replies) return std::unexpected(replies.error());
+    const auto replies = STARLING_TRY(client_.ask_all(questions));
     std::vector<KeyUpdate*> strings;
     std::vector<KeyUpdate*> collections;
-    for (auto reply = replies->begin(); auto& key : keys) {
+    for (auto reply = replies.begin(); auto& key : keys) {
       if (key.wanted.type != nullptr) {
         if (reply->text == key.wanted.type->name) collections.push_back(&key);
       } else if (std::cmp_equal(reply->integer, key.wanted.value.size())) {
@@ -84,9 +83,8 @@ class KeyUpdater {
       questions.push_back(ttl_question(*key));
       questions.push_back({"GET", key->wanted.key});
     }
-    const auto replies = client_.ask_all(questions);
-    if (!replies) return std::unexpected(replies.error());
-    for (auto reply = replies->begin(); auto* const key : keys) {
+    const auto replies = STARLING_TRY(client_.ask_all(questions));
+    for (auto reply = replies.begin(); auto* const key : keys) {
       const auto& ttl = *reply++;
       const auto& value = *reply++;
       if (value.kind != Reply::Kind::text || value.text != key->wanted.value) continue;
@@ -124,11 +122,11 @@ class KeyUpdater {
 
   Outcome<void> patch_collection(KeyUpdate& key, WholeKey& held) {
     key.state = State::unchanged;
-    const auto is_patched = patch_elements(held, key.wanted, deadlines_, [&](PatchStep step) {
-      return add_step(key, std::move(step));
-    });
-    if (!is_patched) return std::unexpected(is_patched.error());
-    if (!*is_patched) key.state = State::needs_rewrite;
+    const auto is_patched =
+        STARLING_TRY(patch_elements(held, key.wanted, deadlines_, [&](PatchStep step) {
+          return add_step(key, std::move(step));
+        }));
+    if (!is_patched) key.state = State::needs_rewrite;
     return patch_ttl(key, held.ttl);
   }
 
@@ -176,11 +174,9 @@ class KeyUpdater {
     for (auto& patch : patches)
       scripts.push_back(
           transaction_of(patch.key->wanted.key, if_it_still_exists, std::move(patch.commands)));
-    const auto replies = client_.ask_all(scripts);
-    if (!replies) return std::unexpected(replies.error());
+    const auto replies = STARLING_TRY(client_.ask_all(scripts));
     for (std::size_t at = 0; at < patches.size(); ++at) {
-      if ((*replies)[at].kind != Reply::Kind::integer)
-        patches[at].key->state = State::needs_rewrite;
+      if (replies[at].kind != Reply::Kind::integer) patches[at].key->state = State::needs_rewrite;
     }
     return {};
   }
@@ -195,9 +191,8 @@ class KeyUpdater {
       questions.push_back({std::string{type == nullptr ? "STRLEN" : type->counts}, key.wanted.key});
       questions.push_back(ttl_question(key));
     }
-    const auto replies = client_.ask_all(questions);
-    if (!replies) return std::unexpected(replies.error());
-    for (auto reply = replies->begin(); auto& key : keys) {
+    const auto replies = STARLING_TRY(client_.ask_all(questions));
+    for (auto reply = replies.begin(); auto& key : keys) {
       if (key.state != State::patched) continue;
       const auto& size = *reply++;
       const auto deadline = deadlines_.from_ttl(ttl_in(*reply++));

@@ -68,15 +68,12 @@ std::vector<std::string> Selection::words(const std::vector<std::string>& more) 
 }
 
 Outcome<Past> Past::open(const Access& access, Output& output) {
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
-  Past past{*std::move(client), access, output};
-  auto roster = ask_roster(past.client_);
-  if (!roster) return std::unexpected(roster.error());
-  past.roster_ = *std::move(roster);
+  auto client = STARLING_TRY(Client::connect(access));
+  Past past{std::move(client), access, output};
+  past.roster_ = STARLING_TRY(ask_roster(past.client_));
   const auto* const self = past.roster_.self();
   if (self == nullptr) return cannot_parse("the node's list of members");
-  if (auto read = past.read_clock(); !read) return std::unexpected(read.error());
+  STARLING_TRY(past.read_clock());
   if (std::abs(self->clock_lead_ms) > ignored_lead_ms_max) {
     past.lead_ms_ = self->clock_lead_ms;
     output.note(lead_text(past.lead_ms_) + "; the history uses node time");
@@ -86,9 +83,9 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
 
 // Every page has the time and the reach, so this asks for the cheapest.
 Outcome<void> Past::read_clock() {
-  const auto reply = client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""});
-  if (!reply) return std::unexpected(reply.error());
-  const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
+  const auto reply =
+      STARLING_TRY(client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""}));
+  const auto page = parse_json(reply.elements.empty() ? "" : reply.elements.back().text);
   if (text_field(part(page, "reason"), "kind") == "history_off") {
     return failure("history is disabled on this node (its configuration has history = \"0\")",
                    "the same command on another member; to record history from now on, remove that "
@@ -101,7 +98,7 @@ Outcome<void> Past::read_clock() {
 }
 
 Outcome<std::uint64_t> Past::next_second() {
-  if (auto read = read_clock(); !read) return std::unexpected(read.error());
+  STARLING_TRY(read_clock());
   return cut_after(now_ms_) * 1000;
 }
 
@@ -122,9 +119,8 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
   auto ms = parse_moment(typed, now_ms_);
   std::vector<std::string> names;
   if (!ms) {
-    const auto reply = client_.ask({"STARLING", "POINT", "LIST"});
-    if (!reply) return std::unexpected(reply.error());
-    const auto list = parse_json(reply->text);
+    const auto reply = STARLING_TRY(client_.ask({"STARLING", "POINT", "LIST"}));
+    const auto list = parse_json(reply.text);
     for (const auto& point : part(list, "points")) {
       names.push_back(escaped(text_field(point, "name")));
       if (text_field(point, "name") == typed) ms = number_field(point, "at_ms");
@@ -165,21 +161,19 @@ Outcome<std::string> Past::id_of(const std::string& typed) const {
 Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>& since,
                                 const std::optional<std::string>& until,
                                 const std::vector<std::string>& by) {
-  const auto begin = since ? time_of("--since", *since) : Outcome<std::uint64_t>{0u};
-  if (!begin) return std::unexpected(begin.error());
-  const auto end = until ? time_of("--until", *until)
-                         : Outcome<std::uint64_t>{std::max(*begin, cut_after(now_ms_) * 1000)};
-  if (!end) return std::unexpected(end.error());
-  if (until && *end <= *begin) {
+  const auto begin = STARLING_TRY(since ? time_of("--since", *since) : Outcome<std::uint64_t>{0u});
+  const auto end =
+      STARLING_TRY(until ? time_of("--until", *until)
+                         : Outcome<std::uint64_t>{std::max(begin, cut_after(now_ms_) * 1000)});
+  if (until && end <= begin) {
     return failure(
-        "--until " + time_text(*end) + " is not after --since " + time_text(*begin) + " (UTC)",
-        "--since " + moment_word(*end) + " --until " + moment_word(std::max(*begin, *end + 1000)));
+        "--until " + time_text(end) + " is not after --since " + time_text(begin) + " (UTC)",
+        "--since " + moment_word(end) + " --until " + moment_word(std::max(begin, end + 1000)));
   }
-  Selection selection{std::move(scope), *begin, *end};
+  Selection selection{std::move(scope), begin, end};
   for (const auto& typed : by) {
-    const auto id = id_of(typed);
-    if (!id) return std::unexpected(id.error());
-    if (!std::ranges::contains(selection.by, *id)) selection.by.push_back(*id);
+    const auto id = STARLING_TRY(id_of(typed));
+    if (!std::ranges::contains(selection.by, id)) selection.by.push_back(id);
   }
   return selection;
 }
@@ -212,10 +206,9 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
                                const Take& take) {
   auto& cursor = words[2];
   do {
-    const auto reply = client_.ask(words);
-    if (!reply) return std::unexpected(reply.error());
+    const auto reply = STARLING_TRY(client_.ask(words));
     Json object;
-    for (const auto& line : reply->elements) {
+    for (const auto& line : reply.elements) {
       object = parse_json(line.text);
       if (!object.is_object()) break;
       if (auto taken = take(object, database); !taken) return taken;
@@ -233,12 +226,11 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
 Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
                             const std::string& command,
                             const std::function<Outcome<void>(PastPart, unsigned database)>& take) {
-  const auto ms = time_of("--at", at);
-  if (!ms) return std::unexpected(ms.error());
-  if (auto waited = wait_for(*ms); !waited) return waited;
+  const auto ms = STARLING_TRY(time_of("--at", at));
+  if (auto waited = wait_for(ms); !waited) return waited;
   std::set<std::string> groups;
   auto done =
-      read("PAST", scope, {"AT", std::to_string(*ms)}, [&](const Json& object, unsigned database) {
+      read("PAST", scope, {"AT", std::to_string(ms)}, [&](const Json& object, unsigned database) {
         return text_field(object, "type") == "past"
                    ? take(past_part_of(object, lead_ms_, groups), database)
                    : Outcome<void>{};

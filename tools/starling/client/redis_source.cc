@@ -74,21 +74,19 @@ Outcome<std::vector<Reply>> ask_server_all(Client& client,
 
 // The same; returns the reply to the last command.
 Outcome<Reply> ask_server(Client& client, const std::vector<std::vector<std::string>>& commands) {
-  auto replies = ask_server_all(client, commands);
-  if (!replies) return std::unexpected(replies.error());
-  return std::move(replies->back());
+  auto replies = STARLING_TRY(ask_server_all(client, commands));
+  return std::move(replies.back());
 }
 
 // One step of SCAN. Advances `cursor`.
 Outcome<std::vector<std::string>> scan_server(Client& client, unsigned database,
                                               std::string& cursor) {
-  auto page =
-      ask_server(client, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}});
-  if (!page) return std::unexpected(page.error());
-  if (page->elements.size() != 2) return server_is_odd();
-  cursor = page->elements[0].text;
+  auto page = STARLING_TRY(ask_server(
+      client, {{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", "1000"}}));
+  if (page.elements.size() != 2) return server_is_odd();
+  cursor = page.elements[0].text;
   std::vector<std::string> keys;
-  for (auto& key : page->elements[1].elements) keys.push_back(std::move(key.text));
+  for (auto& key : page.elements[1].elements) keys.push_back(std::move(key.text));
   return keys;
 }
 
@@ -137,21 +135,18 @@ Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
   const std::string password =
       url.password.empty() && variable != nullptr ? variable : url.password;
   if (password.empty()) return client;
-  const auto done =
-      ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, password}});
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(ask_server(*client, {{"AUTH", url.user.empty() ? "default" : url.user, password}}));
   return client;
 }
 
 Outcome<void> check_has_all_keys(Client& server) {
-  const auto info = ask_server(server, {{"INFO"}});
-  if (!info) return std::unexpected(info.error());
-  if (info->text.contains("cluster_enabled:1") && !info->text.contains("server_name:starling")) {
+  const auto info = STARLING_TRY(ask_server(server, {{"INFO"}}));
+  if (info.text.contains("cluster_enabled:1") && !info.text.contains("server_name:starling")) {
     return failure("this server is part of a Redis Cluster and holds only some of the keys",
                    "load each shard's RDB file into a standalone redis-server, and import each one "
                    "with --overwrite");
   }
-  if (info->text.contains("master_link_status:down")) {
+  if (info.text.contains("master_link_status:down")) {
     return failure(
         "this server is a replica that is disconnected from its master, so it may be missing keys",
         "the master's address; if the master is gone, send REPLICAOF NO ONE to this replica first");
@@ -160,10 +155,9 @@ Outcome<void> check_has_all_keys(Client& server) {
 }
 
 Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server) {
-  const auto info = ask_server(server, {{"INFO", "keyspace"}});
-  if (!info) return std::unexpected(info.error());
+  const auto info = STARLING_TRY(ask_server(server, {{"INFO", "keyspace"}}));
   std::map<unsigned, std::uint64_t> counts;
-  for (const auto piece : std::views::split(info->text, '\n')) {
+  for (const auto piece : std::views::split(info.text, '\n')) {
     const std::string line{std::string_view{piece}};
     unsigned database = 0;
     unsigned long long keys = 0;
@@ -174,33 +168,29 @@ Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server
 
 Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string& certificate_file,
                                           Milliseconds timeout) {
-  auto reader = log_in(url, certificate_file, timeout);
-  if (!reader) return std::unexpected(reader.error());
-  auto listener = log_in(url, certificate_file, timeout);
-  if (!listener) return std::unexpected(listener.error());
-  RedisSource source{*std::move(reader), *std::move(listener), url.database};
-  if (auto begun = source.begin_tracking(); !begun) return std::unexpected(begun.error());
-  if (auto seen = source.look_at_databases(); !seen) return std::unexpected(seen.error());
+  auto reader = STARLING_TRY(log_in(url, certificate_file, timeout));
+  auto listener = STARLING_TRY(log_in(url, certificate_file, timeout));
+  RedisSource source{std::move(reader), std::move(listener), url.database};
+  STARLING_TRY(source.begin_tracking());
+  STARLING_TRY(source.look_at_databases());
   return source;
 }
 
 Outcome<void> RedisSource::begin_tracking() {
   if (auto whole = check_has_all_keys(reader_); !whole) return whole;
-  const auto id = ask_server(listener_, {{"CLIENT", "ID"}});
-  if (!id) return std::unexpected(id.error());
+  const auto id = STARLING_TRY(ask_server(listener_, {{"CLIENT", "ID"}}));
   auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});
   if (done)
     done = ask_server(
-        reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id->integer)}});
+        reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id.integer)}});
   if (!done) return std::unexpected(done.error());
   return {};
 }
 
 Outcome<void> RedisSource::look_at_databases() {
-  const auto counts = count_keys_by_database(reader_);
-  if (!counts) return std::unexpected(counts.error());
+  const auto counts = STARLING_TRY(count_keys_by_database(reader_));
   keys_ = 0;
-  for (const auto& [database, keys] : *counts) {
+  for (const auto& [database, keys] : counts) {
     if (only_.value_or(database) != database) continue;
     databases_.insert(database);
     keys_ += keys;
@@ -214,9 +204,8 @@ Outcome<void> RedisSource::hear_changes() {
   while (since_flush_) {
     const auto flushes = flushes_;
     for (const auto database : read_from_) {
-      const auto has_key = has_key_from_before_flush(database);
-      if (!has_key) return std::unexpected(has_key.error());
-      if (*has_key) continue;
+      const auto has_key = STARLING_TRY(has_key_from_before_flush(database));
+      if (has_key) continue;
       return failure("database " + std::to_string(database) +
                          " on the Redis server was emptied during the import",
                      "delete the imported keys, and import again");
@@ -229,11 +218,10 @@ Outcome<void> RedisSource::hear_changes() {
 Outcome<bool> RedisSource::has_key_from_before_flush(unsigned database) {
   std::string cursor = "0";
   do {
-    const auto keys = scan_server(reader_, database, cursor);
-    if (!keys) return std::unexpected(keys.error());
-    if (auto heard = hear_messages(); !heard) return std::unexpected(heard.error());
+    const auto keys = STARLING_TRY(scan_server(reader_, database, cursor));
+    STARLING_TRY(hear_messages());
     const auto is_older = [this](const std::string& key) { return !since_flush_->contains(key); };
-    if (std::ranges::any_of(*keys, is_older)) return true;
+    if (std::ranges::any_of(keys, is_older)) return true;
   } while (cursor != "0");
   return false;
 }
@@ -275,12 +263,11 @@ Outcome<void> RedisSource::read_once(unsigned database, const std::vector<std::s
   for (const auto some : keys | std::views::chunk(keys_per_batch)) {
     std::vector<std::vector<std::string>> commands{{"SELECT", std::to_string(database)}};
     for (const auto& key : some) commands.push_back({"TYPE", key});
-    const auto types = ask_server_all(reader_, commands);
-    if (!types) return std::unexpected(types.error());
+    const auto types = STARLING_TRY(ask_server_all(reader_, commands));
     std::vector<std::string> strings;
     std::vector<KeyPart> collections;
     for (std::size_t at = 1; const auto& key : some) {
-      const auto& name = (*types)[at++].text;
+      const auto& name = types[at++].text;
       if (name != "none") read_from_.insert(database);
       if (name == "string") {
         strings.push_back(key);
@@ -307,9 +294,8 @@ Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::stri
     commands.push_back({"PTTL", key});
   }
   commands.push_back({"EXEC"});
-  auto reply = ask_server(reader_, commands);
-  if (!reply) return std::unexpected(reply.error());
-  auto& replies = reply->elements;
+  auto reply = STARLING_TRY(ask_server(reader_, commands));
+  auto& replies = reply.elements;
   if (replies.size() != 1 + keys.size() || replies[0].elements.size() != keys.size())
     return server_is_odd();
   for (std::size_t at = 0; at < keys.size(); ++at) {
@@ -349,30 +335,29 @@ Outcome<void> RedisSource::read_all(const Take& take) {
   for (const auto database : std::set{databases_}) {
     std::string cursor = "0";
     do {
-      const auto keys = scan_server(reader_, database, cursor);
-      if (!keys) return std::unexpected(keys.error());
-      for (const auto& key : *keys) {
+      const auto keys = STARLING_TRY(scan_server(reader_, database, cursor));
+      for (const auto& key : keys) {
         if (const auto found = changed_.find(key); found != changed_.end())
           found->second = database;
       }
-      if (auto done = read(database, *keys, take); !done) return done;
+      if (auto done = read(database, keys, take); !done) return done;
       if (changed_.size() <= changed_keys_max) continue;
-      if (auto done = read_changed(take); !done) return std::unexpected(done.error());
+      STARLING_TRY(read_changed(take));
     } while (cursor != "0");
   }
   return {};
 }
 
 Outcome<std::size_t> RedisSource::read_changed(const Take& take) {
-  if (auto heard = hear_changes(); !heard) return std::unexpected(heard.error());
-  if (auto seen = look_at_databases(); !seen) return std::unexpected(seen.error());
+  STARLING_TRY(hear_changes());
+  STARLING_TRY(look_at_databases());
   const auto changed = std::exchange(changed_, {});
   for (const auto database : databases_) {
     std::vector<std::string> keys;
     for (const auto& [key, read_in] : changed) {
       if (read_in != database) keys.push_back(key);
     }
-    if (auto done = read(database, keys, take); !done) return std::unexpected(done.error());
+    STARLING_TRY(read(database, keys, take));
   }
   return changed.size();
 }

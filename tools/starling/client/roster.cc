@@ -131,9 +131,8 @@ Outcome<Roster> parse_roster(const std::string& json) {
 }
 
 Outcome<Roster> ask_roster(Client& client) {
-  const auto reply = client.ask({"STARLING", "MEMBERS"});
-  if (!reply) return std::unexpected(reply.error());
-  return parse_roster(reply->text);
+  const auto reply = STARLING_TRY(client.ask({"STARLING", "MEMBERS"}));
+  return parse_roster(reply.text);
 }
 
 Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {

@@ -91,8 +91,7 @@ Outcome<void> SnapshotReader::finish() {
     if (tries >= retries_min && std::chrono::steady_clock::now() > deadline) break;
     // A replaced key waits for a comparison of roots, which a metered link makes sooner on request.
     if ((tries + 1) % (std::chrono::seconds{2} / retry_pause) == 0) {
-      const auto asked = client_.ask_all({{"STARLING", "CHECK", "ANY"}});
-      if (!asked) return std::unexpected(asked.error());
+      STARLING_TRY(client_.ask_all({{"STARLING", "CHECK", "ANY"}}));
     }
     std::this_thread::sleep_for(retry_pause);
     const auto before = postponed_.size();
@@ -136,26 +135,25 @@ auto SnapshotReader::read_strings(std::vector<Key> keys) -> Outcome<std::vector<
     const std::vector<std::string> transaction[] = {
         {"MULTI"}, {"GET", key.name}, {"PEXPIRETIME", key.name}, {"EXEC"}};
     for (const auto& words : transaction) {
-      if (auto sent = client_.send(words); !sent) return std::unexpected(sent.error());
+      STARLING_TRY(client_.send(words));
     }
   }
   std::vector<Key> others;
   for (auto& key : keys) {
-    auto reply = receive_transaction(client_, 2);
-    if (!reply) return std::unexpected(reply.error());
-    if (reply->text.starts_with("ERR unknown command")) {
+    auto reply = STARLING_TRY(receive_transaction(client_, 2));
+    if (reply.text.starts_with("ERR unknown command")) {
       return failure("the server does not support PEXPIRETIME; Redis 7.0 or later is required",
                      "check --addr");
     }
-    if (reply->text.starts_with("WRONGTYPE")) {
+    if (reply.text.starts_with("WRONGTYPE")) {
       others.push_back(std::move(key));
-    } else if (reply->elements.size() != 2) {
-      takers_.left_out(key.name, failure_of_error(reply->text).what);
-    } else if (auto& value = reply->elements[0]; value.kind == Reply::Kind::text) {
+    } else if (reply.elements.size() != 2) {
+      takers_.left_out(key.name, failure_of_error(reply.text).what);
+    } else if (auto& value = reply.elements[0]; value.kind == Reply::Kind::text) {
       commands_.clear();
       commands_.append(
-          command_of(ExportedKey{key.name, std::move(value.text), ttl_in(reply->elements[1])}));
-      if (auto taken = takers_.key(commands_); !taken) return std::unexpected(taken.error());
+          command_of(ExportedKey{key.name, std::move(value.text), ttl_in(reply.elements[1])}));
+      STARLING_TRY(takers_.key(commands_));
     }
   }
   return others;
@@ -163,26 +161,21 @@ auto SnapshotReader::read_strings(std::vector<Key> keys) -> Outcome<std::vector<
 
 auto SnapshotReader::read_by_script(std::vector<Key> keys) -> Outcome<std::vector<Key>> {
   if (keys.empty()) return keys;
-  const auto loaded = client_.ask_all({{"SCRIPT", "LOAD", whole_key_script}});
-  if (!loaded) return std::unexpected(loaded.error());
-  if (loaded->front().kind == Reply::Kind::error) return keys;
+  const auto loaded = STARLING_TRY(client_.ask_all({{"SCRIPT", "LOAD", whole_key_script}}));
+  if (loaded.front().kind == Reply::Kind::error) return keys;
   for (const auto& key : keys) {
-    const auto sent =
-        client_.send({"EVALSHA_RO", loaded->front().text, "1", key.name,
-                      key.torn_reads > 0 ? script_elements_max : script_elements_usual});
-    if (!sent) return std::unexpected(sent.error());
+    STARLING_TRY(client_.send({"EVALSHA_RO", loaded.front().text, "1", key.name,
+                               key.torn_reads > 0 ? script_elements_max : script_elements_usual}));
   }
   std::vector<Key> others;
   for (auto& key : keys) {
-    auto reply = client_.receive();
-    if (!reply) return std::unexpected(reply.error());
-    auto& whole = reply->elements;
+    auto reply = STARLING_TRY(client_.receive());
+    auto& whole = reply.elements;
     if (whole.size() != 5 || collection_type(whole[0].text) == nullptr) {
       others.push_back(std::move(key));
       continue;
     }
-    const auto done = key.may_be_mixed(whole[4]) ? postpone(key) : handle_whole(key.name, whole);
-    if (!done) return std::unexpected(done.error());
+    STARLING_TRY(key.may_be_mixed(whole[4]) ? postpone(key) : handle_whole(key.name, whole));
   }
   return others;
 }
@@ -214,16 +207,15 @@ Outcome<void> SnapshotReader::read_in_parts(Key key) {
     takers_.left_out(key.name, why);
     return {};
   };
-  const auto before = client_.ask_all(
-      {{"WATCH", key.name}, {"TYPE", key.name}, {"STARLING", "ARRIVING", key.name}});
-  if (!before) return std::unexpected(before.error());
+  const auto before = STARLING_TRY(client_.ask_all(
+      {{"WATCH", key.name}, {"TYPE", key.name}, {"STARLING", "ARRIVING", key.name}}));
   std::optional<std::string> miss;  // See ElementReader::Takers.
-  for (const auto& reply : *before | std::views::take(2)) {
+  for (const auto& reply : before | std::views::take(2)) {
     if (reply.kind == Reply::Kind::error) miss = reply.text;
   }
-  const auto& type_name = (*before)[1].text;
+  const auto& type_name = before[1].text;
   const auto* const type = collection_type(type_name);
-  const bool may_be_mixed = key.may_be_mixed(before->back());
+  const bool may_be_mixed = key.may_be_mixed(before.back());
   commands_.clear();
   if (type != nullptr && !miss && !may_be_mixed) {
     const ElementReader::Takers takers{
@@ -242,9 +234,8 @@ Outcome<void> SnapshotReader::read_in_parts(Key key) {
       return done;
   }
   // WATCH misses a key that is created and emptied again.
-  const auto after = client_.ask_all({{"MULTI"}, {"EXISTS", key.name}, {"EXEC"}});
-  if (!after) return std::unexpected(after.error());
-  const auto& exists = after->back().elements;
+  const auto after = STARLING_TRY(client_.ask_all({{"MULTI"}, {"EXISTS", key.name}, {"EXEC"}}));
+  const auto& exists = after.back().elements;
   if (type_name == "none" || miss == "") return {};
   if (miss && !miss->starts_with("WRONGTYPE")) return leave_out(failure_of_error(*miss).what);
   if (type == nullptr && type_name != "string") {

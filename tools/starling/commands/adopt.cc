@@ -48,20 +48,18 @@ std::string warning_of(const Json& status) {
 }
 
 Outcome<Exit> run(const Adopt& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto& status = asked->object;
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  const auto& status = asked.object;
   auto& output = context.output;
   bool was_behind = false;
   if (!is_true(status, "current") || status.contains("restored") ||
       is_true(status, "in_first_sync")) {
     output.note(warning_of(status));
-    const auto meant = agreed(command.has_yes, "This cannot be undone.", "starling node adopt");
-    if (!meant) return std::unexpected(meant.error());
-    if (!*meant) return Exit::no;
-    const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
-    if (!adopted) return std::unexpected(adopted.error());
-    const auto result = parse_json(adopted->text);
+    const auto meant =
+        STARLING_TRY(agreed(command.has_yes, "This cannot be undone.", "starling node adopt"));
+    if (!meant) return Exit::no;
+    const auto adopted = STARLING_TRY(asked.client.ask({"STARLING", "ADOPT", "YES"}));
+    const auto result = parse_json(adopted.text);
     was_behind = result.is_object() && is_true(result, "adopted");
   }
   const auto name = text_field(status, "name");

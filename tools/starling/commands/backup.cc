@@ -40,12 +40,10 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
                    "sudo starling backup create " + shell_word(command.folder));
   }
   // The node removes the backup when this connection ends, even if this program is killed.
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
-  const auto made = client->ask({"STARLING", "BACKUP"});
-  if (!made) return std::unexpected(made.error());
-  const auto taken = take(made->text);
-  if (std::error_code error; !taken && !std::filesystem::exists(made->text + "/manifest", error)) {
+  auto client = STARLING_TRY(Client::connect(access));
+  const auto made = STARLING_TRY(client.ask({"STARLING", "BACKUP"}));
+  const auto taken = take(made.text);
+  if (std::error_code error; !taken && !std::filesystem::exists(made.text + "/manifest", error)) {
     return failure(
         "the backup was cancelled by another backup or a node restart, or the node's data "
         "directory is not mounted here",
@@ -65,12 +63,10 @@ Outcome<Exit> stream_backup(const Backup& command, const Access& access, const O
   }
   restrict_output_file();
   BackupArchive archive;
-  const auto opened =
-      take_backup(command, access, [&](const std::string& made) { return archive.open(made); });
-  if (!opened) return std::unexpected(opened.error());
-  const auto bytes = archive.write();
-  if (!bytes) return std::unexpected(bytes.error());
-  output.note("backed up " + std::to_string(*bytes) + " bytes");
+  STARLING_TRY(
+      take_backup(command, access, [&](const std::string& made) { return archive.open(made); }));
+  const auto bytes = STARLING_TRY(archive.write());
+  output.note("backed up " + std::to_string(bytes) + " bytes");
   return Exit::yes;
 }
 
@@ -88,10 +84,9 @@ Outcome<Exit> run(const Backup& command, Context context) {
                      next);
   }
   if (fs::exists(folder, error)) return failure(escaped(folder.string()) + " already exists");
-  const auto copied = take_backup(command, access, [&](const std::string& made) {
+  STARLING_TRY(take_backup(command, access, [&](const std::string& made) {
     return copy_directory(made, folder, "manifest");
-  });
-  if (!copied) return std::unexpected(copied.error());
+  }));
   return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);
 }
 

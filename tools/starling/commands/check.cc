@@ -113,52 +113,47 @@ bool seeks_cluster(const Json& status) {
 // a record from another that the first still lacks. So if records have come, a second round
 // follows.
 Outcome<Checked> await_equality(const Check& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto first = round_from(asked->object);
-  if (!first) return std::unexpected(first.error());
-  auto cut = first->cut;
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  const auto first = STARLING_TRY(round_from(asked.object));
+  auto cut = first.cut;
   bool is_last_round = false;
 
   const auto start = Clock::now();
   for (;;) {
     // While somebody asks, the node asks the others for their roots.
-    if (const auto requested = asked->client.ask({"STARLING", "CHECK"}); !requested) {
+    if (const auto requested = asked.client.ask({"STARLING", "CHECK"}); !requested) {
       return std::unexpected(requested.error());
     }
-    const auto roster = ask_roster(asked->client);
-    if (!roster) return std::unexpected(roster.error());
-    auto verdict = judge(*roster, cut, command.is_whole_roster);
-    if (roster->is_in_first_sync && verdict.is_equal()) {
+    const auto roster = STARLING_TRY(ask_roster(asked.client));
+    auto verdict = judge(roster, cut, command.is_whole_roster);
+    if (roster.is_in_first_sync && verdict.is_equal()) {
       verdict.doubts.push_back(
           {"the cluster", "this node has not finished its first sync", "starling status"});
-    } else if (asked->object.contains("restored") || is_true(asked->object, "removed") ||
-               (verdict.members == 1 && seeks_cluster(asked->object))) {
+    } else if (asked.object.contains("restored") || is_true(asked.object, "removed") ||
+               (verdict.members == 1 && seeks_cluster(asked.object))) {
       verdict.doubts.push_back({"the cluster", "this node must rejoin it", "starling doctor"});
       ++verdict.members;
     } else if (verdict.members == 1) {
       // Skipping every other member would confirm nothing.
-      verdict = judge(*roster, cut, true);
+      verdict = judge(roster, cut, true);
     }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
-      const auto status = asked->client.ask({"STARLING", "STATUS"});
-      if (!status) return std::unexpected(status.error());
-      const auto second = round_from(parse_json(status->text));
-      if (!second) return std::unexpected(second.error());
-      if (second->records_taken != first->records_taken) cut = second->cut;
+      const auto status = STARLING_TRY(asked.client.ask({"STARLING", "STATUS"}));
+      const auto second = STARLING_TRY(round_from(parse_json(status.text)));
+      if (second.records_taken != first.records_taken) cut = second.cut;
       continue;
     }
     const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     if (verdict.is_equal() || took >= command.within) {
       context.output.end_progress();
-      return Checked{*roster, verdict, cut, took, text_field(asked->object, "version")};
+      return Checked{roster, verdict, cut, took, text_field(asked.object, "version")};
     }
     context.output.progress("in sync with " + grouped(verdict.equal) + " of " +
                             plural(verdict.members, "member", "members") + ", " + took_text(took) +
                             "; waiting for " + escaped(verdict.doubts.front().name) + ": " +
                             verdict.doubts.front().why);
     // The list of a thousand members takes the node some milliseconds.
-    const auto pause = std::max(between_looks, Milliseconds{roster->members.size() / 2});
+    const auto pause = std::max(between_looks, Milliseconds{roster.members.size() / 2});
     std::this_thread::sleep_for(std::min(pause, command.within - took));
   }
 }
@@ -212,14 +207,13 @@ std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Check
 }
 
 Outcome<Exit> run(const Check& command, Context context) {
-  const auto checked = await_equality(command, context);
-  if (!checked) return std::unexpected(checked.error());
+  const auto checked = STARLING_TRY(await_equality(command, context));
   if (context.output.is_json()) {
-    report_json(checked->verdict, checked->took, context.output);
+    report_json(checked.verdict, checked.took, context.output);
   } else {
-    report(checked->verdict, checked->cut, checked->took, context.output);
+    report(checked.verdict, checked.cut, checked.took, context.output);
   }
-  return checked->verdict.is_equal() ? Exit::yes : Exit::no;
+  return checked.verdict.is_equal() ? Exit::yes : Exit::no;
 }
 
 Outcome<Exit> run(const Upgrade& command, Context context) {
@@ -228,20 +222,20 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
     return failure(escaped(command.to) + " is not a valid release number",
                    "starling cluster upgrade --check --to 0.5.0");
   }
-  const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
-  if (!checked) return std::unexpected(checked.error());
+  const auto checked =
+      STARLING_TRY(await_equality({.is_whole_roster = true, .within = command.within}, context));
   auto& output = context.output;
-  const auto blockers = upgrade_blockers(command, *checked);
+  const auto blockers = upgrade_blockers(command, checked);
   const auto exit = blockers.empty() ? Exit::yes : Exit::no;
   if (output.is_json()) {
     Json object{{"type", "upgrade"},
                 {"allowed", blockers.empty()},
-                {"releases", releases_of(*checked)},
+                {"releases", releases_of(checked)},
                 {"reasons", doubts_of(blockers)}};
     output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }
-  for (const auto& [release, members] : releases_of(*checked)) {
+  for (const auto& [release, members] : releases_of(checked)) {
     output.line(
         (release.empty() ? "release unknown (not connected)" : "release " + escaped(release)) +
         ": " + plural(members, "member", "members"));

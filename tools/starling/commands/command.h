@@ -56,9 +56,8 @@ struct Option {
   Outcome<std::uint64_t> read_number(const std::string& text) const;
   template <std::unsigned_integral Number>
   Outcome<void> read(const std::string& text, Number& into) const {
-    const auto number = read_number(text);
-    if (!number) return std::unexpected(number.error());
-    into = static_cast<Number>(*number);
+    const auto number = STARLING_TRY(read_number(text));
+    into = static_cast<Number>(number);
     return {};
   }
   template <typename T>

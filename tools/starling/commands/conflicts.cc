@@ -43,10 +43,9 @@ Outcome<Page> page_of(const Reply& reply) {
       page.next = element.text;
       break;
     }
-    auto item = parse_conflict_item(element.text);
-    if (!item) return std::unexpected(item.error());
-    if (item->conflict) page.conflicts.push_back(*std::move(item->conflict));
-    if (item->totals) page.totals = *item->totals;
+    auto item = STARLING_TRY(parse_conflict_item(element.text));
+    if (item.conflict) page.conflicts.push_back(*std::move(item.conflict));
+    if (item.totals) page.totals = *item.totals;
     page.texts.push_back(element.text);
   }
   return page;
@@ -75,27 +74,24 @@ Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, s
                                      const Take& take) {
   std::uint64_t since_ms = 0;
   if (command.since) {
-    const auto now_ms = ask_node_time(client);
-    if (!now_ms) return std::unexpected(now_ms.error());
-    since_ms = *now_ms - std::min(*now_ms, static_cast<std::uint64_t>(command.since->count()));
+    const auto now_ms = STARLING_TRY(ask_node_time(client));
+    since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(command.since->count()));
   }
   ConflictTotals totals;
   std::string next;
   do {
     const auto left = wanted - totals.shown;
-    const auto reply =
-        client.ask(words_of(command, std::min(left, conflicts_per_page), next, since_ms));
-    if (!reply) return std::unexpected(reply.error());
-    auto page = page_of(*reply);
-    if (!page) return std::unexpected(page.error());
+    const auto reply = STARLING_TRY(
+        client.ask(words_of(command, std::min(left, conflicts_per_page), next, since_ms)));
+    auto page = STARLING_TRY(page_of(reply));
     // The node may send a few more than it was asked for.
-    const auto count = std::min(page->conflicts.size(), left);
-    for (std::size_t i = 0; i < count; ++i) take(page->texts[i], std::move(page->conflicts[i]));
+    const auto count = std::min(page.conflicts.size(), left);
+    for (std::size_t i = 0; i < count; ++i) take(page.texts[i], std::move(page.conflicts[i]));
     const auto shown = totals.shown + count;
-    totals = std::move(page->totals);
-    totals.has_more |= count < page->conflicts.size();
+    totals = std::move(page.totals);
+    totals.has_more |= count < page.conflicts.size();
     totals.shown = shown;
-    next = std::move(page->next);
+    next = std::move(page.next);
   } while (!next.empty() && totals.shown < wanted && command.action != Conflicts::Action::restore);
   return totals;
 }
@@ -176,12 +172,11 @@ Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::str
 Outcome<Exit> run(const Conflicts& command, Context context) {
   auto& output = context.output;
   const bool is_for_people = output.shape() == Shape::people;
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
   std::vector<Conflict> conflicts;  // For people only.
   bool is_element = false;          // The last one.
   const auto totals = read_journal(
-      command, *client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
+      command, client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
       [&](const std::string& json, Conflict conflict) {
         is_element = !conflict.element.is_of_key();
         if (output.is_json()) output.line(json);

@@ -29,18 +29,17 @@ Outcome<const Member*> member_called(const Roster& roster, const std::string& si
 Outcome<Pair> resolve(const Roster& roster, const std::vector<std::string>& sides) {
   const auto* const self = roster.self();
   if (self == nullptr) return failure("the node is not ready yet", "starling status");
-  const auto a = sides.size() == 1 ? Outcome<const Member*>{self} : member_called(roster, sides[0]);
-  if (!a) return std::unexpected(a.error());
-  const auto b = member_called(roster, sides.back());
-  if (!b) return std::unexpected(b.error());
-  if (*a == *b) {
+  const auto a = STARLING_TRY(sides.size() == 1 ? Outcome<const Member*>{self}
+                                                : member_called(roster, sides[0]));
+  const auto b = STARLING_TRY(member_called(roster, sides.back()));
+  if (a == b) {
     return failure(
         escaped(sides.back()) +
             (sides.size() == 1 ? " is the node you are connected to" : " was given twice") +
             "; specify two different members",
         "starling members, then starling diff NAME");
   }
-  return Pair{**a, **b};
+  return Pair{*a, *b};
 }
 
 // ---- the node's JSON ----------------------------------------------------------------------------
@@ -132,13 +131,11 @@ std::vector<std::string> diff_words(const Pair& pair, const DiffView& view, std:
 
 Outcome<DiffEnd> read_pages(const Pair& pair, const DiffView& view, DiffPrinter& printer,
                             const Access& access) {
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(access));
   for (auto words = diff_words(pair, view, printer.rows_max());; words = {"STARLING", "DIFFNEXT"}) {
-    const auto page = client->ask(words);
-    if (!page) return std::unexpected(page.error());
-    if (page->elements.empty()) return cannot_parse("the node's reply to STARLING DIFF");
-    for (const auto& line : page->elements) {
+    const auto page = STARLING_TRY(client.ask(words));
+    if (page.elements.empty()) return cannot_parse("the node's reply to STARLING DIFF");
+    for (const auto& line : page.elements) {
       const auto object = parse_json(line.text);
       const auto type = text_field(object, "type");
       if (type == "summary") return reported_end(object, pair);
@@ -172,36 +169,31 @@ Exit compare_members(const Diff& command, const Pair& pair, Context context) {
 
 Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   if (!command.is_with_all) {
-    auto pair = resolve(roster, command.sides);
-    if (!pair) return std::unexpected(pair.error());
-    return std::vector{*std::move(pair)};
+    auto pair = STARLING_TRY(resolve(roster, command.sides));
+    return std::vector{std::move(pair)};
   }
   std::vector<Pair> pairs;
   for (const auto& member : roster.members) {
     if (member.is_self) continue;
-    auto pair = resolve(roster, {member.id});
-    if (!pair) return std::unexpected(pair.error());
-    pairs.push_back(*std::move(pair));
+    auto pair = STARLING_TRY(resolve(roster, {member.id}));
+    pairs.push_back(std::move(pair));
   }
   return pairs;
 }
 
 Outcome<Exit> run(const Diff& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto roster = ask_roster(*client);
-  if (!roster) return std::unexpected(roster.error());
-  if (has_outside_side(command, *roster)) return run_outside_diff(command, *roster, context);
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto roster = STARLING_TRY(ask_roster(client));
+  if (has_outside_side(command, roster)) return run_outside_diff(command, roster, context);
   if (command.ttl_tolerance) {
     return failure(
         "--ttl-tolerance applies only to a server, file or backup; members are compared exactly",
         "the same command without it");
   }
-  const auto pairs = pairs_of(command, *roster);
-  if (!pairs) return std::unexpected(pairs.error());
+  const auto pairs = STARLING_TRY(pairs_of(command, roster));
 
   auto worst = Exit::yes;
-  for (const auto& pair : *pairs) worst = std::max(worst, compare_members(command, pair, context));
+  for (const auto& pair : pairs) worst = std::max(worst, compare_members(command, pair, context));
   return worst;
 }
 

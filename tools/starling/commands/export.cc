@@ -146,38 +146,36 @@ class Exporter {
     // All of them: a count of keys may lack some that only a conflict rule shows.
     for (unsigned database = 0; database < databases; ++database) {
       if (only_ && database != *only_) continue;
-      const auto selected = client_.ask({"SELECT", std::to_string(database)});
-      if (!selected) return std::unexpected(selected.error());
+      STARLING_TRY(client_.ask({"SELECT", std::to_string(database)}));
       if (auto copied = copy_database({database}); !copied) return std::unexpected(copied.error());
     }
     return finish();
   }
 
   Outcome<Totals> run_past(const Access& access) {
-    auto past = Past::open(access, output_);
-    if (!past) return std::unexpected(past.error());
+    auto past = STARLING_TRY(Past::open(access, output_));
     auto typed = "kv export " + shell_word(command_.file);
     if (!command_.prefix.empty()) typed += " --prefix " + shell_word(command_.prefix);
     Spool commands;
     std::optional<unsigned> selected;
     std::optional<std::string> incomplete;  // The last key that was left out.
-    const auto done = past->read_at(*command_.at, {only_, {}, {command_.prefix}}, typed,
-                                    [&](PastPart one, unsigned database) {
-                                      if (std::exchange(selected, database) != database) {
-                                        unnamed_ = ExportedDatabase{database};
-                                        incomplete.reset();
-                                      }
-                                      const auto& key = one.content.key;
-                                      if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
-                                        note_left_out(key, "a value from that time was not kept");
-                                      auto written = add_commands(one.content, commands);
-                                      if (!written || !one.is_last) return written;
-                                      if (incomplete != key && commands.size() > 0)
-                                        written = write_key(commands);
-                                      commands.clear();
-                                      if (totals_.keys % 1000 == 0) show_progress();
-                                      return written;
-                                    });
+    const auto done = past.read_at(*command_.at, {only_, {}, {command_.prefix}}, typed,
+                                   [&](PastPart one, unsigned database) {
+                                     if (std::exchange(selected, database) != database) {
+                                       unnamed_ = ExportedDatabase{database};
+                                       incomplete.reset();
+                                     }
+                                     const auto& key = one.content.key;
+                                     if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
+                                       note_left_out(key, "a value from that time was not kept");
+                                     auto written = add_commands(one.content, commands);
+                                     if (!written || !one.is_last) return written;
+                                     if (incomplete != key && commands.size() > 0)
+                                       written = write_key(commands);
+                                     commands.clear();
+                                     if (totals_.keys % 1000 == 0) show_progress();
+                                     return written;
+                                   });
     if (!done) return std::unexpected(done.error());
     return finish();
   }
@@ -222,10 +220,9 @@ class Exporter {
       if (auto written = write(command_of(*database)); !written) return written;
     }
     for (std::uint64_t at = 0; at < commands.size();) {
-      const auto size = commands.read(at, buffer_);
-      if (!size) return std::unexpected(size.error());
-      if (auto written = write({buffer_.data(), *size}); !written) return written;
-      at += *size;
+      const auto size = STARLING_TRY(commands.read(at, buffer_));
+      if (auto written = write({buffer_.data(), size}); !written) return written;
+      at += size;
     }
     ++totals_.keys;
     if (totals_.bytes < checked_bytes_ + check_interval_bytes) return {};
@@ -299,38 +296,36 @@ Outcome<Exit> run(const Export& command, Context context) {
   if (is_to_stdout && isatty(STDOUT_FILENO) != 0) {
     return failure("refusing to write an export to a terminal", "starling kv export FILE");
   }
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  warn_of_lead(*client, output);
+  auto client = STARLING_TRY(Client::connect(context.access));
+  warn_of_lead(client, output);
   NewFile file{command.file};
   if (is_to_stdout) {
     restrict_output_file();
   } else {
-    if (auto created = file.create(); !created) return std::unexpected(created.error());
+    STARLING_TRY(file.create());
   }
   const auto write = [&](std::string_view bytes) -> Outcome<void> {
     if (!is_to_stdout) return file.write(bytes);
     output.bytes(bytes);
     return {};
   };
-  Exporter exporter{command, context.access.database, *std::move(client), output, write};
-  const auto totals = command.at ? exporter.run_past(context.access) : exporter.run();
-  if (!totals) return std::unexpected(totals.error());
+  Exporter exporter{command, context.access.database, std::move(client), output, write};
+  const auto totals = STARLING_TRY(command.at ? exporter.run_past(context.access) : exporter.run());
   output.end_progress();
-  const auto summary = output.is_json() ? json_of(command, *totals) : text_of(*totals);
+  const auto summary = output.is_json() ? json_of(command, totals) : text_of(totals);
   if (is_to_stdout) {
     output.flush();
-    if (totals->left_out > 0 && !output.is_json()) {
+    if (totals.left_out > 0 && !output.is_json()) {
       print_error({summary, ""});  // Also with --quiet.
     } else {
       output.note(summary);
     }
   } else {
-    if (auto completed = file.complete(); !completed) return std::unexpected(completed.error());
+    STARLING_TRY(file.complete());
     output.line(summary);
     output.next("starling --addr ADDRESS kv import " + escaped(command.file));
   }
-  return totals->left_out == 0 ? Exit::yes : Exit::no;
+  return totals.left_out == 0 ? Exit::yes : Exit::no;
 }
 
 }

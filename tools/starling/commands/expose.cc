@@ -138,16 +138,14 @@ Outcome<void> replace_config(const Expose& command, const std::string& text) {
 
 // Returns whether the node runs with the new settings.
 Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
-  const auto before = read_whole(command.config, config_bytes_max);
-  if (!before) return std::unexpected(before.error());
-  if (auto done = replace_config(command, with_settings(*before, settings)); !done)
-    return std::unexpected(done.error());
+  const auto before = STARLING_TRY(read_whole(command.config, config_bytes_max));
+  STARLING_TRY(replace_config(command, with_settings(before, settings)));
   const auto service = [](const char* verb) {
     return run_program({"systemctl", verb, "starlingd"}).exit_code == 0;
   };
   if (command.config != standard_config || !service("is-active")) return false;
   if (service("restart")) return true;
-  const bool is_back = replace_config(command, *before) && service("restart");
+  const bool is_back = replace_config(command, before) && service("restart");
   return failure("the node failed to start with " + command.address +
                      (is_back ? ", so it was restarted with its previous configuration"
                               : ", and could not be restarted with its previous configuration"),
@@ -176,20 +174,18 @@ Outcome<Exit> run(const Expose& command, Context context) {
   const bool changes = listen != listened || !had_password || present["resp.tls"] != "true";
   bool needs_restart = false;
   if (changes) {
-    const auto is_agreed = agreed(command.has_yes,
-                                  "The node will restart. All TCP clients, including those on this "
-                                  "host, will then need its password.",
-                                  expose_hint(command.address, command.config));
-    if (!is_agreed) return std::unexpected(is_agreed.error());
-    if (!*is_agreed) return Exit::no;
+    const auto is_agreed =
+        STARLING_TRY(agreed(command.has_yes,
+                            "The node will restart. All TCP clients, including those on this "
+                            "host, will then need its password.",
+                            expose_hint(command.address, command.config)));
+    if (!is_agreed) return Exit::no;
     if (access(password.c_str(), F_OK) != 0) {
-      if (auto made = make_password(password, present["data_dir"]); !made)
-        return std::unexpected(made.error());
+      STARLING_TRY(make_password(password, present["data_dir"]));
     }
-    const auto runs = put_in_force(
-        command, {{"listen", listen}, {"password_file", password.native()}, {"tls", true}});
-    if (!runs) return std::unexpected(runs.error());
-    needs_restart = !*runs;
+    const auto runs = STARLING_TRY(put_in_force(
+        command, {{"listen", listen}, {"password_file", password.native()}, {"tls", true}}));
+    needs_restart = !runs;
   }
   const auto own = present["resp.tls_certificate"];
   const auto certificate = own.empty() ? present["data_dir"] + "/clients.crt" : own;

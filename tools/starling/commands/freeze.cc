@@ -13,13 +13,10 @@ struct Freeze {
 };
 
 Outcome<Exit> run(const Freeze& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto reply = client->ask({"STARLING", command.is_on ? "FREEZE" : "THAW"});
-  if (!reply) return std::unexpected(reply.error());
-  const auto roster = ask_roster(*client);
-  if (!roster) return std::unexpected(roster.error());
-  const auto* const self = roster->self();
+  auto client = STARLING_TRY(Client::connect(context.access));
+  STARLING_TRY(client.ask({"STARLING", command.is_on ? "FREEZE" : "THAW"}));
+  const auto roster = STARLING_TRY(ask_roster(client));
+  const auto* const self = roster.self();
   const auto name = self != nullptr ? escaped(self->name) : "this node";
   if (context.output.is_json()) {
     context.output.line(Json{

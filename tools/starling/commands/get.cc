@@ -47,16 +47,14 @@ void show_collection(const KeyPart& whole, Output& output) {
 
 // The reply to GET, unless the key has elements.
 Outcome<std::variant<Reply, KeyPart>> read_any(Client& client, const std::string& key) {
-  auto replies = client.ask_all({{"GET", key}});
-  if (!replies) return std::unexpected(replies.error());
-  auto& reply = replies->front();
+  auto replies = STARLING_TRY(client.ask_all({{"GET", key}}));
+  auto& reply = replies.front();
   if (reply.kind != Reply::Kind::error) return std::move(reply);
   if (!reply.text.starts_with("WRONGTYPE")) return std::unexpected(failure_of_error(reply.text));
   std::string refusal;
-  auto whole = read_collection(client, key, refusal);
-  if (!whole) return std::unexpected(whole.error());
+  auto whole = STARLING_TRY(read_collection(client, key, refusal));
   if (!refusal.empty()) return std::unexpected(failure_of_error(refusal));
-  if (*whole) return **std::move(whole);
+  if (whole) return *std::move(whole);
   return client.ask({"GET", key});  // The key has changed meanwhile.
 }
 
@@ -76,18 +74,17 @@ Exit show_string(const std::string& key, const std::string* value, Output& outpu
 }
 
 Outcome<Exit> get_past(const Get& command, Context context) {
-  auto past = Past::open(context.access, context.output);
-  if (!past) return std::unexpected(past.error());
+  auto past = STARLING_TRY(Past::open(context.access, context.output));
   KeyPart whole{command.key};
   std::uint64_t missing = 0;
   const auto done =
-      past->read_at(*command.at, {context.access.database.value_or(0), command.key},
-                    "get " + shell_word(command.key), [&](PastPart one, unsigned) {
-                      whole.type = one.content.type;
-                      std::ranges::move(one.content.elements, std::back_inserter(whole.elements));
-                      missing += one.not_kept + one.expired_since;
-                      return Outcome<void>{};
-                    });
+      past.read_at(*command.at, {context.access.database.value_or(0), command.key},
+                   "get " + shell_word(command.key), [&](PastPart one, unsigned) {
+                     whole.type = one.content.type;
+                     std::ranges::move(one.content.elements, std::back_inserter(whole.elements));
+                     missing += one.not_kept + one.expired_since;
+                     return Outcome<void>{};
+                   });
   if (!done) return std::unexpected(done.error());
   const bool has_elements = whole.type != nullptr && !whole.elements.empty();
   if (has_elements) {
@@ -98,7 +95,7 @@ Outcome<Exit> get_past(const Get& command, Context context) {
     return failure(
         escaped(command.key) + ": " +
             plural(missing, "value from that time was", "values from that time were") + " not kept",
-        past->program(context.access.database) + " history list " + shell_word(command.key));
+        past.program(context.access.database) + " history list " + shell_word(command.key));
   }
   if (has_elements) return Exit::yes;
   return show_string(command.key, whole.elements.empty() ? nullptr : &whole.elements[0].value,
@@ -107,13 +104,11 @@ Outcome<Exit> get_past(const Get& command, Context context) {
 
 Outcome<Exit> run(const Get& command, Context context) {
   if (command.at) return get_past(command, context);
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto found = read_any(*client, command.key);
-  if (!found) return std::unexpected(found.error());
-  const auto* const reply = std::get_if<Reply>(&*found);
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto found = STARLING_TRY(read_any(client, command.key));
+  const auto* const reply = std::get_if<Reply>(&found);
   if (reply == nullptr) {
-    show_collection(std::get<KeyPart>(*found), context.output);
+    show_collection(std::get<KeyPart>(found), context.output);
     return Exit::yes;
   }
   return show_string(command.key, reply->kind == Reply::Kind::text ? &reply->text : nullptr,

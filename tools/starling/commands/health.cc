@@ -10,11 +10,11 @@ namespace {
 // For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.
 Outcome<Exit> run(const Health& command, Context context) {
   if (command.specification) return health_by_rules(command, context);
-  const auto asked = ask_for_object(context.access, {"STARLING", "MONITOR", "PASSIVE"});
-  if (!asked) return std::unexpected(asked.error());
-  const bool is_ready = is_true(part(asked->object, "node"), "ready");
+  const auto asked =
+      STARLING_TRY(ask_for_object(context.access, {"STARLING", "MONITOR", "PASSIVE"}));
+  const bool is_ready = is_true(part(asked.object, "node"), "ready");
   auto reasons = Json::array();
-  for (const auto& finding : part(asked->object, "findings")) {
+  for (const auto& finding : part(asked.object, "findings")) {
     if (text_field(finding, "level") == "ok") continue;
     reasons.push_back(finding);
     context.output.note(targeted(escaped(text_field(finding, "text")) + "; " +

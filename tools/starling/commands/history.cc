@@ -92,8 +92,7 @@ class HistoryView {
 
   Outcome<Exit> show_changes() {
     NewestChanges newest{rows_max_};
-    const auto done = read("PAST", {}, [&](const Json& change, unsigned) { newest.add(change); });
-    if (!done) return std::unexpected(done.error());
+    STARLING_TRY(read("PAST", {}, [&](const Json& change, unsigned) { newest.add(change); }));
     for (const auto& [order, change] : newest.changes) {
       const auto element = bytes_field(change, "element");
       add_row(change, {time_cell(order >> 16), escaped(text_field(change, "origin")),
@@ -111,8 +110,7 @@ class HistoryView {
   }
 
   Outcome<Exit> show_keys() {
-    if (auto waited = past_.wait_for(selection_.until_ms); !waited)
-      return std::unexpected(waited.error());
+    STARLING_TRY(past_.wait_for(selection_.until_ms));
     const auto done =
         read("UNDO", {"DRYRUN", "PARTIAL", "STALE", "LIST"}, [&](const Json& key, unsigned) {
           auto outcome = text_field(key, "outcome");
@@ -339,22 +337,20 @@ class HistoryView {
 };
 
 Outcome<Exit> run(const History& command, Context context) {
-  auto past = Past::open(context.access, context.output);
-  if (!past) return std::unexpected(past.error());
+  auto past = STARLING_TRY(Past::open(context.access, context.output));
   KeyScope scope{context.access.database};
   if (command.key) scope = {scope.database.value_or(0), command.key};
   if (command.prefix) scope.prefixes = {*command.prefix};
-  auto selection =
-      past->select(scope, command.changes.since, command.changes.until, command.changes.by);
-  if (!selection) return std::unexpected(selection.error());
+  auto selection = STARLING_TRY(
+      past.select(scope, command.changes.since, command.changes.until, command.changes.by));
   if (!command.changes.since && !command.key) {
-    const auto end = selection->until_ms;
-    const auto kept = command.lists_keys ? number_field(past->reach(), "seconds_ms") : 0;
-    selection->since_ms = std::clamp(kept, end - std::min<std::uint64_t>(end, 3'600'000), end);
+    const auto end = selection.until_ms;
+    const auto kept = command.lists_keys ? number_field(past.reach(), "seconds_ms") : 0;
+    selection.since_ms = std::clamp(kept, end - std::min<std::uint64_t>(end, 3'600'000), end);
   }
   const auto rows_max = command.rows_max.value_or(
       context.output.shape() == Shape::people ? history_rows_default : SIZE_MAX);
-  HistoryView view{*past, *std::move(selection), rows_max, context.output};
+  HistoryView view{past, std::move(selection), rows_max, context.output};
   return command.key          ? view.show_changes()
          : command.lists_keys ? view.show_keys()
                               : view.show_bursts();

@@ -82,7 +82,7 @@ class CheckedPipe {
 
   Outcome<std::size_t> read(std::span<char> buffer) {
     if (passed_ == block_.size() && !has_ended_) {
-      if (auto checked = read_block(); !checked) return std::unexpected(checked.error());
+      STARLING_TRY(read_block());
     }
     auto size = block_.read(passed_, buffer);
     passed_ += size.value_or(0);
@@ -94,10 +94,9 @@ class CheckedPipe {
     block_.clear();
     passed_ = 0;
     while (block_.status() && !has_ended_) {
-      const auto item = reader_.next();
-      if (!item) return std::unexpected(item.error());
-      if (std::holds_alternative<ExportCheck>(*item)) break;
-      has_ended_ = std::holds_alternative<ExportEnd>(*item);
+      const auto item = STARLING_TRY(reader_.next());
+      if (std::holds_alternative<ExportCheck>(item)) break;
+      has_ended_ = std::holds_alternative<ExportEnd>(item);
     }
     return block_.status();
   }
@@ -389,9 +388,9 @@ class Importer {
     if (!std::exchange(large_key_.is_answered, true)) {
       if (auto answered = receive_until(0); !answered) return answered;
       if (!was_last_written_) {
-        const auto size = client_.ask_all({{std::string{part.type->counts}, part.key}});
-        if (!size) return std::unexpected(size.error());
-        large_key_.kept_size = size->front();
+        const auto size =
+            STARLING_TRY(client_.ask_all({{std::string{part.type->counts}, part.key}}));
+        large_key_.kept_size = size.front();
       }
     }
     const auto& size = large_key_.kept_size;
@@ -498,9 +497,8 @@ class Mirror {
     if (auto done = importer_.select({database}); !done) return done;
     database_ = database;
     if (!written_.try_emplace(database).second) return {};
-    const auto keys = importer_.count_keys();
-    if (!keys) return std::unexpected(keys.error());
-    if (keys->integer == 0 || overwrites_) return {};
+    const auto keys = STARLING_TRY(importer_.count_keys());
+    if (keys.integer == 0 || overwrites_) return {};
     return failure(
         "database " + std::to_string(database) + " on this node already contains keys",
         "the same command with --overwrite, which replaces existing keys that have the same name");
@@ -541,10 +539,9 @@ class Mirror {
 // Reads the changes until none are left, or until they do not become fewer.
 Outcome<void> catch_up(RedisSource& source, const RedisSource::Take& take) {
   for (auto before = SIZE_MAX;;) {
-    const auto changed = source.read_changed(take);
-    if (!changed) return std::unexpected(changed.error());
-    if (*changed == 0 || *changed >= before) return {};
-    before = *changed;
+    const auto changed = STARLING_TRY(source.read_changed(take));
+    if (changed == 0 || changed >= before) return {};
+    before = changed;
   }
 }
 
@@ -555,7 +552,7 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
       "all keys copied; now following changes. To finish, stop all writes to the server, then "
       "press Ctrl-C");
   while (is_told_to_end == 0) {
-    if (auto changed = source.read_changed(take); !changed) return std::unexpected(changed.error());
+    STARLING_TRY(source.read_changed(take));
     if (auto flushed = importer.flush(); !flushed) return flushed;
     output.flush();
     std::this_thread::sleep_for(Milliseconds{100});
@@ -564,14 +561,13 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
 }
 
 Outcome<void> copy_server(const Import& command, Importer& importer, Context context) {
-  auto url = parse_redis_url(command.file);
-  if (!url) return std::unexpected(url.error());
-  auto source = RedisSource::connect(*url, command.certificate_file, context.access.timeout);
-  if (!source) return std::unexpected(source.error());
-  importer.expect(source->keys());
-  importer.set_between_parts([&] { return source->hear_messages(); });
+  auto url = STARLING_TRY(parse_redis_url(command.file));
+  auto source =
+      STARLING_TRY(RedisSource::connect(url, command.certificate_file, context.access.timeout));
+  importer.expect(source.keys());
+  importer.set_between_parts([&] { return source.hear_messages(); });
   Mirror mirror{importer, importer.overwrites()};
-  for (const auto database : source->databases()) {
+  for (const auto database : source.databases()) {
     if (auto done = mirror.enter(database); !done) return done;
   }
   const RedisSource::Take take = std::bind_front(&Mirror::take, &mirror);
@@ -580,12 +576,12 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
     return failure("it was interrupted", "the same command with --overwrite");
   };
   defer_signals(SA_RESTART);
-  if (auto done = source->read_all(import_until_signal); !done) return done;
+  if (auto done = source.read_all(import_until_signal); !done) return done;
   if (auto flushed = importer.flush(); !flushed) return flushed;
   if (command.follows) {
-    if (auto done = follow(*source, take, importer, context.output); !done) return done;
+    if (auto done = follow(source, take, importer, context.output); !done) return done;
   }
-  if (auto done = catch_up(*source, command.follows ? take : import_until_signal); !done)
+  if (auto done = catch_up(source, command.follows ? take : import_until_signal); !done)
     return done;
   if (auto flushed = importer.flush(); !flushed) return flushed;
   context.output.end_progress();
@@ -656,18 +652,16 @@ std::string text_of(const Importer::Totals& totals) {
 Outcome<Exit> run(const Import& command, Context context) {
   auto& output = context.output;
   const bool is_server = is_redis_url(command.file);
-  const auto file = is_server ? Outcome<InputFile>{} : InputFile::open(command.file);
-  if (!file) return std::unexpected(file.error());
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  if (auto set = client->ask({"STARLING", "ACK", "durable"}); !set) {
+  const auto file = STARLING_TRY(is_server ? Outcome<InputFile>{} : InputFile::open(command.file));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  if (auto set = client.ask({"STARLING", "ACK", "durable"}); !set) {
     return std::unexpected(set.error());
   }
   // The clock of a server may differ from that of the node.
-  Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, *std::move(client),
+  Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, std::move(client),
                     output};
   const auto done = importer.finish(is_server ? copy_server(command, importer, context)
-                                              : copy_export(*file, importer, output));
+                                              : copy_export(file, importer, output));
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
@@ -689,7 +683,7 @@ Outcome<Exit> run(const Import& command, Context context) {
                                             : escaped(command.file);
     return failure("import of " + name + " stopped: " + done.error().what, done.error().remedy);
   }
-  const auto comparison = is_server || (file->is_regular() && command.file != "-")
+  const auto comparison = is_server || (file.is_regular() && command.file != "-")
                               ? outside_diff_command(command.file, command.certificate_file)
                               : "… | starling diff -";
   output.next(comparison + "        starling check --within 30s");

@@ -127,44 +127,41 @@ Outcome<bool> create(const Init& command, const Places& places) {
         places.folder.string() + " belongs to another user, so root does not write there",
         "the same command as that user");
   }
-  if (auto written = write_all(command, places); !written) return std::unexpected(written.error());
+  STARLING_TRY(write_all(command, places));
   return true;
 }
 
 }
 
 Outcome<Exit> initialise(const Init& command, Context context) {
-  const auto places = places_of(command);
-  if (!places) return std::unexpected(places.error());
-  const auto is_new = create(command, *places);
-  if (!is_new) return std::unexpected(is_new.error());
+  const auto places = STARLING_TRY(places_of(command));
+  const auto is_new = STARLING_TRY(create(command, places));
 
   if (context.output.is_json()) {
     context.output.line(Json{
         {"type", "init"},
         {"name", command.name},
-        {"config", places->config.native()},
-        {"data_dir", places->data.native()},
-        {"socket", places->socket.native()},
-        {"changed",
-         *is_new}}.dump());
+        {"config", places.config.native()},
+        {"data_dir", places.data.native()},
+        {"socket", places.socket.native()},
+        {"changed", is_new}}.dump());
     return Exit::yes;
   }
-  if (!*is_new) {
-    context.output.line(places->config.string() + " already configures " + command.name +
+  if (!is_new) {
+    context.output.line(places.config.string() + " already configures " + command.name +
                         "; nothing was changed");
     return Exit::yes;
   }
   if (context.output.is_quiet()) return Exit::yes;
-  context.output.line("created " + places->config.string() +
-                      "; data directory: " + places->data.string());
-  if (places->is_service) {
+  context.output.line("created " + places.config.string() +
+                      "; data directory: " + places.data.string());
+  if (places.is_service) {
     context.output.next("systemctl enable --now starlingd");
     context.output.next("starling status");
     return Exit::yes;
   }
-  context.output.next("starlingd --config " + places->config.string());
-  context.output.next("starling --addr " + places->socket.string() + " status");
+  context.output.next("starlingd --config " + places.config.string());
+  context.output.next("starling --addr " + places.socket.string() + " status");
   return Exit::yes;
 }
 

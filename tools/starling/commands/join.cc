@@ -125,10 +125,9 @@ Outcome<void> start_service(Context context) {
   if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
     return failure("the starlingd service failed to start", "journalctl -u starlingd");
   }
-  auto running =
+  STARLING_TRY(
       await_status(context.access, member_timeout, "the new node did not start within 30 s",
-                   [](const Json& status) { return number_field(status, "roster_members") > 0; });
-  if (!running) return std::unexpected(running.error());
+                   [](const Json& status) { return number_field(status, "roster_members") > 0; }));
   return {};
 }
 
@@ -136,27 +135,24 @@ Outcome<void> start_service(Context context) {
 Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& words) {
   auto access = context.access;
   access.timeout += welcome_timeout;
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
-  if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
-  const auto early = client->receive_within(wait_explained_after);
-  if (!early) return std::unexpected(early.error());
-  if (!*early) {
+  auto client = STARLING_TRY(Client::connect(access));
+  STARLING_TRY(client.send(words));
+  const auto early = STARLING_TRY(client.receive_within(wait_explained_after));
+  if (!early) {
     context.output.note(
         "the inviting member has not responded yet; waiting up to 45 s for it to connect to this "
         "node, which it will do if this address belonged to a member before");
   }
-  auto reply = *early ? Outcome<Reply>{**early} : client->receive();
+  auto reply = early ? Outcome<Reply>{*early} : client.receive();
   if (!reply || reply->kind != Reply::Kind::error) return reply;
   return std::unexpected(failure_of_error(reply->text));
 }
 
 // A FLUSHDB on a spare host would delete the keys of the whole fleet.
 Outcome<bool> may_bring_deletes(const Join& command, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto deletes = number_field(asked->object, "tombstones");
-  const auto expired = number_field(asked->object, "expired_records");
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  const auto deletes = number_field(asked.object, "tombstones");
+  const auto expired = number_field(asked.object, "expired_records");
   if (deletes + expired == 0) return true;
   context.output.note("This node will bring " + plural(deletes, "delete", "deletes") + " and " +
                       plural(expired, "expired record", "expired records") +
@@ -167,10 +163,9 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
 }
 
 Outcome<Exit> list_invitations(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "INVITE", "LIST"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "INVITE", "LIST"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked->object, "invitations")) {
+  for (const auto& one : part(asked.object, "invitations")) {
     std::string hosts;
     for (const auto& host : part(one, "hosts")) {
       if (host.is_string()) hosts += (hosts.empty() ? "" : " ") + escaped(host.get<std::string>());
@@ -181,7 +176,7 @@ Outcome<Exit> list_invitations(Context context) {
                     grouped(number_field(one, "uses_left")), hosts});
   }
   if (context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked.text);
   } else if (rows.empty()) {
     context.output.note("this node has no unexpired invitations");
   } else {
@@ -199,18 +194,17 @@ Outcome<Exit> run(const Invite& command, Context context) {
   }
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(command.valid_for).count();
   const auto reply =
-      ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses), "SECONDS",
-                           std::to_string(seconds)});
-  if (!reply) return std::unexpected(reply.error());
+      STARLING_TRY(ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses),
+                                        "SECONDS", std::to_string(seconds)}));
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "invite"}, {"invitation", reply->text}}.dump());
+    context.output.line(Json{{"type", "invite"}, {"invitation", reply.text}}.dump());
     return Exit::yes;
   }
-  context.output.line(escaped(reply->text));
-  if (reply->text.contains("@127.")) {
+  context.output.line(escaped(reply.text));
+  if (reply.text.contains("@127.")) {
     context.output.note("other hosts cannot reach that address: set [peers] advertise");
   }
-  context.output.note("run this on the new host: starling join " + escaped(reply->text));
+  context.output.note("run this on the new host: starling join " + escaped(reply.text));
   return Exit::yes;
 }
 
@@ -224,28 +218,26 @@ Outcome<Exit> run(const Join& command, Context context) {
       return failure("the invitation is incomplete or invalid; nothing was changed",
                      "starling invite on a member, and copy the whole line");
     }
-    if (auto started = start_service(context); !started) return std::unexpected(started.error());
+    STARLING_TRY(start_service(context));
   }
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) {
-    const auto is_meant = may_bring_deletes(command, context);
-    if (!is_meant) return std::unexpected(is_meant.error());
-    if (!*is_meant) return Exit::no;
+    const auto is_meant = STARLING_TRY(may_bring_deletes(command, context));
+    if (!is_meant) return Exit::no;
     words.emplace_back("KEEPDATA");
   }
   if (command.is_forced) words.emplace_back("FORCE");
   if (!command.decision.empty()) words.insert(words.end(), {"VOTERS", command.decision});
-  const auto reply = ask_to_join(context, words);
-  if (!reply) return std::unexpected(reply.error());
-  const bool was_member = reply->text.ends_with("already");
+  const auto reply = STARLING_TRY(ask_to_join(context, words));
+  const bool was_member = reply.text.ends_with("already");
   if (was_member && !command.decision.empty() &&
       !followed_decision(context.access).starts_with(command.decision)) {
     return failure("this node is already a member, but does not follow that decision",
                    "starling policy voters");
   }
   if (was_member && !context.output.is_json()) {
-    if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
-    context.output.line(escaped(reply->text) + "; nothing was changed");
+    STARLING_TRY(await_first_sync(context));
+    context.output.line(escaped(reply.text) + "; nothing was changed");
     context.output.note(
         "if you ran starling cluster forget on a member that the inviting member cannot reach, "
         "create the invitation on that member instead");
@@ -262,7 +254,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   const auto others = number_field(*status, "roster_members") - 1;
   // Roots of an earlier cut do not show what was written just before.
   const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
-  if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
+  STARLING_TRY(await_first_sync(context));
   const auto after = await_status(context.access, data_timeout, "", [&](const Json&) {
     return has_equal_member(context.access, cut);
   });
@@ -274,7 +266,7 @@ Outcome<Exit> run(const Join& command, Context context) {
       has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
   const auto decision = followed_decision(context.access);
   const auto warning =
-      reply->text.substr(std::min(reply->text.find("this node had forgotten"), reply->text.size()));
+      reply.text.substr(std::min(reply.text.find("this node had forgotten"), reply.text.size()));
   if (context.output.is_json()) {
     Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
     result["equal"] = has_data;

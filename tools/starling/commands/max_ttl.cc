@@ -68,15 +68,14 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
                             "starling kv max-ttl " + command.typed + " --db " + database +
                                 (command.allows_database_0 ? " --allow-db-0" : ""));
   if (!meant || !*meant) return meant;
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
   std::vector<std::string> words{"STARLING", "MAXTTL",
                                  lifts ? "NONE" : std::to_string(command.ttl.count() / 1000)};
   if (command.allows_database_0) words.emplace_back("ALLOWDB0");
-  auto done = asked->client.ask(words);
+  auto done = asked.client.ask(words);
   if (!done && done.error().what.contains("PROPOSETTL")) {
     words[1] = "PROPOSETTL";
-    done = asked->client.ask(words);
+    done = asked.client.ask(words);
   }
   if (!done) return std::unexpected(done.error());
   return !show_if_proposal(done->text, context.output);
@@ -85,9 +84,8 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
 Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
   const auto deadline = std::chrono::steady_clock::now() + command.within;
   for (;;) {
-    const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-    if (!asked) return std::unexpected(asked.error());
-    const auto& limits = part(asked->object, "max_ttl");
+    const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+    const auto& limits = part(asked.object, "max_ttl");
     std::string awaited;
     Milliseconds in_force{};
     for (const auto& limit : limits) {
@@ -111,14 +109,12 @@ Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
 
 Outcome<Exit> run(const MaxTtl& command, Context context) {
   if (!command.typed.empty()) {
-    const auto is_set = set_limit(command, context);
-    if (!is_set) return std::unexpected(is_set.error());
-    if (!*is_set) return Exit::no;
+    const auto is_set = STARLING_TRY(set_limit(command, context));
+    if (!is_set) return Exit::no;
     return await_limit(command, context);
   }
-  const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  show_limits(part(asked->object, "max_ttl"), context.output);
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  show_limits(part(asked.object, "max_ttl"), context.output);
   return Exit::yes;
 }
 

@@ -182,36 +182,34 @@ void print_problems(std::vector<const Member*> members, const Roster& roster, bo
 }
 
 Outcome<Exit> run(const Members& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "MEMBERS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto roster = parse_roster(asked->text);
-  if (!roster) return std::unexpected(roster.error());
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "MEMBERS"}));
+  const auto roster = STARLING_TRY(parse_roster(asked.text));
   auto& output = context.output;
   std::vector<const Member*> members;
-  for (const auto& member : roster->members) {
+  for (const auto& member : roster.members) {
     if (is_meant(member, command)) members.push_back(&member);
   }
   const bool has_filter = !(command.state + command.site + command.name).empty();
   const auto exit = members.empty() && has_filter ? Exit::no : Exit::yes;
   if (output.is_json() && !has_filter) {
-    output.line(asked->text);
+    output.line(asked.text);
     return exit;
   }
   if (output.is_json()) {
-    auto& rows = asked->object["members"].get_ref<Json::array_t&>();
+    auto& rows = asked.object["members"].get_ref<Json::array_t&>();
     std::erase_if(rows, [&](const Json& row) {
       return !std::ranges::contains(members, text_field(row, "id"), &Member::id);
     });
-    output.line(asked->object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    output.line(asked.object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }
   const bool lists_all =
       command.lists_all || has_filter || output.is_plain() || members.size() <= members_listed_max;
-  lists_all ? print_table(members, *roster, command.is_verbose, output)
-            : print_problems(members, *roster, command.is_verbose, output);
+  lists_all ? print_table(members, roster, command.is_verbose, output)
+            : print_problems(members, roster, command.is_verbose, output);
   if (exit == Exit::no)
-    output.note("no match among " + plural(roster->members.size(), "member", "members"));
-  for (const auto& peer : refused_peers(asked->object)) output.note("no link to " + peer);
+    output.note("no match among " + plural(roster.members.size(), "member", "members"));
+  for (const auto& peer : refused_peers(asked.object)) output.note("no link to " + peer);
   const auto different = std::ranges::find_if(members, &Member::differs);
   if (different != members.end()) output.next(diff_command(**different));
   return exit;

@@ -48,15 +48,13 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
 Outcome<Json> await_leave(const Leave& command, Context context) {
   using namespace std::chrono_literals;
   constexpr auto removal_timeout = 10s;
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
   const auto began = std::chrono::steady_clock::now();
   auto note_at = began + 1s;
   std::optional<std::uint64_t> sent_before;
   for (auto argument = std::to_string(command.timeout.count());; argument = "STATUS") {
-    const auto reply = client->ask({"STARLING", "LEAVE", argument});
-    if (!reply) return std::unexpected(reply.error());
-    auto report = parse_json(reply->text);
+    const auto reply = STARLING_TRY(client.ask({"STARLING", "LEAVE", argument}));
+    auto report = parse_json(reply.text);
     const auto state = text_field(report, "state");
     if (state.empty()) return cannot_parse("the node's reply to STARLING LEAVE");
     const auto now = std::chrono::steady_clock::now();
@@ -79,17 +77,16 @@ Outcome<Exit> run(const Leave& command, Context context) {
       !sure) {
     return std::unexpected(sure.error());
   }
-  const auto report = await_leave(command, context);
-  if (!report) return std::unexpected(report.error());
-  const auto state = text_field(*report, "state");
-  const auto text = escaped(text_field(*report, "text"));
+  const auto report = STARLING_TRY(await_leave(command, context));
+  const auto state = text_field(report, "state");
+  const auto text = escaped(text_field(report, "text"));
   auto& output = context.output;
-  if (output.is_json()) output.line(report->dump(-1, ' ', false, Json::error_handler_t::replace));
+  if (output.is_json()) output.line(report.dump(-1, ' ', false, Json::error_handler_t::replace));
   if (state == "awaiting_removal") {
     return failure(text,
                    "starling cluster leave --yes to keep waiting; or stop this node and run this "
                    "on another member: starling cluster forget " +
-                       escaped(text_field(*report, "id")));
+                       escaped(text_field(report, "id")));
   }
   if (!output.is_json()) output.line(text);
   if (state == "removed") {
@@ -98,7 +95,7 @@ Outcome<Exit> run(const Leave& command, Context context) {
         "over, which may hold the only copy");
     return Exit::yes;
   }
-  if (is_true(*report, "accepts_writes")) output.note("the node is accepting writes");
+  if (is_true(report, "accepts_writes")) output.note("the node is accepting writes");
   output.next("starling doctor");
   return Exit::no;
 }

@@ -12,11 +12,10 @@ struct Metrics {
 };
 
 Outcome<Exit> run(const Metrics& command, Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "METRICS"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "METRICS"}));
   std::vector<std::vector<std::string>> rows;
   Json chosen = Json::array();
-  for (const auto& metric : part(asked->object, "figures")) {
+  for (const auto& metric : part(asked.object, "figures")) {
     const auto name = escaped(text_field(metric, "name"));
     if (!metric.contains("value") || !name.contains(command.word)) continue;
     const auto& value = metric["value"];

@@ -116,10 +116,9 @@ class OutsideComparison {
         begin_batch(*rows, batches.emplace_back());
       if (batches.empty()) return rows->status();
       auto& [keys, fingerprints, awaited] = batches.front();
-      auto verdicts = awaited.get();
-      if (!verdicts) return std::unexpected(verdicts.error());
+      auto verdicts = STARLING_TRY(awaited.get());
       for (std::size_t at = 0; at < keys.size(); ++at)
-        handle_verdict(keys[at], (*verdicts)[at], fingerprints[at]);
+        handle_verdict(keys[at], verdicts[at], fingerprints[at]);
       seen += keys.size();
       compared_ = std::max(compared_, seen);
       printer_.progress(grouped(seen) + (look_ > 1 ? " differing keys rechecked"
@@ -175,39 +174,33 @@ class OutsideComparison {
 // Narrows the filter to the database of the URL.
 Outcome<NamedDataset> open_redis_side(const Diff& command, KeyFilter& filter,
                                       Milliseconds timeout) {
-  const auto url = parse_redis_url(command.sides.back());
-  if (!url) return std::unexpected(url.error());
-  if (const auto database = url->database) {
+  const auto url = STARLING_TRY(parse_redis_url(command.sides.back()));
+  if (const auto database = url.database) {
     if (*database >= node_databases || filter.database.value_or(*database) != *database) {
       return failure("diff can only compare databases that have the same number, from 0 to 15",
                      "starling diff redis://HOST:PORT --db N");
     }
     filter.database = database;
   }
-  const auto connect = std::bind_front(log_in, *url, command.certificate_file, timeout);
-  auto client = connect();
-  if (!client) return std::unexpected(client.error());
-  if (auto whole = check_has_all_keys(*client); !whole) return std::unexpected(whole.error());
-  return NamedDataset{url->to_text(), make_server_dataset(connect, TtlForm::relative)};
+  const auto connect = std::bind_front(log_in, url, command.certificate_file, timeout);
+  auto client = STARLING_TRY(connect());
+  STARLING_TRY(check_has_all_keys(client));
+  return NamedDataset{url.to_text(), make_server_dataset(connect, TtlForm::relative)};
 }
 
 Outcome<NamedDataset> open_path_side(const std::string& path, BackupDaemon& daemon,
                                      Context context) {
   if (std::error_code error; !std::filesystem::is_directory(path, error)) {
-    const auto file = InputFile::open(path);
-    if (!file) return std::unexpected(file.error());
-    return NamedDataset{path == "-" ? "stdin" : path, make_file_dataset(*file)};
+    const auto file = STARLING_TRY(InputFile::open(path));
+    return NamedDataset{path == "-" ? "stdin" : path, make_file_dataset(file)};
   }
   context.output.progress("opening the backup");
-  const auto socket = daemon.start(path);
-  if (!socket) return std::unexpected(socket.error());
-  const Access access{{.socket = *socket, .host = {}}, "", "", {}, context.access.timeout};
-  auto client = Client::connect(access);
-  if (!client) return std::unexpected(client.error());
+  const auto socket = STARLING_TRY(daemon.start(path));
+  const Access access{{.socket = socket, .host = {}}, "", "", {}, context.access.timeout};
+  auto client = STARLING_TRY(Client::connect(access));
   for (;; std::this_thread::sleep_for(Milliseconds{20})) {
-    const auto state = client->ask({"INFO", "persistence"});
-    if (!state) return std::unexpected(state.error());
-    if (!state->text.contains("\nloading:1")) break;
+    const auto state = STARLING_TRY(client.ask({"INFO", "persistence"}));
+    if (!state.text.contains("\nloading:1")) break;
   }
   return NamedDataset{
       path, make_server_dataset(std::bind_front(Client::connect, access), TtlForm::absolute)};
@@ -235,9 +228,8 @@ Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Contex
   const bool is_server = is_redis_url(side);
   KeyFilter filter{context.access.database, command.prefixes, command.excluded};
   BackupDaemon daemon;
-  auto other = is_server ? open_redis_side(command, filter, context.access.timeout)
-                         : open_path_side(side, daemon, context);
-  if (!other) return std::unexpected(other.error());
+  auto other = STARLING_TRY(is_server ? open_redis_side(command, filter, context.access.timeout)
+                                      : open_path_side(side, daemon, context));
   const auto ttl_form = is_server ? TtlForm::relative : TtlForm::absolute;
   NamedDataset node{
       roster.self()->name,
@@ -247,14 +239,14 @@ Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Contex
   if (const auto tolerance = command.ttl_tolerance) {
     advice += " --ttl-tolerance " + std::to_string(tolerance->count()) + "ms";
   }
-  DiffPrinter printer{{.names = {node.name, other->name},
+  DiffPrinter printer{{.names = {node.name, other.name},
                        .command = side == "-" ? "" : advice,
                        .filter = filter,
                        .is_stat = command.is_stat,
                        .has_values = command.has_values,
                        .keys_max = command.keys_max},
                       context.output};
-  return printer.finish(OutsideComparison{command, node, *other, printer}.run(filter));
+  return printer.finish(OutsideComparison{command, node, other, printer}.run(filter));
 }
 
 std::string outside_diff_command(const std::string& side, const std::string& certificate_file) {

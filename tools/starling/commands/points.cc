@@ -55,14 +55,13 @@ std::string why_unreached(const Member& member, bool holds) {
 Outcome<Followers> await_followers(Client& client, const std::vector<std::string>& question,
                                    Milliseconds within) {
   const auto deadline = std::chrono::steady_clock::now() + within;
-  const auto roster = ask_roster(client);
-  if (!roster) return std::unexpected(roster.error());
+  const auto roster = STARLING_TRY(ask_roster(client));
   std::set<std::string> holders;
   const auto is_awaited = [&](const Member& member) {
     return member.is_in_roster && !member.is_self && member.state == "alive" &&
            !holders.contains(member.id);
   };
-  while (std::ranges::any_of(roster->members, is_awaited)) {
+  while (std::ranges::any_of(roster.members, is_awaited)) {
     std::this_thread::sleep_for(holders_poll);
     const auto reply = client.ask(question);
     if (std::chrono::steady_clock::now() > deadline) break;
@@ -73,7 +72,7 @@ Outcome<Followers> await_followers(Client& client, const std::vector<std::string
     }
   }
   Followers followers;
-  for (const auto& member : roster->members) {
+  for (const auto& member : roster.members) {
     if (!member.is_in_roster) continue;
     ++followers.members;
     auto why = why_unreached(member, holders.contains(member.id));
@@ -104,10 +103,9 @@ Exit show_followers(const Followers& followers, Json json, const std::string& he
 }
 
 Outcome<Exit> list_points(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "POINT", "LIST"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "POINT", "LIST"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& point : part(asked->object, "points")) {
+  for (const auto& point : part(asked.object, "points")) {
     auto here = escaped(text_field(point, "here"));
     if (const auto nearest = number_field(point, "nearest_ms"))
       here += "; nearest kept time " + moment_word(nearest);
@@ -115,7 +113,7 @@ Outcome<Exit> list_points(Context context) {
                     moment_word(number_field(point, "ends_ms")), here});
   }
   if (context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked.text);
   } else if (rows.empty()) {
     context.output.note("there are no restore points");
     context.output.next("starling history points add NAME");
@@ -131,9 +129,8 @@ struct PendingPoint {
 };
 
 Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
-  const auto reply = client.ask({"STARLING", "POINT", "LIST"});
-  if (!reply) return std::unexpected(reply.error());
-  const auto list = parse_json(reply->text);
+  const auto reply = STARLING_TRY(client.ask({"STARLING", "POINT", "LIST"}));
+  const auto list = parse_json(reply.text);
   for (const auto& point : part(list, "points")) {
     if (text_field(point, "name") != name) continue;
     const auto passed_ms = number_field(point, "at_ms") + 1;
@@ -145,29 +142,26 @@ Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
 }
 
 Outcome<Exit> add_point(const Points& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  const auto added = client->ask(
-      {"STARLING", "POINT", "ADD", command.name, std::to_string(command.lasts.count() / 1000)});
-  if (!added) return std::unexpected(added.error());
-  auto found = look_at_point(*client, command.name);
+  auto client = STARLING_TRY(Client::connect(context.access));
+  STARLING_TRY(client.ask(
+      {"STARLING", "POINT", "ADD", command.name, std::to_string(command.lasts.count() / 1000)}));
+  auto found = look_at_point(client, command.name);
   if (!found) return std::unexpected(found.error());
   const auto at = clock_text(number_field(found->point, "at_ms"), false) + " UTC";
   context.output.progress("waiting until " + at);
-  const auto followers = await_followers(*client, {"STARLING", "POINT", "WHY", command.name},
-                                         found->left - document_delay);
-  if (!followers) return std::unexpected(followers.error());
-  while ((found = look_at_point(*client, command.name)) && found->left.count() > 0) {
+  const auto followers = STARLING_TRY(await_followers(
+      client, {"STARLING", "POINT", "WHY", command.name}, found->left - document_delay));
+  while ((found = look_at_point(client, command.name)) && found->left.count() > 0) {
     std::this_thread::sleep_for(found->left);
   }
-  if (followers->count() > 1) std::this_thread::sleep_for(point_compared_after);
+  if (followers.count() > 1) std::this_thread::sleep_for(point_compared_after);
   context.output.end_progress();
   if (!found) return std::unexpected(found.error());
   Json json{{"type", "point"}};
   json.update(found->point);
   const auto here = text_field(found->point, "here");
-  const auto exit = show_followers(*followers, std::move(json),
-                                   command.name + " marks " + at + " " + followers->text() +
+  const auto exit = show_followers(followers, std::move(json),
+                                   command.name + " marks " + at + " " + followers.text() +
                                        ", kept for " + age_text(command.lasts),
                                    context.output);
   if (here == "exact") return exit;
@@ -180,12 +174,11 @@ Outcome<Exit> add_point(const Points& command, Context context) {
 Outcome<bool> has_live_keys(Client& client, const std::string& prefix) {
   std::string cursor = "0";
   do {
-    const auto reply =
-        client.ask({"SCAN", cursor, "MATCH", pattern_of_prefix(prefix), "COUNT", "1000"});
-    if (!reply) return std::unexpected(reply.error());
-    if (reply->elements.size() != 2) return cannot_parse("the node's reply to SCAN");
-    if (!reply->elements[1].elements.empty()) return true;
-    cursor = reply->elements[0].text;
+    const auto reply = STARLING_TRY(
+        client.ask({"SCAN", cursor, "MATCH", pattern_of_prefix(prefix), "COUNT", "1000"}));
+    if (reply.elements.size() != 2) return cannot_parse("the node's reply to SCAN");
+    if (!reply.elements[1].elements.empty()) return true;
+    cursor = reply.elements[0].text;
   } while (cursor != "0");
   return false;
 }
@@ -196,8 +189,7 @@ Outcome<Exit> remove_point(const Points& command, Context context) {
 }
 
 Outcome<Exit> erase_history(const Erase& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
   auto& output = context.output;
   const auto database = std::to_string(context.access.database.value_or(0));
   std::vector<std::string> words{"STARLING", "ERASE", "EVERYTHING"};
@@ -207,31 +199,28 @@ Outcome<Exit> erase_history(const Erase& command, Context context) {
     words = {"STARLING", "ERASE", "PREFIX", *prefix};
     keys = "the keys under " + shell_word(*prefix) + " in database " + database;
     options = "--prefix " + shell_word(*prefix) + (database == "0" ? "" : " --db " + database);
-    const auto is_alive = has_live_keys(*client, *prefix);
-    if (!is_alive) return std::unexpected(is_alive.error());
-    if (*is_alive) {
+    const auto is_alive = STARLING_TRY(has_live_keys(client, *prefix));
+    if (is_alive) {
       output.note(
           "some of these keys still exist and will keep their current values. Delete them first, "
           "or erase again later. To list them, run: starling kv scan " +
           options);
     }
   }
-  const auto meant = agreed(command.has_yes,
-                            "The past values, lost writes and rescued records of " + keys +
-                                " will be erased on all members. This cannot be undone.",
-                            "starling history erase " + options);
-  if (!meant) return std::unexpected(meant.error());
-  if (!*meant) return Exit::no;
-  const auto id = client->ask(words);
-  if (!id) return std::unexpected(id.error());
-  if (show_if_proposal(id->text, output)) return Exit::no;
+  const auto meant =
+      STARLING_TRY(agreed(command.has_yes,
+                          "The past values, lost writes and rescued records of " + keys +
+                              " will be erased on all members. This cannot be undone.",
+                          "starling history erase " + options));
+  if (!meant) return Exit::no;
+  const auto id = STARLING_TRY(client.ask(words));
+  if (show_if_proposal(id.text, output)) return Exit::no;
   const auto followers =
-      await_followers(*client, {"STARLING", "ERASE", "WHY", id->text}, erasure_timeout);
-  if (!followers) return std::unexpected(followers.error());
-  if (followers->count() > 1) std::this_thread::sleep_for(document_delay);
+      STARLING_TRY(await_followers(client, {"STARLING", "ERASE", "WHY", id.text}, erasure_timeout));
+  if (followers.count() > 1) std::this_thread::sleep_for(document_delay);
   const auto exit =
-      show_followers(*followers, {{"type", "erase"}, {"id", id->text}},
-                     "the history of " + keys + " is hidden " + followers->text(), output);
+      show_followers(followers, {{"type", "erase"}, {"id", id.text}},
+                     "the history of " + keys + " is hidden " + followers.text(), output);
   if (exit != Exit::yes)
     output.note(
         "the other members will apply the erasure if they reconnect or are upgraded within 30 "

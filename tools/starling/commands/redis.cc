@@ -81,18 +81,16 @@ void show_reply(const std::string& name, const Reply& reply, Output& output) {
 
 Outcome<Reply> receive_without_timeout(Client& client) {
   for (;;) {
-    auto reply = client.receive_within(std::chrono::hours{1});
-    if (!reply) return std::unexpected(reply.error());
-    if (*reply) return **std::move(reply);
+    auto reply = STARLING_TRY(client.receive_within(std::chrono::hours{1}));
+    if (reply) return *std::move(reply);
   }
 }
 
 Outcome<Exit> run(const Redis& command, Context context) {
   auto words = command.words;
   if (command.is_last_from_stdin) {
-    auto last = read_value_from_stdin();
-    if (!last) return std::unexpected(last.error());
-    words.push_back(*std::move(last));
+    auto last = STARLING_TRY(read_value_from_stdin());
+    words.push_back(std::move(last));
   }
   const auto name = upper_case(words.front());
   if (name == "WAIT") {  // It would succeed immediately, and so confirm copies that may not exist.
@@ -100,9 +98,8 @@ Outcome<Exit> run(const Redis& command, Context context) {
         "WAIT only covers writes made on the same connection, and each call opens a new one",
         "starling check --all --within 30s");
   }
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
-  if (auto sent = client->send(words); !sent) return std::unexpected(sent.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
+  STARLING_TRY(client.send(words));
   if (name == "SELECT" || name == "MULTI" || name == "WATCH") {
     context.output.note(name + " does not apply to later calls; use " +
                         (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
@@ -112,11 +109,11 @@ Outcome<Exit> run(const Redis& command, Context context) {
         "STARLING ACK does not apply to later calls, because each call opens a new connection");
   }
   for (;;) {
-    const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
-    if (!reply) return std::unexpected(reply.error());
-    if (reply->kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply->text));
-    show_reply(name, *reply, context.output);
-    if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
+    const auto reply =
+        STARLING_TRY(command.has_timeout ? client.receive() : receive_without_timeout(client));
+    if (reply.kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply.text));
+    show_reply(name, reply, context.output);
+    if (!is_subscription(name)) return reply.kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
     context.output.flush();
   }
 }

@@ -51,12 +51,10 @@ class Round {
         page.insert(page.end(), {"COUNT", std::to_string(entries_per_page)});
         if (after) page.insert(page.end(), {"AFTER", *after});
       }
-      const auto reply = client_.ask(page);
-      if (!reply) return std::unexpected(reply.error());
+      const auto reply = STARLING_TRY(client_.ask(page));
       RescueTotals totals;
-      for (const auto& element : reply->elements) {
-        if (auto taken = handle_item(element.text, totals); !taken)
-          return std::unexpected(taken.error());
+      for (const auto& element : reply.elements) {
+        STARLING_TRY(handle_item(element.text, totals));
       }
       all.shown += totals.shown;
       all.newer_here += totals.newer_here;
@@ -82,14 +80,12 @@ class Round {
     std::vector<std::string> words{"STARLING", "RESCUE", is_apply ? "APPLY" : "DISCARD"};
     words.insert(words.end(), command_.keys.begin(), command_.keys.end());
     if (command_.is_all) words.emplace_back("ALL");
-    if (auto sent = client_.send(words); !sent) return std::unexpected(sent.error());
+    STARLING_TRY(client_.send(words));
     for (RescueTotals totals;;) {
-      const auto reply = client_.receive([&] { show_progress(expected); });
-      if (!reply) return std::unexpected(reply.error());
-      if (reply->kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply->text));
-      const auto is_last = handle_item(reply->text, totals);
-      if (!is_last) return std::unexpected(is_last.error());
-      if (!*is_last) continue;
+      const auto reply = STARLING_TRY(client_.receive([&] { show_progress(expected); }));
+      if (reply.kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply.text));
+      const auto is_last = STARLING_TRY(handle_item(reply.text, totals));
+      if (!is_last) continue;
       context_.output.end_progress();
       return totals;
     }
@@ -107,10 +103,9 @@ class Round {
  private:
   // Returns true for the last item.
   Outcome<bool> handle_item(const std::string& json, RescueTotals& totals) {
-    const auto item = parse_rescue_item(json);
-    if (!item) return std::unexpected(item.error());
-    if (item->totals) {
-      totals = *item->totals;
+    const auto item = STARLING_TRY(parse_rescue_item(json));
+    if (item.totals) {
+      totals = *item.totals;
       return true;
     }
     ++seen_;
@@ -119,9 +114,9 @@ class Round {
     if (context_.output.is_json()) {
       context_.output.line(json);
     } else if (context_.output.is_plain()) {
-      context_.output.table({}, {plain_row(*item->rescued)});
+      context_.output.table({}, {plain_row(*item.rescued)});
     } else {
-      kept_.push_back(row_of(*item->rescued));
+      kept_.push_back(row_of(*item.rescued));
     }
     return false;
   }
@@ -180,53 +175,51 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
 }
 
 Outcome<Exit> run(const Rescue& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
   const bool is_list = command.action == Rescue::Action::list || command.is_dry_run;
   const auto waiting =
-      number_field(asked->object, "rescued_records") +
-      (includes_unmarked(command) ? number_field(asked->object, "rescued_unmarked") : 0);
+      number_field(asked.object, "rescued_records") +
+      (includes_unmarked(command) ? number_field(asked.object, "rescued_unmarked") : 0);
   if (!is_list && waiting > 0) {
-    const auto meant = agreed(command.has_yes, question_of(command, waiting), command_of(command));
-    if (!meant) return std::unexpected(meant.error());
-    if (!*meant) return Exit::no;
+    const auto meant =
+        STARLING_TRY(agreed(command.has_yes, question_of(command, waiting), command_of(command)));
+    if (!meant) return Exit::no;
   }
-  Round round{command, context, std::move(asked->client)};
-  const auto totals =
-      is_list ? round.list() : round.change(command.is_all ? waiting : command.keys.size());
-  if (!totals) return std::unexpected(totals.error());
+  Round round{command, context, std::move(asked.client)};
+  const auto totals = STARLING_TRY(
+      is_list ? round.list() : round.change(command.is_all ? waiting : command.keys.size()));
   if (context.output.is_json()) {
     context.output.line(Json{
         {"type", "summary"},
         {"dry_run", command.is_dry_run},
-        {"shown", totals->shown},
-        {"written", totals->written},
-        {"discarded", totals->discarded},
-        {"newer_here", totals->newer_here},
-        {"kept", totals->kept},
-        {"not_listed", totals->not_listed},
-        {"left", totals->left},
-        {"left_unmarked", totals->left_unmarked},
+        {"shown", totals.shown},
+        {"written", totals.written},
+        {"discarded", totals.discarded},
+        {"newer_here", totals.newer_here},
+        {"kept", totals.kept},
+        {"not_listed", totals.not_listed},
+        {"left", totals.left},
+        {"left_unmarked", totals.left_unmarked},
         {"failure",
-         totals->failure}}.dump());
+         totals.failure}}.dump());
   } else if (context.output.shape() == Shape::people) {
     round.show_kept();
     if (is_list) {
-      context.output.line(totals->left + totals->left_unmarked == 0
+      context.output.line(totals.left + totals.left_unmarked == 0
                               ? "the rescue list is empty"
-                              : plural(totals->left, "record is waiting", "records are waiting") +
+                              : plural(totals.left, "record is waiting", "records are waiting") +
                                     " for your decision");
     } else {
-      context.output.line(totals_text(*totals));
+      context.output.line(totals_text(totals));
     }
-    say_next(command, *totals, context.output);
+    say_next(command, totals, context.output);
   }
-  if (!totals->failure.empty()) {
+  if (!totals.failure.empty()) {
     context.output.flush();
-    return failure("stopped before finishing: " + totals->failure, "the same command again");
+    return failure("stopped before finishing: " + totals.failure, "the same command again");
   }
-  if (totals->not_listed > 0) return Exit::no;
-  return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;
+  if (totals.not_listed > 0) return Exit::no;
+  return is_list || totals.newer_here + totals.kept == 0 ? Exit::yes : Exit::no;
 }
 
 void add_rescue_options(Command& command, Rescue& options, const char* all_help) {

@@ -227,15 +227,14 @@ void add_internals(std::vector<std::vector<std::string>>& rows, const Json& stat
 
 Outcome<Exit> run(const Status& command, Context context) {
   auto& output = context.output;
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto& status = asked->object;
-  if (output.is_json()) output.line(asked->text);
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  const auto& status = asked.object;
+  if (output.is_json()) output.line(asked.text);
   if (output.is_plain()) output.table({}, rows_of(status, output));
   if (output.shape() != Shape::people) return Exit::yes;
 
-  const auto monitor = asked->client.ask({"STARLING", "MONITOR", "PASSIVE"});
-  const auto verdict = status_verdict(asked->text, monitor ? monitor->text : "");
+  const auto monitor = asked.client.ask({"STARLING", "MONITOR", "PASSIVE"});
+  const auto verdict = status_verdict(asked.text, monitor ? monitor->text : "");
   output.line(output.painted(verdict.paint, verdict.label) + ": " + targeted(verdict.text) + "\n");
   auto rows = summary_rows(status, output);
   if (!monitor) rows.push_back({"checks", "unavailable: " + monitor.error().what});

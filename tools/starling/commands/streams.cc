@@ -69,25 +69,22 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
 }
 
 Outcome<Exit> run(const Streams& command, Context context) {
-  auto client = Client::connect(context.access);
-  if (!client) return std::unexpected(client.error());
+  auto client = STARLING_TRY(Client::connect(context.access));
   // A user may be allowed to read streams, but not the status.
-  const auto now_ms = ask_node_time(*client).value_or(unix_time_ms());
+  const auto now_ms = ask_node_time(client).value_or(unix_time_ms());
   auto& output = context.output;
   std::vector<std::vector<std::string>> rows;
   const auto take = [&](const std::vector<std::string>& keys) -> Outcome<void> {
     for (const auto& key : keys) {
-      const auto reply = client->ask({"STARLING", "BACKLOG", key});
-      if (!reply) return std::unexpected(reply.error());
-      if (reply->elements.empty()) continue;  // It was deleted meanwhile.
-      const auto stream = stream_object(key, *reply);
+      const auto reply = STARLING_TRY(client.ask({"STARLING", "BACKLOG", key}));
+      if (reply.elements.empty()) continue;  // It was deleted meanwhile.
+      const auto stream = stream_object(key, reply);
       output.is_json() ? output.line(stream.dump())
                        : rows.push_back(stream_row(key, stream, output.is_plain(), now_ms));
     }
     return {};
   };
-  if (auto done = scan_keys(*client, command.prefix, take, &stream_type); !done)
-    return std::unexpected(done.error());
+  STARLING_TRY(scan_keys(client, command.prefix, take, &stream_type));
   if (!rows.empty()) {
     output.table(
         {"STREAM", "ENTRIES", "OLDEST", "WAITING FOR ORDER", "GROUPS", "NOT YET ON ALL MEMBERS"},

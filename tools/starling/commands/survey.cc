@@ -68,11 +68,10 @@ void print_for_scripts(const std::vector<const Json*>& members, Output& output) 
 }
 
 Outcome<Exit> show_survey(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "SURVEY"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SURVEY"}));
   std::vector<const Json*> answered;
   std::vector<const Json*> silent;
-  for (const auto& member : part(asked->object, "members")) {
+  for (const auto& member : part(asked.object, "members")) {
     (is_true(member, "answered") ? answered : silent).push_back(&member);
   }
   if (answered.empty()) return cannot_parse("the node's reply to STARLING SURVEY");
@@ -81,7 +80,7 @@ Outcome<Exit> show_survey(Context context) {
   }
   auto& output = context.output;
   if (output.is_json()) {
-    output.line(asked->text);
+    output.line(asked.text);
   } else if (output.is_plain()) {
     print_for_scripts(answered, output);
   } else {

@@ -39,10 +39,9 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
 }
 
 Outcome<Exit> list_tokens(Context context) {
-  const auto asked = ask_for_object(context.access, {"STARLING", "TOKEN", "LIST"});
-  if (!asked) return std::unexpected(asked.error());
+  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "TOKEN", "LIST"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked->object, "tokens")) {
+  for (const auto& one : part(asked.object, "tokens")) {
     std::string hosts;
     for (const auto& host : part(one, "hosts")) {
       if (host.is_string()) hosts += (hosts.empty() ? "" : " ") + escaped(host.get<std::string>());
@@ -51,7 +50,7 @@ Outcome<Exit> list_tokens(Context context) {
                     is_true(one, "configured") ? "yes" : "no", hosts});
   }
   if (context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked.text);
   } else if (rows.empty()) {
     context.output.note("this cluster has no join tokens; see starling cluster token --help");
   } else {

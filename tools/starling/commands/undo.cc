@@ -129,10 +129,9 @@ class UndoRun {
                                                 : past_.program({}) + " history");
         return verdict();
       }
-      const auto is_agreed =
-          agreed(false, "Undo these changes on all members?", command_for(selection_));
-      if (!is_agreed) return std::unexpected(is_agreed.error());
-      if (!*is_agreed) {
+      const auto is_agreed = STARLING_TRY(
+          agreed(false, "Undo these changes on all members?", command_for(selection_)));
+      if (!is_agreed) {
         output_.note("nothing was changed");
         return Exit::no;
       }
@@ -162,9 +161,8 @@ class UndoRun {
     totals_ = {};
     begun_ms_ = selection_.until_ms;
     if (!is_dry || command_.is_even_changed) {
-      const auto next = past_.next_second();
-      if (!next) return std::unexpected(next.error());
-      begun_ms_ = std::max(begun_ms_, *next);
+      const auto next = STARLING_TRY(past_.next_second());
+      begun_ms_ = std::max(begun_ms_, next);
     }
     if (auto waited = past_.wait_for(begun_ms_); !waited) return waited;
     if (is_undo_interrupted != 0) return failure("it was interrupted");
@@ -466,14 +464,12 @@ class UndoRun {
 };
 
 Outcome<Exit> run(const Undo& command, Context context) {
-  auto past = Past::open(context.access, context.output);
-  if (!past) return std::unexpected(past.error());
+  auto past = STARLING_TRY(Past::open(context.access, context.output));
   KeyScope scope{context.access.database, command.key, command.prefixes};
   if (!command.is_all) scope.database = scope.database.value_or(0);
-  auto selection =
-      past->select(scope, command.changes.since, command.changes.until, command.changes.by);
-  if (!selection) return std::unexpected(selection.error());
-  return UndoRun{command, *past, *std::move(selection), context.output}.run();
+  auto selection = STARLING_TRY(
+      past.select(scope, command.changes.since, command.changes.until, command.changes.by));
+  return UndoRun{command, past, std::move(selection), context.output}.run();
 }
 
 }

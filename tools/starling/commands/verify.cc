@@ -35,9 +35,8 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
     std::vector<std::string> words{"STARLING", "VERIFY", cursor};
     if (!command.prefix.empty()) words.insert(words.end(), {"PREFIX", command.prefix});
     if (command.repairs) words.emplace_back("REPAIR");
-    const auto reply = client.ask(words);
-    if (!reply) return std::unexpected(reply.error());
-    const auto piece = parse_json(reply->text);
+    const auto reply = STARLING_TRY(client.ask(words));
+    const auto piece = parse_json(reply.text);
     if (!piece.is_object()) return failure("cannot parse the node's reply to STARLING VERIFY");
     all.leaves += number_field(piece, "leaves");
     all.leaves_wrong += number_field(piece, "leaves_wrong");
@@ -79,44 +78,40 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
 }
 
 Outcome<Exit> run(const Verify& command, Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto leaves = number_field(asked->object, "leaves");
+  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  const auto leaves = number_field(asked.object, "leaves");
   const auto start = std::chrono::steady_clock::now();
-  const auto all = verify(command, asked->client, leaves, context.output);
-  if (!all) return std::unexpected(all.error());
+  const auto all = STARLING_TRY(verify(command, asked.client, leaves, context.output));
   const auto took =
       std::chrono::duration_cast<Milliseconds>(std::chrono::steady_clock::now() - start);
   if (context.output.is_json()) {
     context.output.line(Json{
         {"type", "verify"},
-        {"intact", all->is_sound()},
-        {"leaves", all->leaves},
-        {"leaves_wrong", all->leaves_wrong},
-        {"records", all->records},
-        {"bytes", all->bytes},
-        {"corrupt", all->corrupt},
-        {"counts", all->counts},
-        {"counts_wrong", all->counts_wrong},
+        {"intact", all.is_sound()},
+        {"leaves", all.leaves},
+        {"leaves_wrong", all.leaves_wrong},
+        {"records", all.records},
+        {"bytes", all.bytes},
+        {"corrupt", all.corrupt},
+        {"counts", all.counts},
+        {"counts_wrong", all.counts_wrong},
         {"took_ms",
          took.count()}}.dump());
   } else {
-    report(*all, command, took, context.output);
+    report(all, command, took, context.output);
   }
-  return all->is_sound() ? Exit::yes : Exit::no;
+  return all.is_sound() ? Exit::yes : Exit::no;
 }
 
 }
 
 Outcome<bool> is_store_sound(Client& client, Output& output) {
-  const auto status = client.ask({"STARLING", "STATUS"});
-  if (!status) return std::unexpected(status.error());
-  const auto all =
-      verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
-  if (!all) return std::unexpected(all.error());
-  output.note("verified " + plural(all->records, "record", "records") +
-              (all->is_sound() ? ": intact" : ": damaged; see starling node verify"));
-  return all->is_sound();
+  const auto status = STARLING_TRY(client.ask({"STARLING", "STATUS"}));
+  const auto all = STARLING_TRY(
+      verify(Verify{}, client, number_field(parse_json(status.text), "leaves"), output));
+  output.note("verified " + plural(all.records, "record", "records") +
+              (all.is_sound() ? ": intact" : ": damaged; see starling node verify"));
+  return all.is_sound();
 }
 
 Command declare_verify() {

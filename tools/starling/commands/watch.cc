@@ -143,8 +143,8 @@ class Watcher {
       : command_{command}, access_{context.access}, output_{context.output} {}
 
   Outcome<Exit> run() {
-    if (auto claimed = claim_state_file(); !claimed) return std::unexpected(claimed.error());
-    if (auto loaded = load(); !loaded) return std::unexpected(loaded.error());
+    STARLING_TRY(claim_state_file());
+    STARLING_TRY(load());
     while (true) {
       const auto broken = follow();
       // A wrong address or password is reported immediately.
@@ -202,11 +202,10 @@ class Watcher {
     const auto timeout = std::to_string(wait_.timeout.count());
     if (auto sent = data.send({"STARLING", "AWAIT", command_.prefix, timeout}); !sent)
       return std::unexpected(sent.error());
-    const auto reply = data.receive_within(wait_.timeout + access_.timeout);
-    if (!reply) return std::unexpected(reply.error());
-    if (!*reply) return failure("the node is not responding");
-    if ((*reply)->kind == Reply::Kind::error) {
-      note_wait((*reply)->text);
+    const auto reply = STARLING_TRY(data.receive_within(wait_.timeout + access_.timeout));
+    if (!reply) return failure("the node is not responding");
+    if (reply->kind == Reply::Kind::error) {
+      note_wait(reply->text);
       wait_.timeout = std::min(2 * wait_.timeout, await_most);
       retry_at_ = begin + retry_least;  // A refusal comes immediately.
       return false;
@@ -232,9 +231,8 @@ class Watcher {
   Outcome<void> wait_while_loading(Client& data) {
     for (bool is_first = true;; is_first = false) {
       if (auto sent = data.send({"SCAN", "0", "COUNT", "1"}); !sent) return sent;
-      const auto reply = data.receive();
-      if (!reply) return std::unexpected(reply.error());
-      if (!reply->text.starts_with("LOADING ")) return {};
+      const auto reply = STARLING_TRY(data.receive());
+      if (!reply.text.starts_with("LOADING ")) return {};
       if (is_first)
         output_.note("waiting for the node's first sync; starling status shows its progress");
       has_begun_ = true;
@@ -257,14 +255,13 @@ class Watcher {
       const auto longest = !keys.empty() ? Milliseconds{quiet}
                            : must_retry  ? std::max(left, Milliseconds{1})
                                          : Milliseconds{1h};
-      auto message = events.receive_within(longest);
-      if (!message) return std::unexpected(message.error());
-      if (!*message) {
+      auto message = STARLING_TRY(events.receive_within(longest));
+      if (!message) {
         if (!keys.empty() || must_retry) break;
         continue;
       }
       // "pmessage", pattern, channel, event.
-      const auto& words = (*message)->elements;
+      const auto& words = message->elements;
       if (words.size() == 2 && words[1].text == mark && keys.empty()) is_run_in_doubt_ = false;
       if (words.size() != 4) continue;
       if (keys.empty()) begin = Clock::now();
@@ -349,16 +346,15 @@ class Watcher {
     std::set<std::string> present;
     std::string cursor = "0";
     do {
-      const auto reply = data.ask(
-          {"SCAN", cursor, "MATCH", pattern_of_prefix(command_.prefix), "COUNT", page_of_keys});
-      if (!reply) return std::unexpected(reply.error());
-      if (reply->elements.size() != 2) return failure("cannot parse the node's reply to SCAN");
+      const auto reply = STARLING_TRY(data.ask(
+          {"SCAN", cursor, "MATCH", pattern_of_prefix(command_.prefix), "COUNT", page_of_keys}));
+      if (reply.elements.size() != 2) return failure("cannot parse the node's reply to SCAN");
       Burst keys;
-      for (const auto& key : reply->elements[1].elements) {
+      for (const auto& key : reply.elements[1].elements) {
         if (present.insert(key.text).second) keys.emplace(key.text, 0);
       }
-      if (auto read = read_keys(data, keys); !read) return std::unexpected(read.error());
-      cursor = reply->elements[0].text;
+      STARLING_TRY(read_keys(data, keys));
+      cursor = reply.elements[0].text;
     } while (cursor != "0");
     return present;
   }
@@ -373,14 +369,13 @@ class Watcher {
       Burst collections;
       for (; begin != end; ++begin) {
         const auto& [key, changes] = *begin;
-        auto reply = data.receive();
-        if (!reply) return std::unexpected(reply.error());
-        if (reply->kind != Reply::Kind::error) {
-          const bool is_there = reply->kind == Reply::Kind::text;
-          see(key, is_there ? Watched::Value{std::move(reply->text)} : std::nullopt, changes > 1);
-        } else if (reply->text.starts_with("WRONGTYPE")) {
+        auto reply = STARLING_TRY(data.receive());
+        if (reply.kind != Reply::Kind::error) {
+          const bool is_there = reply.kind == Reply::Kind::text;
+          see(key, is_there ? Watched::Value{std::move(reply.text)} : std::nullopt, changes > 1);
+        } else if (reply.text.starts_with("WRONGTYPE")) {
           collections.insert(*begin);
-        } else if (auto noted = note_refusal(key, reply->text); !noted) {
+        } else if (auto noted = note_refusal(key, reply.text); !noted) {
           return noted;
         }
       }
@@ -393,10 +388,9 @@ class Watcher {
   Outcome<void> read_collections(Client& data, const Burst& keys) {
     for (const auto& [key, changes] : keys) {
       std::string refusal;
-      const auto whole = read_collection(data, key, refusal);
-      if (!whole) return std::unexpected(whole.error());
+      const auto whole = STARLING_TRY(read_collection(data, key, refusal));
       if (refusal.empty()) {
-        see(key, Watched::Value{*whole}, changes > 1);
+        see(key, Watched::Value{whole}, changes > 1);
       } else if (auto noted = note_refusal(key, refusal); !noted) {
         return noted;
       }
@@ -519,10 +513,9 @@ class Watcher {
   Outcome<void> load() {
     must_run_ = command_.is_initial && !command_.program.empty();
     if (command_.state_file.empty() || !std::filesystem::exists(command_.state_file)) return {};
-    const auto text = read_whole(command_.state_file, state_bytes_max);
-    if (!text) return std::unexpected(text.error());
+    const auto text = STARLING_TRY(read_whole(command_.state_file, state_bytes_max));
     has_state_ = true;
-    auto watched = Watched::from_text(*text);
+    auto watched = Watched::from_text(text);
     if (watched) {
       watched_ = *std::move(watched);
     } else {

@@ -95,22 +95,20 @@ void show_holders(const KeyReport& key_report, Output& output) {
 }
 
 Outcome<Exit> run(const Why& command, Context context) {
-  const auto reply = ask_why(command, context.access);
-  if (!reply) return std::unexpected(reply.error());
-  auto key_report = parse_key_report(reply->text);
-  if (!key_report) return std::unexpected(key_report.error());
+  const auto reply = STARLING_TRY(ask_why(command, context.access));
+  auto key_report = STARLING_TRY(parse_key_report(reply.text));
   auto& output = context.output;
   if (output.is_json()) {
-    output.line(reply->text);
+    output.line(reply.text);
   } else {
-    show_holders(*key_report, output);
+    show_holders(key_report, output);
   }
   if (output.shape() == Shape::people) {
-    if (!key_report->is_equal) add_disk_problems(*key_report, context.access);
-    for (const auto& line : verdict_lines(*key_report)) output.line(line);
-    if (const auto next = next_step(*key_report); !next.empty()) output.next(next);
+    if (!key_report.is_equal) add_disk_problems(key_report, context.access);
+    for (const auto& line : verdict_lines(key_report)) output.line(line);
+    if (const auto next = next_step(key_report); !next.empty()) output.next(next);
   }
-  return key_report->is_equal ? Exit::yes : Exit::no;
+  return key_report.is_equal ? Exit::yes : Exit::no;
 }
 
 }

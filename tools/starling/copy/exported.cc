@@ -132,25 +132,22 @@ std::string check_mark(const Checksum& before) {
 }
 
 Outcome<ExportedItem> ExportReader::next() {
-  auto words = read_command();
-  if (!words) return std::unexpected(words.error());
-  if (words->size() == 1 && words->front() == "MULTI") return read_part();
+  auto words = STARLING_TRY(read_command());
+  if (words.size() == 1 && words.front() == "MULTI") return read_part();
   open_key_.reset();
-  return item_of(*words);
+  return item_of(words);
 }
 
 Outcome<std::vector<std::string>> ExportReader::read_command() {
   checksum_.add(command_);
   command_.clear();
   begin_ = position();
-  const auto count = read_number('*');
-  if (!count) return std::unexpected(count.error());
+  const auto count = STARLING_TRY(read_number('*'));
   std::vector<std::string> words;
-  while (words.size() < *count) {
-    auto word = read_word();
-    if (!word) return std::unexpected(word.error());
-    words.push_back(*std::move(word));
-    if (*count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
+  while (words.size() < count) {
+    auto word = STARLING_TRY(read_word());
+    words.push_back(std::move(word));
+    if (count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
       return refused(words);
     }
   }
@@ -162,9 +159,8 @@ Outcome<std::vector<std::string>> ExportReader::read_command() {
 Outcome<ExportedItem> ExportReader::read_part() {
   KeyPart part{.key = open_key_.value_or(""), .is_first = false};
   for (;;) {
-    auto taken = read_command();
-    if (!taken) return std::unexpected(taken.error());
-    auto& words = *taken;
+    auto taken = STARLING_TRY(read_command());
+    auto& words = taken;
     const bool has_elements = part.type != nullptr;
     if (has_elements && words.size() == 1 && words[0] == "EXEC") break;
     if (!has_elements && !part.is_first && words.size() == 2 && words[0] == "DEL") {
@@ -217,9 +213,8 @@ Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
                    plural(keys_, "key precedes", "keys precede") + " it");
   }
   begin_ = position();
-  const auto has_more = fill();
-  if (!has_more) return std::unexpected(has_more.error());
-  if (*has_more) return damaged("unexpected data after the end mark");
+  const auto has_more = STARLING_TRY(fill());
+  if (has_more) return damaged("unexpected data after the end mark");
   return ExportEnd{};
 }
 
@@ -241,56 +236,51 @@ void ExportReader::release() {
 
 Outcome<char> ExportReader::read_byte() {
   if (at_ < held_.size()) return held_[at_++];
-  const auto has_more = fill();
-  if (!has_more) return std::unexpected(has_more.error());
-  if (!*has_more) return ended_early();
+  const auto has_more = STARLING_TRY(fill());
+  if (!has_more) return ended_early();
   return held_[at_++];
 }
 
 Outcome<void> ExportReader::expect(char expected) {
-  const auto found = read_byte();
-  if (!found) return std::unexpected(found.error());
-  if (*found == expected) return {};
-  return damaged("not a valid export command: found \"" + escaped({&*found, 1}) +
+  const auto found = STARLING_TRY(read_byte());
+  if (found == expected) return {};
+  return damaged("not a valid export command: found \"" + escaped({&found, 1}) +
                  "\" instead of \"" + escaped({&expected, 1}) + "\" at byte " +
                  std::to_string(position() - 1));
 }
 
 Outcome<std::uint64_t> ExportReader::read_number(char kind) {
-  if (auto is_there = expect(kind); !is_there) return std::unexpected(is_there.error());
+  STARLING_TRY(expect(kind));
   std::string digits;
   for (;;) {
-    const auto byte = read_byte();
-    if (!byte) return std::unexpected(byte.error());
-    if (*byte == '\r') break;
-    digits += *byte;
+    const auto byte = STARLING_TRY(read_byte());
+    if (byte == '\r') break;
+    digits += byte;
     if (digits.size() > length_digits_max || !number_of(digits))
       return damaged("\"" + escaped(digits) + "\" is not a valid length");
   }
-  if (auto is_there = expect('\n'); !is_there) return std::unexpected(is_there.error());
+  STARLING_TRY(expect('\n'));
   const auto number = number_of(digits);
   if (!number) return damaged("a length is missing");
   return *number;
 }
 
 Outcome<std::string> ExportReader::read_word() {
-  const auto size = read_number('$');
-  if (!size) return std::unexpected(size.error());
-  if (*size > word_bytes_max) {
-    return damaged("an argument of " + std::to_string(*size) +
+  const auto size = STARLING_TRY(read_number('$'));
+  if (size > word_bytes_max) {
+    return damaged("an argument of " + std::to_string(size) +
                    " bytes is too large: nodes accept values of at most 16 MiB");
   }
   std::string word;
-  while (word.size() < *size) {
-    const auto has_more = fill();
-    if (!has_more) return std::unexpected(has_more.error());
-    if (!*has_more) return ended_early();
-    const auto piece = held_.substr(at_, *size - word.size());
+  while (word.size() < size) {
+    const auto has_more = STARLING_TRY(fill());
+    if (!has_more) return ended_early();
+    const auto piece = held_.substr(at_, size - word.size());
     word += piece;
     at_ += piece.size();
   }
   for (const char byte : {'\r', '\n'}) {
-    if (auto is_there = expect(byte); !is_there) return std::unexpected(is_there.error());
+    STARLING_TRY(expect(byte));
   }
   return word;
 }

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "src/core/result.h"
+
 namespace starling::cli {
 
 struct Failure {

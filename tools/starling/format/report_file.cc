@@ -321,14 +321,13 @@ std::string report_file(const SignedReport& report, ReportFormat format) {
 }
 
 Outcome<std::string> verify_report(std::string_view file) {
-  const auto report = find_report(file);
-  if (!report) return std::unexpected(report.error());
-  auto signer = signer_of(*report);
+  const auto report = STARLING_TRY(find_report(file));
+  auto signer = signer_of(report);
   if (!signer) return signer;
   const auto format = file.starts_with(data_begin) ? ReportFormat::json
                       : file.starts_with("<")      ? ReportFormat::html
                                                    : ReportFormat::text;
-  if (report_file(*report, format) == file) return signer;
+  if (report_file(report, format) == file) return signer;
   return failure(
       "the text does not match the signed data: it was changed, or was written by another version "
       "of starling",
