@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::identity {
@@ -80,9 +81,10 @@ core::Result<Invitation> parse_invitation(std::string_view line) {
       content->substr(content_bytes) != checksum(content->substr(0, content_bytes), addresses)) {
     return damaged;
   }
-  Invitation invitation{.cluster = {core::from_little_endian(content->substr(0, cluster_bytes))},
-                        .key = content->substr(cluster_bytes, key_hash_bytes),
-                        .pass = content->substr(cluster_bytes + key_hash_bytes, pass_bytes),
+  core::ByteReader in{*content};
+  Invitation invitation{.cluster = {in.number(cluster_bytes)},
+                        .key = core::Bytes{in.bytes(key_hash_bytes)},
+                        .pass = core::Bytes{in.bytes(pass_bytes)},
                         .addresses = {}};
   for (const auto address : core::split(addresses, ',')) {
     invitation.addresses.emplace_back(address);
@@ -99,19 +101,14 @@ std::uint64_t id_of_pass(core::BytesView pass) {
 Passes::Passes(const NodeKey& key, core::BytesView stored)
     : secret_{key.secret_for("starling/pass/v1")}, key_hash_{key.hash()} {
   if (!stored.starts_with(key_hash_)) return;
-  stored.remove_prefix(key_hash_.size());
-  const auto take = [&](std::size_t width) {
-    const auto number = core::from_little_endian(stored.substr(0, width));
-    stored.remove_prefix(std::min(width, stored.size()));
-    return number;
-  };
-  while (!stored.empty()) {
-    auto& entry = entries_[take(8)];
-    entry.until = {static_cast<std::int64_t>(take(8))};
-    entry.uses_left = static_cast<std::uint16_t>(take(2));
-    entry.state = static_cast<State>(take(1));
-    for (auto hosts = take(4); hosts > 0 && !stored.empty(); --hosts) {
-      entry.hosts.insert(core::NodeId{take(8)});
+  core::ByteReader in{stored.substr(key_hash_.size())};
+  while (!in.is_at_end()) {
+    auto& entry = entries_[in.number()];
+    entry.until = {static_cast<std::int64_t>(in.number())};
+    entry.uses_left = static_cast<std::uint16_t>(in.number(2));
+    entry.state = static_cast<State>(in.number(1));
+    for (auto hosts = in.number(4); hosts > 0 && !in.is_at_end(); --hosts) {
+      entry.hosts.insert(in.node_id());
     }
   }
 }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::membership {
@@ -23,14 +24,16 @@ Absences::Absences(core::BytesView stored, core::Hlc stopped_at) {
   if (has_times) stored.remove_prefix(absence_header_bytes);
   const auto entry_bytes = has_times ? absence_bytes : absence_bytes_in_0_4;
   if (stored.size() % entry_bytes != 0) return;
-  for (; !stored.empty(); stored.remove_prefix(entry_bytes)) {
-    const std::chrono::seconds away_for{core::from_little_endian(stored.substr(8, 4))};
-    const core::Hlc last_seen{has_times ? core::from_little_endian(stored.substr(13, 8)) : 0};
-    entries_[{core::little_endian_at(stored)}] = {
-        .away_for = away_for,
-        .last_seen = last_seen == core::Hlc{} ? stopped_at : last_seen,
-        .acquaintance = static_cast<Acquaintance>(stored[12]),
-        .is_stored_as_away = away_for.count() > 0};
+  core::ByteReader in{stored};
+  while (!in.is_at_end()) {
+    const auto id = in.node_id();
+    const std::chrono::seconds away_for{in.number(4)};
+    const auto acquaintance = static_cast<Acquaintance>(in.number(1));
+    const auto last_seen = has_times ? in.timestamp() : core::Hlc{};
+    entries_[id] = {.away_for = away_for,
+                    .last_seen = last_seen == core::Hlc{} ? stopped_at : last_seen,
+                    .acquaintance = acquaintance,
+                    .is_stored_as_away = away_for.count() > 0};
   }
 }
 

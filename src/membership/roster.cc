@@ -10,6 +10,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/byte_reader.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
@@ -39,58 +40,34 @@ static_assert(core::limits::roster_members_max * entry_bytes_max +
                   limits::expulsions_max * 3 * number_bytes + core::limits::hello_bytes_max <
               core::limits::welcome_bytes_max);
 
-// Reads fields from the front. After the first field that is cut short, all others are empty.
-class Reader {
- public:
-  explicit Reader(core::BytesView bytes) : bytes_{bytes} {}
-
-  std::uint64_t number(std::size_t width) { return core::from_little_endian(take(width)); }
-  std::string text(std::size_t length) { return std::string{take(length)}; }
-  bool is_at_end() const { return bytes_.empty(); }
-  bool is_short() const { return is_short_; }
-
- private:
-  core::BytesView take(std::size_t length) {
-    if (bytes_.size() < length) is_short_ = true;
-    if (is_short_) return {};
-    const auto front = bytes_.substr(0, length);
-    bytes_.remove_prefix(length);
-    return front;
-  }
-
-  core::BytesView bytes_;
-  bool is_short_ = false;
-};
-
 void append(core::Bytes& bytes, std::initializer_list<std::uint64_t> numbers) {
   for (const auto number : numbers) core::append_little_endian(bytes, number, number_bytes);
 }
 
-RosterEntry read_entry(Reader& reader) {
+RosterEntry read_entry(core::ByteReader& in) {
   RosterEntry entry;
-  entry.interval.id = {reader.number(number_bytes)};
-  entry.interval.since = {reader.number(number_bytes)};
-  entry.interval.lost = {reader.number(number_bytes)};
-  entry.interval.former = {reader.number(number_bytes)};
-  entry.name = reader.text(reader.number(1));
-  entry.address = reader.text(reader.number(2));
-  entry.key = reader.text(reader.number(1));
-  entry.inviter = {reader.number(number_bytes)};
-  for (auto to_come = reader.number(1); to_come > 0; --to_come) {
-    const auto key = reader.number(number_bytes);
-    entry.key_changes.push_back({key, {reader.number(number_bytes)}});
+  entry.interval.id = in.node_id();
+  entry.interval.since = in.timestamp();
+  entry.interval.lost = in.timestamp();
+  entry.interval.former = in.node_id();
+  entry.name = in.length_prefixed(1);
+  entry.address = in.length_prefixed(2);
+  entry.key = in.length_prefixed(1);
+  entry.inviter = in.node_id();
+  for (auto to_come = in.number(1); to_come > 0; --to_come) {
+    entry.key_changes.push_back({.key = in.number(), .seen = in.timestamp()});
   }
   return entry;
 }
 
-stability::MembershipInterval read_forgotten(Reader& reader) {
+stability::MembershipInterval read_forgotten(core::ByteReader& in) {
   stability::MembershipInterval interval;
-  interval.id = {reader.number(number_bytes)};
-  for (auto* time : {&interval.since, &interval.until, &interval.lost}) {
-    *time = {reader.number(number_bytes)};
-  }
-  interval.former = {reader.number(number_bytes)};
-  interval.reason = static_cast<stability::RemovalReason>(reader.number(1));
+  interval.id = in.node_id();
+  interval.since = in.timestamp();
+  interval.until = in.timestamp();
+  interval.lost = in.timestamp();
+  interval.former = in.node_id();
+  interval.reason = static_cast<stability::RemovalReason>(in.number(1));
   return interval;
 }
 
@@ -177,25 +154,29 @@ void append_returns(core::Bytes& bytes, const RosterContents& contents) {
   }
 }
 
-void read_returns(Reader& reader, RosterContents& contents) {
-  contents.is_upgraded = reader.number(1) != 0;
+void read_returns(core::ByteReader& in, RosterContents& contents) {
+  contents.is_upgraded = in.number(1) != 0;
   for (auto& one : contents.forgotten) {
-    for (auto* time : {&one.received, &one.newest, &one.newest_at_removal, &one.returns_after})
-      *time = {reader.number(number_bytes)};
+    one.received = in.timestamp();
+    one.newest = in.timestamp();
+    one.newest_at_removal = in.timestamp();
+    one.returns_after = in.timestamp();
   }
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
     auto& entry = contents.return_keys.emplace_back();
-    entry.id = {reader.number(number_bytes)};
-    entry.key = reader.text(reader.number(1));
-    entry.name = reader.text(reader.number(1));
-    entry.replaced.resize(reader.number(1));
-    for (auto& earlier : entry.replaced) earlier = reader.number(number_bytes);
+    entry.id = in.node_id();
+    entry.key = in.length_prefixed(1);
+    entry.name = in.length_prefixed(1);
+    entry.replaced.resize(in.number(1));
+    for (auto& earlier : entry.replaced) earlier = in.number();
   }
 }
 
-TokenEntry read_token(Reader& reader) {
-  return {reader.number(number_bytes), reader.text(core::limits::key_hash_bytes),
-          reader.text(reader.number(1)), static_cast<TokenState>(reader.number(1))};
+TokenEntry read_token(core::ByteReader& in) {
+  return {.id = in.number(),
+          .key = core::Bytes{in.bytes(core::limits::key_hash_bytes)},
+          .answer_key = core::Bytes{in.length_prefixed(1)},
+          .state = static_cast<TokenState>(in.number(1))};
 }
 
 // The ids that `history` has expelled and `roster` has not.
@@ -642,36 +623,33 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
   if (bytes[0] != format && bytes[0] != format_of_release_0_4)
     return core::fail(core::Errc::format_unknown, "unknown roster format");
-  Reader reader{bytes.substr(1)};
+  core::ByteReader in{bytes.substr(1)};
   RosterContents contents{.is_upgraded = false};
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.entries.push_back(read_entry(reader));
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
+    contents.entries.push_back(read_entry(in));
   }
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.forgotten.push_back(read_forgotten(reader));
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
+    contents.forgotten.push_back(read_forgotten(in));
     if (contents.forgotten.back().reason > stability::RemovalReason::expelled) {
       return core::fail(core::Errc::malformed, "unknown removal reason");
     }
   }
   for (auto& entry : contents.entries) {
-    entry.invitation = reader.number(number_bytes);
-    entry.standing.steps = static_cast<std::uint32_t>(reader.number(4));
-    entry.standing.tenure = static_cast<VoterStanding::Tenure>(reader.number(1));
+    entry.invitation = in.number();
+    entry.standing.steps = static_cast<std::uint32_t>(in.number(4));
+    entry.standing.tenure = static_cast<VoterStanding::Tenure>(in.number(1));
   }
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    const core::NodeId id{reader.number(number_bytes)};
-    contents.removals.push_back({id, {reader.number(number_bytes)}});
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
+    contents.removals.push_back({.id = in.node_id(), .by = in.node_id()});
   }
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.tokens.push_back(read_token(reader));
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
+    contents.tokens.push_back(read_token(in));
   }
-  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.expulsions.push_back({{reader.number(number_bytes)},
-                                   {reader.number(number_bytes)},
-                                   reader.number(number_bytes)});
+  for (auto to_come = in.number(2); to_come > 0 && !in.is_truncated(); --to_come) {
+    contents.expulsions.push_back({.id = in.node_id(), .by = in.node_id(), .mark = in.number()});
   }
-  if (bytes[0] == format) read_returns(reader, contents);
-  if (!reader.is_at_end() || reader.is_short()) {
+  if (bytes[0] == format) read_returns(in, contents);
+  if (!in.is_at_end() || in.is_truncated()) {
     return core::fail(core::Errc::malformed, "roster is truncated or has trailing bytes");
   }
   return from(std::move(contents));
