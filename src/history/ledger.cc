@@ -4,11 +4,14 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "history/limits.h"
 
 namespace starling::history {
 namespace {
+
+Cuts read_cuts(core::ByteReader& in) { return {.first = in.cut(), .end = in.cut()}; }
 
 // Returns whether `cuts` has grown.
 bool widen(Cuts& cuts, const Cuts& other) {
@@ -103,21 +106,30 @@ core::Bytes Ledger::encode() const {
 }
 
 Ledger Ledger::decode(core::BytesView bytes) {
-  if (bytes.size() < 11 * 8) return {};
-  const auto next = [&] { return core::little_endian_at(std::exchange(bytes, bytes.substr(8))); };
-  Ledger ledger{{next()}, {next()}, next()};
-  ledger.readmitted = next();
-  ledger.readmitted_at = {next()};
-  ledger.purged = {next()};
-  auto [periods, gaps, outages, points, heard] = std::array{next(), next(), next(), next(), next()};
-  if (std::max({periods, gaps, outages, points, heard}) > bytes.size() ||
-      bytes.size() != 8 * (3 * (periods + gaps + outages) + points + 2 * heard))
-    return {};
-  while (periods-- > 0) ledger.periods.push_back({{{next()}, {next()}}, next()});
-  while (gaps-- > 0) ledger.gaps.push_back({{next()}, {{next()}, {next()}}});
-  while (outages-- > 0) ledger.outages.push_back({{{next()}, {next()}}, {next()}});
-  while (points-- > 0) ledger.points.push_back({next()});
-  while (heard-- > 0) ledger.heard.push_back({{next()}, {next()}});
+  core::ByteReader in{bytes};
+  Ledger ledger{.begun = in.cut(),
+                .void_up_to = in.timestamp(),
+                .excluded = in.number(),
+                .readmitted = in.number(),
+                .readmitted_at = in.cut(),
+                .purged = in.timestamp()};
+  auto periods = in.number();
+  auto gaps = in.number();
+  auto outages = in.number();
+  auto points = in.number();
+  auto heard = in.number();
+  if (in.is_truncated()) return {};
+
+  const auto list_bytes = in.rest().size();
+  // Larger counts could overflow the sum below.
+  if (std::max({periods, gaps, outages, points, heard}) > list_bytes) return {};
+  if (list_bytes != 8 * (3 * (periods + gaps + outages) + points + 2 * heard)) return {};
+  while (periods-- > 0)
+    ledger.periods.push_back({.cuts = read_cuts(in), .step_seconds = in.number()});
+  while (gaps-- > 0) ledger.gaps.push_back({.writer = in.node_id(), .cuts = read_cuts(in)});
+  while (outages-- > 0) ledger.outages.push_back({.cuts = read_cuts(in), .partner = in.node_id()});
+  while (points-- > 0) ledger.points.push_back(in.cut());
+  while (heard-- > 0) ledger.heard.push_back(in.stamp());
   return ledger;
 }
 

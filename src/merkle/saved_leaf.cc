@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::merkle {
@@ -9,12 +10,6 @@ namespace {
 
 constexpr std::size_t count_bytes = 4;
 constexpr std::size_t encoded_bytes = count_bytes + 3 * sizeof(std::uint64_t);
-
-std::uint64_t take(core::BytesView& from, std::size_t bytes) {
-  const auto number = core::from_little_endian(from.substr(0, bytes));
-  from.remove_prefix(bytes);
-  return number;
-}
 
 }
 
@@ -30,11 +25,11 @@ core::Bytes encode_saved(const SavedLeaf& leaf) {
 
 std::optional<SavedLeaf> decode_saved(core::BytesView begin, core::BytesView bytes) {
   if (bytes.size() != encoded_bytes) return std::nullopt;
-  SavedLeaf leaf{core::Bytes{begin}, {}, 0};
-  leaf.summary.count = take(bytes, count_bytes);
-  leaf.summary.digest.low = take(bytes, sizeof(std::uint64_t));
-  leaf.summary.digest.high = take(bytes, sizeof(std::uint64_t));
-  leaf.next = take(bytes, sizeof(std::uint64_t));
+  core::ByteReader in{bytes};
+  SavedLeaf leaf{.begin = core::Bytes{begin}, .summary = {}};
+  leaf.summary.count = in.number(count_bytes);
+  leaf.summary.digest = {.low = in.number(), .high = in.number()};
+  leaf.next = in.number();
   return leaf;
 }
 

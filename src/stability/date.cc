@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/byte_reader.h"
 #include "core/hybrid_clock.h"
 #include "core/little_endian.h"
 #include "stability/limits.h"
@@ -36,14 +37,19 @@ core::Bytes SavedClock::encode() const {
 }
 
 SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
-  const auto number = [&](std::size_t place) {
-    return core::from_little_endian(bytes.substr(8 * place, 8));
+  core::ByteReader in{bytes};
+  const auto confirmed_at = in.timestamp();
+  if (bytes.size() < 7 * 8)
+    return {.confirmed_at = confirmed_at, .floor = lease, .date_ms = ms_of(lease)};
+  const auto read_ms = [&] {
+    return static_cast<std::int64_t>(std::min(in.number(), core::Hlc::ms_max));
   };
-  const auto ms = [&](std::size_t place) {
-    return static_cast<std::int64_t>(std::min(number(place), core::Hlc::ms_max));
-  };
-  if (bytes.size() < 7 * 8) return {{number(0)}, lease, ms_of(lease)};
-  return {{number(0)}, {number(1)}, ms(2), ms(3), ms(4), {ms(5), number(6) != 0}};
+  return {.confirmed_at = confirmed_at,
+          .floor = in.timestamp(),
+          .date_ms = read_ms(),
+          .fast_by_ms = read_ms(),
+          .source_at_ms = read_ms(),
+          .boot_error = {.ms = read_ms(), .is_repeated = in.number() != 0}};
 }
 
 DateTracker::DateTracker(const SavedClock& saved)

@@ -1,8 +1,6 @@
 #include "stability/progress.h"
 
-#include <cstddef>
-#include <utility>
-
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::stability {
@@ -17,18 +15,17 @@ core::Bytes Progress::encode() const {
 }
 
 std::optional<Progress> Progress::decode(core::BytesView bytes) {
-  constexpr std::size_t header_bytes = 56;
-  constexpr std::size_t member_bytes = 16;
-  if (bytes.size() < header_bytes || (bytes.size() - header_bytes) % member_bytes != 0)
-    return std::nullopt;
-  std::size_t at = 0;
-  const auto next = [&] { return core::little_endian_at(bytes, std::exchange(at, at + 8)); };
-  Progress progress{.spread = {next()},
-                    .spreads_until = {next()},
-                    .roster_hash = next(),
-                    .rests_on = {next()},
-                    .settling = {.settled = {next()}, .pending = {next()}, .known_at = {next()}}};
-  while (at < bytes.size()) progress.members.push_back({{next()}, {next()}});
+  core::ByteReader in{bytes};
+  Progress progress{
+      .spread = in.cut(),
+      .spreads_until = in.cut(),
+      .roster_hash = in.number(),
+      .rests_on = in.cut(),
+      .settling = {
+          .settled = in.timestamp(), .pending = in.timestamp(), .known_at = in.timestamp()}};
+  while (!in.is_at_end())
+    progress.members.push_back({.frontier = in.cut(), .acknowledged = in.cut()});
+  if (in.is_truncated()) return std::nullopt;
   return progress;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::node {
@@ -17,14 +18,10 @@ core::Bytes encode_meta_list(const std::vector<core::Bytes>& items) {
 }
 
 std::vector<core::Bytes> decode_meta_list(core::BytesView bytes) {
-  constexpr std::size_t length_bytes = 8;
   std::vector<core::Bytes> items;
-  while (!bytes.empty()) {
-    const auto length = core::from_little_endian(bytes);
-    if (bytes.size() < length_bytes || length > bytes.size() - length_bytes) return {};
-    items.emplace_back(bytes.substr(length_bytes, length));
-    bytes.remove_prefix(length_bytes + length);
-  }
+  core::ByteReader in{bytes};
+  while (!in.is_at_end()) items.emplace_back(in.length_prefixed(8));
+  if (in.is_truncated()) return {};
   return items;
 }
 

@@ -5,7 +5,9 @@
 #include <ranges>
 #include <utility>
 
+#include "core/byte_reader.h"
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "crdt/stream.h"
 #include "crdt/stub.h"
 #include "node/limits.h"
@@ -75,12 +77,10 @@ core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store) 
   const auto read = store.walk(
       ports::Table::audit, applied_delete_prefix, [&](core::BytesView key, core::BytesView value) {
         if (!key.starts_with(applied_delete_prefix) || key.size() != key_bytes) return false;
-        const auto number = [key](std::size_t at) {
-          return core::from_little_endian(key.substr(applied_delete_prefix.size() + 8 * at, 8));
-        };
-        deletes.emplace(
-            core::Stamp{{number(0)}, {number(1)}},
-            AppliedDelete{{{number(2)}, {number(3)}}, {core::from_little_endian(value)}});
+        core::ByteReader in{key.substr(applied_delete_prefix.size())};
+        const auto present = in.stamp();
+        deletes.emplace(present, AppliedDelete{.former = in.stamp(),
+                                               .first = {core::from_little_endian(value)}});
         return deletes.size() < applied_deletes_max;
       });
   if (!read) return std::unexpected(read.error());

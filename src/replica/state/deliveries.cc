@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::replica {
@@ -29,11 +30,10 @@ core::Bytes Deliveries::encode() const {
 }
 
 Deliveries Deliveries::decode(core::BytesView bytes) {
-  const auto numbers = bytes.size() / 8;
-  if (numbers < 3) return {};
-  const auto number = [&](std::size_t at) { return core::little_endian_at(bytes, 8 * at); };
-  Deliveries found{{number(0)}, {number(1)}, {number(2)}};
-  for (std::size_t at = 3; at < numbers; ++at) found.witnesses.push_back({number(at)});
+  core::ByteReader in{bytes};
+  Deliveries found{.writer = in.node_id(), .from = in.timestamp(), .to = in.timestamp()};
+  if (in.is_truncated()) return {};
+  while (in.rest().size() >= 8) found.witnesses.push_back(in.node_id());
   return found;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "replica/limits.h"
 
@@ -29,14 +30,16 @@ void add_span(std::vector<HeardWrites::Span>& spans, HeardWrites::Span span) {
 HeardWrites::HeardWrites(core::NodeId self, const stability::Stability& stability,
                          core::BytesView saved, core::Hlc lease)
     : self_{self}, stability_{stability} {
-  if (saved.size() < 8) return;
-  const core::NodeId saved_by{core::little_endian_at(saved)};
-  for (std::size_t at = 8; at + 24 <= saved.size(); at += 24) {
-    const core::Hlc bound{core::little_endian_at(saved, at + 8)};
-    const core::Hlc inherited{core::little_endian_at(saved, at + 16)};
-    writers_[{core::little_endian_at(saved, at)}] =
-        saved_by == self ? Writer{bound, bound, inherited}
-                         : Writer{.inherited = std::min(std::max(bound, inherited), lease)};
+  core::ByteReader in{saved};
+  const auto saved_by = in.node_id();
+  if (in.is_truncated()) return;
+  while (in.rest().size() >= 3 * 8) {
+    const auto writer = in.node_id();
+    const auto bound = in.timestamp();
+    const auto inherited = in.timestamp();
+    writers_[writer] = saved_by == self
+                           ? Writer{.newest = bound, .bound = bound, .inherited = inherited}
+                           : Writer{.inherited = std::min(std::max(bound, inherited), lease)};
   }
   is_saved_ = saved_by == self;
   if (!is_saved_) writers_[saved_by].inherited = lease;

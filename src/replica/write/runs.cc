@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
 #include "replica/limits.h"
@@ -13,9 +14,10 @@ namespace starling::replica {
 // The stored form is the node id, then the two timestamps of each gap, 8 bytes each.
 Runs::Runs(core::NodeId id, std::uint64_t seed, core::Hlc lease, core::BytesView saved)
     : id_{id}, seed_{seed}, unused_from_{lease} {
-  if (core::from_little_endian(saved) != id.value) return;
-  for (std::size_t at = 8; at + 16 <= saved.size(); at += 16) {
-    const Gap gap{{core::little_endian_at(saved, at)}, {core::little_endian_at(saved, at + 8)}};
+  core::ByteReader in{saved};
+  if (in.node_id() != id) return;
+  while (in.rest().size() >= 2 * 8) {
+    const Gap gap{.begin = in.timestamp(), .end = in.timestamp()};
     // A salvaged store may have lost its lease, and can then issue these timestamps.
     if (gap.end <= lease && gaps_.size() < limits::run_gaps_max) gaps_.push_back(gap);
   }

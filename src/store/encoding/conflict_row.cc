@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::store {
@@ -37,20 +38,18 @@ core::Bytes conflict_value(const ports::Kept& conflict) {
 }
 
 std::optional<ports::Kept> decode_conflict(core::BytesView key, core::BytesView value) {
-  constexpr auto fixed_bytes = number_bytes + row_length_bytes;
-  if (key.size() < stamp_bytes || value.size() <= fixed_bytes) return std::nullopt;
-  const auto winner_bytes = core::from_little_endian(value.substr(number_bytes, row_length_bytes));
-  const auto found = core::from_little_endian(value.substr(0, number_bytes));
-  value.remove_prefix(fixed_bytes);
-  if (value.size() < winner_bytes) return std::nullopt;
-  auto winner = core::decode_record(value.substr(0, winner_bytes));
-  auto loser = core::decode_record(value.substr(winner_bytes));
+  core::ByteReader in{value};
+  const auto found = in.timestamp();
+  const auto encoded_winner = in.length_prefixed(row_length_bytes);
+  if (key.size() < stamp_bytes || in.is_truncated()) return std::nullopt;
+  auto winner = core::decode_record(encoded_winner);
+  auto loser = core::decode_record(in.rest());
   if (!winner || !loser) return std::nullopt;
   const auto bytes = loser->value.size();
   return ports::Kept{.key = core::Bytes{key.substr(stamp_bytes)},
                      .record = *std::move(loser),
                      .winner = *std::move(winner),
-                     .found = {found},
+                     .found = found,
                      .value_bytes = bytes};
 }
 
