@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::policy {
@@ -56,10 +57,11 @@ core::Bytes Attendance::encode() const {
 }
 
 void Attendance::add_encoded(core::BytesView bytes) {
-  for (; bytes.size() >= attendance_row_bytes; bytes.remove_prefix(attendance_row_bytes)) {
-    auto& minutes = members_[{core::little_endian_at(bytes)}];
-    minutes.seen += core::from_little_endian(bytes.substr(8, 1));
-    minutes.in_order += core::from_little_endian(bytes.substr(9, 1));
+  core::ByteReader in{bytes};
+  while (in.rest().size() >= attendance_row_bytes) {
+    auto& minutes = members_[in.node_id()];
+    minutes.seen += in.number(1);
+    minutes.in_order += in.number(1);
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/byte_reader.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -186,11 +187,11 @@ core::Bytes pack(const std::vector<core::Bytes>& parts) {
 
 std::vector<core::BytesView> unpack(core::BytesView bytes) {
   std::vector<core::BytesView> parts;
-  while (!bytes.empty()) {
-    const auto length = core::from_little_endian(bytes.substr(0, packed_length_bytes));
-    if (bytes.size() < packed_length_bytes + length || parts.size() == packed_parts_max) return {};
-    parts.push_back(bytes.substr(packed_length_bytes, length));
-    bytes.remove_prefix(packed_length_bytes + length);
+  core::ByteReader in{bytes};
+  while (!in.is_at_end()) {
+    const auto part = in.length_prefixed(packed_length_bytes);
+    if (in.is_truncated() || parts.size() == packed_parts_max) return {};
+    parts.push_back(part);
   }
   return parts;
 }

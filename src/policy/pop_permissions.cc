@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 
 namespace starling::policy {
@@ -31,14 +32,12 @@ core::Bytes encode(const PopPermissions& permissions) {
 }
 
 PopPermissions decode_pop_permissions(core::BytesView bytes) {
-  const auto databases = bytes.substr(0, sizeof(std::uint64_t));
-  PopPermissions permissions{.databases = core::from_little_endian(databases)};
-  bytes.remove_prefix(databases.size());
-  while (!bytes.empty() && permissions.prefixes.size() < pop_prefixes_max) {
-    const std::size_t size = static_cast<unsigned char>(bytes.front());
-    if (size >= bytes.size() || size > pop_prefix_bytes_max) break;
-    permissions.prefixes.emplace_back(bytes.substr(1, size));
-    bytes.remove_prefix(1 + size);
+  core::ByteReader in{bytes};
+  PopPermissions permissions{.databases = in.number()};
+  while (!in.is_at_end() && permissions.prefixes.size() < pop_prefixes_max) {
+    const auto prefix = in.length_prefixed(1);
+    if (in.is_truncated() || prefix.size() > pop_prefix_bytes_max) break;
+    permissions.prefixes.emplace_back(prefix);
   }
   return permissions;
 }

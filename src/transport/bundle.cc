@@ -1,5 +1,6 @@
 #include "transport/bundle.h"
 
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "transport/limits.h"
 
@@ -20,18 +21,14 @@ void append_to_bundle(core::Bytes& bundle, core::BytesView frame) {
 
 core::Result<std::vector<core::BytesView>> split_bundle(core::BytesView message) {
   if (!message.starts_with(bundle_marker)) return std::vector{message};
-  message.remove_prefix(bundle_marker.size());
+  core::ByteReader in{message.substr(bundle_marker.size())};
   std::vector<core::BytesView> frames;
-  while (!message.empty()) {
+  while (!in.is_at_end()) {
     if (frames.size() == limits::bundle_frames_max) {
       return core::fail(core::Errc::over_limit, "too many frames in a bundle");
     }
-    const auto length = core::from_little_endian(message.substr(0, bundled_length_bytes));
-    if (message.size() < bundled_length_bytes + length) {
-      return core::fail(core::Errc::malformed, "truncated bundle");
-    }
-    frames.push_back(message.substr(bundled_length_bytes, length));
-    message.remove_prefix(bundled_length_bytes + length);
+    frames.push_back(in.length_prefixed(bundled_length_bytes));
+    if (in.is_truncated()) return core::fail(core::Errc::malformed, "truncated bundle");
   }
   return frames;
 }
