@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "core/byte_reader.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -19,18 +20,13 @@ constexpr std::size_t owner_name_bytes_max = 255;
 
 // Returns whether the payload has ended right after a field.
 bool read_fields(core::BytesView payload, std::vector<core::BytesView>& fields) {
-  bool is_whole = true;
-  const auto take = [&](std::size_t bytes) {
-    is_whole &= bytes <= payload.size();
-    const auto taken = payload.substr(0, bytes);
-    payload.remove_prefix(taken.size());
-    return taken;
-  };
-  for (take(8); !payload.empty() && fields.size() < 2 * entry_fields_max;) {
-    const auto bytes = core::from_little_endian(take(1));
-    fields.push_back(take(bytes == long_field ? core::from_little_endian(take(4)) : bytes));
+  core::ByteReader in{payload};
+  in.bytes(8);  // Skips the predecessor.
+  while (!in.is_at_end() && fields.size() < 2 * entry_fields_max) {
+    const auto length = in.number(1);
+    fields.push_back(length == long_field ? in.length_prefixed(4) : in.bytes(length));
   }
-  return is_whole && payload.empty();
+  return in.is_at_end() && !in.is_truncated();
 }
 
 }

@@ -1,7 +1,6 @@
 #include "replica/write/consumer_group.h"
 
-#include <algorithm>
-
+#include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "replica/write/transaction.h"
 
@@ -13,20 +12,16 @@ constexpr char consumer_tag = 'c';
 constexpr char pending_tag = 'p';
 constexpr char by_consumer_tag = 'q';
 
-std::uint64_t take_number(core::BytesView& value) {
-  const auto number = core::from_little_endian(value);
-  value.remove_prefix(std::min<std::size_t>(value.size(), 8));
-  return number;
-}
-
 ConsumerGroup::Consumer decode_consumer(core::BytesView name, core::BytesView value) {
-  return {core::Bytes{name}, take_number(value), take_number(value)};
+  core::ByteReader in{value};
+  return {.name = core::Bytes{name}, .seen_ms = in.number(), .active_ms = in.number()};
 }
 
 ConsumerGroup::Pending decode_pending(crdt::StreamId id, core::BytesView value) {
-  const auto delivered_ms = take_number(value);
-  const auto deliveries = take_number(value);
-  return {id, core::Bytes{value}, delivered_ms, deliveries};
+  core::ByteReader in{value};
+  ConsumerGroup::Pending pending{.id = id, .delivered_ms = in.number(), .deliveries = in.number()};
+  pending.consumer = in.rest();
+  return pending;
 }
 
 }
