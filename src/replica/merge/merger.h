@@ -1,9 +1,28 @@
 #pragma once
-// Merges records from peers. The delete rules determine which records are accepted. They are
-// checked at merge time, because the horizon and roster can change while records wait for the disk.
-// When two writes are concurrent, the loser goes into the conflict journal, and under a conflict
-// rule it is also kept as a sibling (core/siblings.h). Merging an element, or the base record of a
-// key with elements, also updates the key metadata.
+// Merges records from peers, which arrive as rumours or through a repair. A batch is merged in
+// slices, so that it cannot block the event loop. Once the stored records of a slice are in memory,
+// each incoming record goes through three steps:
+//
+//   decide  May this node accept it (stability/rules.h), and does it win (merge_decision.h)?
+//   admit   Does the change fit on the disk (state/disk_admission.h)?
+//   store   Write the winner. The loser of two concurrent writes goes into the conflict journal,
+//           and under a conflict rule it is also kept as a sibling (core/siblings.h).
+//
+// The rules are checked only then, because the horizon and roster can change while records wait for
+// the disk. A record that needs more data from the disk is put back and tried again. A key with
+// elements is merged in a transaction, which also updates its metadata.
+//
+// Terms that the rules use:
+//
+//   horizon    Deletes up to this time may have been purged, so an older record could bring deleted
+//              data back. A node that holds everything up to it is current, and otherwise behind.
+//   passed     A tombstone or expired record that the horizon has taken out of the Merkle tree.
+//              Until it is purged it still wins merges, but no repair shows it to a peer.
+//   amendment  A change to a version, such as a new TTL. It keeps the version's stamp, and made()
+//              says when it was amended. A bare amendment travels without the value.
+//   stub       An expired record whose value was dropped (crdt/stub.h).
+//   share      One node's increments of a counter. Versions with the same stamp are joined.
+//   set aside  Moved to the rescue list, so that it no longer takes part in merges.
 
 #include <cstddef>
 #include <cstdint>
@@ -81,38 +100,52 @@ class Merger {
     std::optional<stability::RepairTerms> terms;
     OnMerged done;
     Merged merged{};
-    std::uint64_t gained = 0;  // Taken from below the horizon by a current node.
+    std::uint64_t gained = 0;  // Records that this node had lost: see was_lost().
     CacheMisses misses{};      // Needed by the records that must be retried.
     WorkingSet working_set{};  // For the present slice.
   };
 
-  // Removes records that cannot be merged now.
+  struct ElementDecision;
+
+  // ---- batches
+  // Removes the records that are corrupt or stamped in the future, and counts them as refused.
   Merged sift(std::vector<ports::KeyedRecord>& records);
   void merge_slice(Work work);
   // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);
+  void merge_loaded_slice(Work work);
+  void finish(Work work);
+
+  // ---- one record, whose key is pinned. It is stored, loses, is refused, or returns to `work`.
   void merge_one(Work& work, ports::KeyedRecord&& incoming);
+  bool must_defer(const Work& work, core::BytesView user_key) const;
   // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
   bool merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
-  // The three steps of merge_record(). is_admitted() counts a refusal.
-  MergeDecision decide(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
-                       const std::vector<core::Bytes>& sibling_keys, bool is_no_conflict) const;
-  bool is_admitted(Work& work, PeerChange change);
-  void store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadResult& stored,
-             const std::vector<core::Bytes>& sibling_keys, const MergeDecision& decision);
+  void merge_sibling(Work& work, ports::KeyedRecord&& incoming);
+  void on_sibling_replaced(Work& work, ports::KeyedRecord&& incoming);
+
+  // ---- keys with elements. The first begins a transaction, and the next four end it.
+  void merge_into_collection(Work& work, ports::KeyedRecord&& incoming);
+  void requeue(Work& work, ports::KeyedRecord&& incoming);
   void merge_base(Work& work, ports::KeyedRecord&& incoming);
   void merge_element(Work& work, ports::KeyedRecord&& incoming);
-  void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
-                   const core::Bytes& ender);
+  // `ender` is the key of the delete or TTL record that has ended the element for good.
+  void discard_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
+                    const core::Bytes& ender);
+  void set_aside_if_outdated(Work& work, const ports::KeyedRecord& incoming,
+                             const core::Bytes& ender);
+  // Also turns `incoming` into the record to store: a joined share, or an amendment with its value.
+  ElementDecision decide_element(Work& work, Collection& collection,
+                                 const core::ElementKey& element, ports::KeyedRecord& incoming,
+                                 const ports::ReadResult& stored);
   bool merge_share(Work& work, const core::Bytes& key, core::Record&& record);
-  void requeue(Work& work, ports::KeyedRecord&& incoming);
-  void merge_loaded_slice(Work work);
-  void merge_sibling(Work& work, ports::KeyedRecord&& incoming);
-  void merge_in(Work& work, const core::Bytes& key, core::Record&& record);
-  void keep_as_sibling(const core::Bytes& key, core::Record record);
-  void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
+
+  // ---- decide
+  // Accepting the stub of a string also commits the clock to its expiry.
   bool may_accept(const Work& work, const ports::KeyedRecord& incoming,
                   const ports::ReadResult& stored) const;
+  bool may_accept_rumour(const ports::KeyedRecord& rumour, const ports::ReadResult& stored,
+                         bool amends_ours) const;
   bool is_requested(const stability::RepairTerms& terms, const ports::KeyedRecord& incoming,
                     const ports::ReadResult& stored) const;
   bool is_fresh_amendment(const ports::KeyedRecord& incoming,
@@ -120,9 +153,23 @@ class Merger {
   bool is_stale_duplicate(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool is_peer_authoritative(const Work& work) const;
+  MergeDecision decide(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                       const std::vector<core::Bytes>& sibling_keys, bool is_no_conflict) const;
+
+  // ---- admit
+  // Counts a refusal, or else charges the change to the disk's margin or reserve if it uses them.
+  bool is_admitted(Work& work, PeerChange change);
+
+  // ---- store
+  void store(Work& work, ports::KeyedRecord&& incoming, const ports::ReadResult& stored,
+             const std::vector<core::Bytes>& sibling_keys, const MergeDecision& decision);
+  void journal_loser(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                     const MergeDecision& decision);
+  void merge_in(Work& work, const core::Bytes& key, core::Record&& record);
+  void keep_as_sibling(const core::Bytes& key, core::Record record);
+  void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
-  void finish(Work work);
 
   Storage& storage_;
   Clock& clock_;

@@ -281,7 +281,7 @@ void KeySweep::remove_some() {
   });
   for (const auto& [key, stamp] : dead) {
     // Only unsent elements wait. If the members have purged a PERSIST, the next repair then brings
-    // back the others, which shows that the TTL is outdated (Merger::refuse_dead).
+    // back the others, which shows that the TTL is outdated (Merger::discard_dead).
     if (progress_.may_await_ttl && collection_.may_have_longer_ttl(key)) {
       progress_.awaits_ttl = true;
     } else {
