@@ -4,6 +4,7 @@
 #include <cmath>
 #include <span>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "crdt/generations.h"
 #include "history/limits.h"
@@ -21,9 +22,11 @@ bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger)
   const auto* const known = place.at(then);
   // Its row names the next version. That of a share may have brought earlier increments.
   if (known && known->ending == ports::Ending::replaced && !core::is_share(place.key)) return false;
+  // It was no longer young at the cut, so it got a row whenever it was overwritten.
   if (known && known->has_value() && known->ending != ports::Ending::late &&
       known->head.made().hlc.ms() + limits::young_ms <= then.time_ms)
     return false;
+  // Otherwise, any write between this cut and the next kept one may have replaced it unrecorded.
   while (const auto rest = cut.second % ledger.step_at(cut))
     cut.second += ledger.step_at(cut) - rest;
   return std::ranges::any_of(place.versions, [&](const Version& one) {
@@ -32,7 +35,8 @@ bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger)
   });
 }
 
-// A last version without a value was reset and purged.
+// The join of a share's versions up to that time. A last version without a value was reset and
+// purged.
 crdt::Share share_at(const Place& place, core::Hlc up_to) {
   const auto moment = Moment::at(up_to);
   crdt::Share share;
@@ -47,6 +51,7 @@ crdt::Share share_at(const Place& place, core::Hlc up_to) {
 struct Increments {
   std::optional<crdt::Amount> sum{};
 
+  // Adds the increments that `to` has and `from` lacks.
   void add(const crdt::Tally& from, const crdt::Tally& to) {
     if (!from.includes(to)) sum = sum.value_or(crdt::Amount{}) + difference(join(from, to), from);
   }
@@ -64,11 +69,11 @@ struct Increments {
 
 // The TTL of one generation.
 struct GenerationTtl {
-  core::Hlc written{};  // When the data in question went into it.
-  std::uint64_t actual_ms = 0;
-  std::uint64_t wanted_ms = 0;
-  bool is_old = true;     // See Expiries::of_old.
-  bool is_wrong = false;  // A selected command makes the difference.
+  core::Hlc written{};          // When the data in question went into it.
+  std::uint64_t actual_ms = 0;  // Its expiry after all commands.
+  std::uint64_t wanted_ms = 0;  // Its expiry without the selected ones.
+  bool is_old = true;           // See Expiries::of_old.
+  bool is_wrong = false;        // A selected command makes the difference.
 
   Expiries expiries(bool is_live) const {
     const auto end_if = [this](bool applies) { return applies ? wanted_ms : Expiries::none; };
@@ -77,6 +82,17 @@ struct GenerationTtl {
   }
 };
 
+// The TTLs that apply to a value or share. The first one to end removes it.
+struct Ttls {
+  GenerationTtl own{};     // Of the string or field.
+  GenerationTtl of_key{};  // Of the collection, if the item is an element.
+
+  std::uint64_t actual_ms() const { return crdt::earlier_end(own.actual_ms, of_key.actual_ms); }
+  std::uint64_t wanted_ms() const { return crdt::earlier_end(own.wanted_ms, of_key.wanted_ms); }
+};
+
+// Finds the write that stays, adds the increments that stay, and gives the result its TTL. It then
+// compares that with what clients read now, and plans a write if the selection is to blame.
 class ItemPlanner {
  public:
   ItemPlanner(const Item& string, const Item& item, const UndoTerms& terms)
@@ -98,11 +114,13 @@ class ItemPlanner {
   }
 
   ItemPlan plan() && {
+    // A conflict rule applies to plain strings. Siblings show one even if it has been removed.
     const bool is_ruled =
         !item_.siblings.empty() || (item_.is_string() && item_.shares.empty() && node_.rules &&
                                     node_.rules->rule_for(item_.value.key) != nullptr);
     auto value = is_ruled ? value_under_rule() : staying_value();
     for (const auto& share : item_.shares) add_share(share);
+    // The write holds only the moved increments. Those left in their shares add to it when read.
     moved_.add_to(value, type_);
     if (value) {
       restore_.payload = type_ == crdt::Type::zset ? crdt::encode_score(value->score) : value->text;
@@ -117,37 +135,46 @@ class ItemPlanner {
     plan_.outcome = compare(value);
     plan_.has_outlived_key_ttl |=
         plan_.outcome == Outcome::expired && reason_to_leave_ == Outcome::expired;
+    // All other outcomes leave the item as it is.
     if (plan_.outcome >= Outcome::ttl_changed && plan_.outcome != Outcome::not_kept)
       plan_write(std::move(value));
     return std::move(plan_);
   }
 
  private:
-  bool has_own_ttl() const { return type_ <= crdt::Type::hash; }
+  bool has_own_ttl() const { return type_ <= crdt::Type::hash; }  // A string or a field.
   bool is_over(std::uint64_t end_ms) const { return crdt::is_over(end_ms, now_.time_ms); }
+  // Notes a reason not to touch the item. The gravest one is reported.
   void leave(Outcome reason) { reason_to_leave_ = std::max(reason_to_leave_, reason); }
 
+  // `wanted` is what clients would read without the selection. The first rule that applies decides.
   Outcome compare(const std::optional<Value>& wanted) const {
     if (string_.is_damaged || item_.is_damaged) return Outcome::not_kept;
     // A stub reads as absent both then and now, which must not pass for "unchanged".
     if (is_dropped_by_selection()) return Outcome::not_kept;
+    // The selection has no effect that lasts, so any difference is the work of others.
     if (!is_replaced_ && !has_wrong_increments_ && !has_wrong_ttl_) {
       const auto then = read_item(string_, item_, {terms_.since(), now_.time_ms}, node_);
       return then.value == present_.value ? Outcome::unchanged : Outcome::changed_since;
     }
+    // A removed list item may be a finished job, which must not run again unless the query asks.
     if (wanted && !terms_.query.restores_popped && is_popped()) return Outcome::popped;
     // The outcomes of other elements must not hide a field that is left alone.
     if (reason_to_leave_ == Outcome::expired && !item_.is_string()) return Outcome::not_kept;
     if (reason_to_leave_ != Outcome::unchanged) return reason_to_leave_;
-    if (is_missing_write() || (terms_.is_incomplete && (!item_.shares.empty() || !wanted)))
-      return Outcome::not_kept;
+    if (is_missing_write()) return Outcome::not_kept;
+    // With gaps in the history, a sum may be wrong, and an item may only seem to be new.
+    if (terms_.is_incomplete && (!item_.shares.empty() || !wanted)) return Outcome::not_kept;
+
     if (!wanted && !present_.value) return has_expired_ ? Outcome::expired : Outcome::unchanged;
     if (!wanted || !present_.value || !has_same_content(*wanted, *present_.value))
       return has_wrong_increments_ ? Outcome::counted : Outcome::overwritten;
-    const bool has_other_ttl =
-        has_wrong_ttl_ || wanted->expiry_ms != present_.value->expiry_ms ||
-        (!item_.is_string() && plan_.key_expiries.of_all != present_.last_end_ms);
-    return has_other_ttl ? Outcome::ttl_changed : Outcome::unchanged;
+    if (has_wrong_ttl_ || wanted->expiry_ms != present_.value->expiry_ms)
+      return Outcome::ttl_changed;
+    // An element also expires with its key.
+    if (!item_.is_string() && plan_.key_expiries.of_all != present_.last_end_ms)
+      return Outcome::ttl_changed;
+    return Outcome::unchanged;
   }
 
   // Whether the element has become a stub, although it would still be live without the selection.
@@ -174,6 +201,7 @@ class ItemPlanner {
     restore_.expiry_ms = wanted ? wanted->expiry_ms : 0;
     restore_.is_only_ttl =
         plan_.outcome == Outcome::ttl_changed && !is_replaced_ && !has_wrong_increments_;
+    // The increments that are left must expire together with the restored value.
     for (const auto& generation : live_generations_) {
       if (wanted && item_.end_of(generation, now_) != wanted->expiry_ms &&
           core::holds(core::Guard::undo_ttl_of_shares))
@@ -183,8 +211,10 @@ class ItemPlanner {
     plan_.restore = std::move(restore_);
   }
 
-  // Once the value is replaced, only its TTL record follows further commands.
+  // The TTL of the value that stays. EXPIRE amends that value, but once it is replaced, only its
+  // TTL record follows further commands.
   GenerationTtl ttl_of_write(std::span<const Version> records, core::Hlc written) const {
+    STARLING_ASSERT(write_ != nullptr);
     const auto* const last =
         item_.value.last([this](const Version& one) { return one.head.stamp == written_; });
     GenerationTtl ttl{written, last->head.expiry_ms, write_->head.expiry_ms};
@@ -198,8 +228,8 @@ class ItemPlanner {
     return ttl;
   }
 
-  // For data that were written into a generation of `owner` at `written`. If the selection has
-  // created it with a TTL, it keeps its TTLs: a rate limiter must not become immortal.
+  // For data that were written into a generation of `owner` at `written`. The generation gets its
+  // last TTL that is not selected.
   GenerationTtl ttl_of(const Item& owner, const core::Stamp& generation, core::Hlc written) const {
     const auto key = owner.ttl_key(generation);
     const auto place = std::ranges::lower_bound(owner.ttls, key, {}, &Place::key);
@@ -220,9 +250,13 @@ class ItemPlanner {
       // The trace of a late arrival can outlast the row that shows its removal.
       if (!one.has_value() && !head.tombstone && head.stamp.hlc <= terms_.since()) continue;
       if (head.kind != core::ChangeKind::creation || head.stamp.hlc <= terms_.since()) {
-        keeps_selected |= !ttl.is_old && ttl.wanted_ms == 0 && selection_.has(head.stamp) &&
-                          head.stamp.hlc.ms() < created.ms() + limits::first_ttl_within_ms;
-        if (keeps_selected || !selection_.has(head.stamp)) ttl.wanted_ms = head.expiry_ms;
+        // If the selection has created the generation with a TTL, it keeps its TTLs: a rate limiter
+        // must not become immortal.
+        const bool is_selected = selection_.has(head.stamp);
+        const bool is_first_ttl = !ttl.is_old && ttl.wanted_ms == 0 &&
+                                  head.stamp.hlc.ms() < created.ms() + limits::first_ttl_within_ms;
+        if (is_selected && is_first_ttl) keeps_selected = true;
+        if (keeps_selected || !is_selected) ttl.wanted_ms = head.expiry_ms;
       } else if (head.stamp.hlc <= written) {
         // Creating the key again removes the TTL, but not for the data from before.
         ttl = {.written = written, .wanted_ms = head.expiry_ms, .is_old = false};
@@ -235,18 +269,21 @@ class ItemPlanner {
     return ttl;
   }
 
-  // Notes the TTLs of a value, or of increments, that are not selected. False: one has passed.
-  bool admit(const GenerationTtl& own, const GenerationTtl& of_key, bool is_live) {
+  // Notes the TTLs of a value, or of increments, that are not selected. `is_live`: clients read
+  // that data now. False: a TTL that stays has passed, so the data is not restored.
+  bool admit(const Ttls& ttls, bool is_live) {
+    const auto& [own, of_key] = ttls;
     if (is_live) {
       has_wrong_ttl_ |= own.is_wrong;
-      plan_.valid_until_ms = crdt::earlier_end(plan_.valid_until_ms,
-                                               crdt::earlier_end(own.actual_ms, of_key.actual_ms));
+      plan_.valid_until_ms = crdt::earlier_end(plan_.valid_until_ms, ttls.actual_ms());
     }
+    // A collection that is alive only because of the selection is left alone, rather than deleted.
     plan_.has_outlived_key_ttl |= is_over(of_key.wanted_ms) && !is_over(of_key.actual_ms);
     if (is_over(own.wanted_ms) || is_over(of_key.wanted_ms)) {
       has_expired_ = true;
       return false;
     }
+    // A selected TTL that has ended is as good as a delete.
     is_replaced_ |= !is_live && (own.is_wrong || of_key.is_wrong);
     plan_.has_wrong_key_ttl |= is_live && of_key.is_wrong;
     expiries_.add(own.expiries(is_live));
@@ -254,6 +291,7 @@ class ItemPlanner {
     return true;
   }
 
+  // The value of the last write that is not selected, without increments.
   std::optional<Value> staying_value() {
     if (write_ == nullptr || !write_->has_value()) return std::nullopt;
     core::BytesView payload = write_->value;
@@ -266,8 +304,9 @@ class ItemPlanner {
     }
     const bool is_live = !is_replaced_ && item_.value.at(now_) != nullptr &&
                          !is_over(own.actual_ms) && !is_over(of_key.actual_ms);
-    if (!admit(own, of_key, is_live)) return std::nullopt;
+    if (!admit({own, of_key}, is_live)) return std::nullopt;
     plan_.is_refilled = !of_key.is_old && has_lasted();
+    // Adding 0.0 turns a score of -0 into 0.
     if (type_ == crdt::Type::zset) return Value{.score = crdt::decode_score(payload) + 0.0};
     return Value{core::Bytes{payload}};
   }
@@ -280,9 +319,10 @@ class ItemPlanner {
     const auto ends_it = [&](const Version& one) {
       return is_later(one) && !one.head.is_live(now_.time_ms);
     };
-    return (string_.is_selected || item_.is_selected) && !string_.value.last(is_later) &&
-           !item_.value.last(ends_it) &&
-           read_item(string_, item_, Moment::at(terms_.since()), node_).value;
+    if (!string_.is_selected && !item_.is_selected) return false;
+    // Someone else has since replaced the key, or removed the item.
+    if (string_.value.last(is_later) || item_.value.last(ends_it)) return false;
+    return read_item(string_, item_, Moment::at(terms_.since()), node_).value.has_value();
   }
 
   // A rule combines concurrent writes, so only the value of a cut can be restored.
@@ -291,12 +331,15 @@ class ItemPlanner {
       for (const auto& one : place.versions) {
         const auto& made = one.head.made();
         is_replaced_ |= selection_.has(made);
+        // The value of the cut would also revert a later change that is not selected.
         for (const auto& change : {one.head.stamp, made}) {
           if (change.hlc > terms_.since() && !selection_.has(change)) leave(Outcome::changed_since);
         }
       }
-      if (!item_.shares.empty() || (reason_to_leave_ == Outcome::unchanged &&
-                                    may_be_downsampled(place, selection_.since, node_.ledger)))
+      // The value of the cut includes its increments, which add_share() would count again.
+      if (!item_.shares.empty()) leave(Outcome::not_kept);
+      if (reason_to_leave_ == Outcome::unchanged &&
+          may_be_downsampled(place, selection_.since, node_.ledger))
         leave(Outcome::not_kept);
     };
     look_at(item_.value);
@@ -316,15 +359,20 @@ class ItemPlanner {
       has_later |= added.last() > at;
       if (added.last() <= at) found = join(found, added);
     }
-    if (has_later && share.versions.front().head.stamp.hlc <= at &&
-        (found == crdt::Tally{} || may_be_downsampled(share, cut, node_.ledger))) {
+    // If the share was in use on both sides of the cut, only its version at the cut divides them.
+    const bool spans_cut = has_later && share.versions.front().head.stamp.hlc <= at;
+    if (spans_cut && (found == crdt::Tally{} || may_be_downsampled(share, cut, node_.ledger))) {
       leave(Outcome::not_kept);
       is_replaced_ |= start_ == terms_.since();  // The missing version may show that.
     }
     return found;
   }
 
-  // The increments of a share, in their order. Those that stay and are taken move into the value.
+  // Numbers are set, not decremented. The undo takes a share up to its last selected increment, and
+  // moves the taken increments that stay into the value. That value does not depend on later
+  // increments, so two hosts that run the same undo write the same.
+  //
+  // The increments of a share, in their order:
   //
   //   replaced │ move │ selected │ move │ are left
   //          from   first      last   up_to
@@ -335,56 +383,50 @@ class ItemPlanner {
     const auto all = share_at(place, ever);
     const auto& from = then.taken;
     const auto written = (then.has_gain() ? then : all).added.last();
-    const auto own =
-        has_own_ttl() ? ttl_of(item_, key.first_generation(), written) : GenerationTtl{};
-    const auto of_key =
-        item_.is_string() ? GenerationTtl{} : ttl_of(string_, key.generation().id, written);
-    const auto end_ms = crdt::earlier_end(own.actual_ms, of_key.actual_ms);
+    Ttls ttls;
+    if (has_own_ttl()) ttls.own = ttl_of(item_, key.first_generation(), written);
+    if (!item_.is_string()) ttls.of_key = ttl_of(string_, key.generation().id, written);
     const bool has_gain = place.at(now_) != nullptr && all.has_gain();
     // Only present TTL records count: clients read a share that has arrived after their purge.
     const bool is_live = has_gain && !is_over(item_.end_of(key.first_generation(), now_)) &&
                          (item_.is_string() || !is_over(string_.end_of(key.generation().id, now_)));
-    // That write may be an earlier undo, which has moved these increments into its value.
-    const bool precedes_write = start_ > terms_.since() && begun.hlc <= written_.hlc;
-    if (!is_live && precedes_write && crdt::is_over(end_ms, start_.ms())) return;
-    if (!is_live && is_over(crdt::earlier_end(own.wanted_ms, of_key.wanted_ms))) {
-      if (all.added != from) admit(own, of_key, false);
-      return;
-    }
-    // It must be certain which increments were replaced at the start.
-    const auto* const at_start = place.at(Moment::at(start_));
-    if (precedes_write) {
-      const bool has_its_reset = at_start && at_start->has_value() && !then.has_gain() &&
-                                 at_start->head.made().origin == written_.origin &&
-                                 at_start->head.made().hlc.ms() == start_.ms();
-      if (!has_its_reset && (all.taken != from || (!is_live && then.has_gain())))
-        leave(Outcome::not_kept);
-    } else if (begun.hlc <= terms_.since() && (!is_live || all.taken != from) &&
-               (!at_start || may_be_downsampled(place, selection_.since, node_.ledger))) {
-      leave(Outcome::not_kept);
-    }
 
+    if (!is_live) {
+      // That write may be an earlier undo, which has moved these increments into its value.
+      if (precedes_write(begun) && crdt::is_over(ttls.actual_ms(), start_.ms())) return;
+      // The increments would have expired without the selection, too.
+      if (is_over(ttls.wanted_ms())) {
+        if (all.added != from) admit(ttls, false);
+        return;
+      }
+    }
+    const bool was_taken_since = all.taken != from;
+    if (!is_start_certain(place, then, is_live, was_taken_since)) leave(Outcome::not_kept);
+
+    // Only its owner adds to a share, so its selected increments are consecutive.
     auto first = from;
     auto last = from;
     if (selection_.has(begun.origin) && start_ <= core::end_of(selection_.until)) {
       first = join(from, added_at(place, selection_.since));
       last = join(from, added_at(place, selection_.until));
-      has_wrong_increments_ |= is_live && (!join(first, all.taken).includes(last) ||
-                                           (selection_.has(begun) && last == crdt::Tally{}) ||
-                                           may_hide_selected(place, terms_));
+      if (is_live && counts_selected(place, all, first, last)) has_wrong_increments_ = true;
     }
+    // A counter that is alive only because of the selection is left alone.
     const bool has_staying = first != from || !last.includes(all.added);
-    if (has_staying && !admit(own, of_key, is_live)) return leave(Outcome::expired);
+    if (has_staying && !admit(ttls, is_live)) return leave(Outcome::expired);
     // A host that withdraws its increments from a key of another type writes nothing else.
-    is_replaced_ |= all.taken != from && place.last([this](const Version& one) {
+    const auto is_selected_change = [this](const Version& one) {
       return one.head.made().hlc > start_ && selection_.has(one.head.made());
-    });
+    };
+    if (was_taken_since && place.last(is_selected_change)) is_replaced_ = true;
 
-    if (first == last) first = last = from;
+    if (first == last) first = last = from;  // None is selected, so none moves on that account.
+    // Nobody reads a share that has ended, so all of its increments that stay must move.
     const auto up_to = is_live ? join(last, all.taken) : all.added;
     moved_.add(from, first);
     moved_.add(last, up_to);
     left_.add(up_to, all.added);
+    // Even an ended share is taken, or it would count twice if its generation ran again.
     if (has_gain && !all.taken.includes(up_to) &&
         (is_live || core::holds(core::Guard::undo_takes_ended)))
       restore_.takes.push_back({place.key, begun, up_to});
@@ -393,34 +435,81 @@ class ItemPlanner {
       live_generations_.push_back(key.first_generation());
   }
 
+  // Whether the write that stays was made after `since`, when this share had already begun.
+  bool precedes_write(const core::Stamp& begun) const {
+    return start_ > terms_.since() && begun.hlc <= written_.hlc;
+  }
+
+  // Whether the history shows which increments had been replaced at the start. `then` is the share
+  // at that time.
+  bool is_start_certain(const Place& share, const crdt::Share& then, bool is_live,
+                        bool was_taken_since) const {
+    const auto& begun = share.versions.front().head.stamp;
+    const auto* const at_start = share.at(Moment::at(start_));
+    if (precedes_write(begun)) {
+      // The reset that came with that write shows exactly what it has replaced.
+      const bool has_its_reset = at_start && at_start->has_value() && !then.has_gain() &&
+                                 at_start->head.made().origin == written_.origin &&
+                                 at_start->head.made().hlc.ms() == start_.ms();
+      if (has_its_reset) return true;
+      // Without it, that write may or may not have replaced the increments that no longer count.
+      if (was_taken_since) return false;
+      return is_live || !then.has_gain();
+    }
+    if (begun.hlc > terms_.since()) return true;   // It did not exist yet.
+    if (is_live && !was_taken_since) return true;  // The present version shows it.
+    return at_start && !may_be_downsampled(share, selection_.since, node_.ledger);
+  }
+
+  // Whether clients may still read some of the selected increments, those from `first` to `last`.
+  bool counts_selected(const Place& share, const crdt::Share& all, const crdt::Tally& first,
+                       const crdt::Tally& last) const {
+    if (!join(first, all.taken).includes(last)) return true;
+    // The selection has begun the share, but no version from that period is kept.
+    if (selection_.has(share.versions.front().head.stamp) && last == crdt::Tally{}) return true;
+    return may_hide_selected(share, terms_);
+  }
+
+  // Whether this write should be restored rather than `write_`.
+  bool is_later_staying(const core::Stamp& write) const {
+    return write > written_ && !selection_.has(write);
+  }
+
+  // Whether this version is evidence of a write that stays, but that the history does not have.
+  bool hides_write(const Version& one) const {
+    const auto& stamp = one.head.stamp;
+    if (one.head.tombstone || stamp < written_) return false;
+    if (stamp == written_) return write_ == nullptr;  // Only its amendment is known.
+    // Under load, a context may be all that is left of a write.
+    const auto is_gone = [this](const core::Stamp& seen) {
+      return seen.hlc > start_ && is_later_staying(seen);
+    };
+    if (was_under_load(stamp) && std::ranges::any_of(one.context, is_gone)) return true;
+    // The write stays, but only a selected amendment of it is known.
+    if (is_later_staying(stamp)) return true;
+    // A host that joins brings its writes along without the earlier values.
+    return write_ == nullptr && !node_.members.empty() &&
+           !std::ranges::binary_search(node_.members, stamp.origin);
+  }
+
+  bool was_under_load(const core::Stamp& write) const {
+    return node_.ledger.step_at(core::cut_of(write.hlc)) > 1;
+  }
+
   // Whether the write to restore may be another one than `write_`, or its value is gone.
   bool is_missing_write() const {
-    const auto stays = [this](const core::Stamp& write) {
-      return write > written_ && !selection_.has(write);
-    };
-    const auto hides_write = [&](const Version& one) {
-      const auto& stamp = one.head.stamp;
-      if (one.head.tombstone || stamp < written_) return false;
-      if (stamp == written_) return write_ == nullptr;  // Only its amendment is known.
-      // Under load, a context may be all that is left of a write.
-      const auto is_gone = [&](const core::Stamp& seen) {
-        return seen.hlc > start_ && stays(seen);
-      };
-      if (node_.ledger.step_at(core::cut_of(stamp.hlc)) > 1 &&
-          std::ranges::any_of(one.context, is_gone))
-        return true;
-      // A host that joins brings its writes along without the earlier values.
-      return stays(stamp) || (write_ == nullptr && !node_.members.empty() &&
-                              !std::ranges::binary_search(node_.members, stamp.origin));
-    };
-    if (std::ranges::any_of(item_.value.missed, stays) || item_.value.last(hides_write))
-      return true;
-    if (write_ != nullptr && !write_->has_value() && write_->head.is_live(now_.time_ms) &&
-        (write_->has_lost_value() || node_.ledger.step_at(core::cut_of(written_.hlc)) > 1))
-      return true;
-    return start_ == terms_.since() &&
-           (may_be_downsampled(item_.value, selection_.since, node_.ledger) ||
-            read_item(string_, item_, {start_, now_.time_ms}, node_).is_unknown);
+    const auto stays = [this](const core::Stamp& write) { return is_later_staying(write); };
+    if (std::ranges::any_of(item_.value.missed, stays)) return true;  // It never arrived here.
+    if (item_.value.last([this](const Version& one) { return hides_write(one); })) return true;
+    // Only the head of the write is known. Normally that counts as a delete, but not if its row
+    // has lost the value, or may have been skipped.
+    const bool is_only_head =
+        write_ != nullptr && !write_->has_value() && write_->head.is_live(now_.time_ms);
+    if (is_only_head && (write_->has_lost_value() || was_under_load(written_))) return true;
+    // Unless a later write stays, the undo relies on the version at `since`.
+    if (start_ != terms_.since()) return false;
+    if (may_be_downsampled(item_.value, selection_.since, node_.ledger)) return true;
+    return read_item(string_, item_, {start_, now_.time_ms}, node_).is_unknown;
   }
 
   // Workers end a job with LREM or LTRIM as well as with a pop. So every tombstone of an item
@@ -476,11 +565,15 @@ void Expiries::add(const Expiries& other) {
 std::uint64_t Expiries::common(const Version* later, std::uint64_t now_ms) const {
   if (later != nullptr) {
     const auto& head = later->head;
+    // A later command that stays decides, but must not cut short old data that clients still read.
     if (!head.is_expired(now_ms)) return crdt::later_end(head.expiry_ms, of_lasting);
+    // It has passed, and would have ended the data that was written before it.
     if (oldest_gone < head.made().hlc) return head.expiry_ms;
   }
   if (!core::holds(core::Guard::undo_ttl_of_recreated)) return of_all;
-  return of_old != none ? of_old : of_gone != none ? of_gone : of_all;
+  // The old generations come first: a key that was created again may have lost its TTL that way.
+  if (of_old != none) return of_old;
+  return of_gone != none ? of_gone : of_all;
 }
 
 const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& written,
@@ -492,6 +585,7 @@ const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& 
   const auto look_at = [&](const Version& one, const core::Stamp& generation,
                            const core::Stamp& at) {
     if (one.head.kind == core::ChangeKind::creation) return creations.push_back(at);
+    // A generation with an origin is that of one value, and its TTL applies to nothing else.
     const bool is_of_other_value = generation.origin && (is_of_collection || generation < written);
     if (at <= newest || is_of_other_value || terms.selection.has(at)) return;
     newest = at;
@@ -504,24 +598,25 @@ const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& 
     const auto generation = core::split_element(place.key).first_generation();
     for (const auto& one : place.versions) look_at(one, generation, one.head.stamp);
   }
-  // After a selected SET or DEL, a creation does not show that the key had ended by right.
+  if (command == nullptr || newest.hlc <= terms.since()) return nullptr;
+
+  // Creating the key again removes a TTL that is still running.
   const auto ends_ttl = [&](const core::Stamp& creation) {
-    return command && creation > newest && !command->head.is_expired(creation.hlc.ms()) &&
-           !owner.value.last([&](const Version& one) {
-             return newest < one.head.stamp && one.head.stamp < creation;
-           });
+    if (creation <= newest || command->head.is_expired(creation.hlc.ms())) return false;
+    // After a selected SET or DEL, a creation does not show that the key had ended by right.
+    return !owner.value.last(
+        [&](const Version& one) { return newest < one.head.stamp && one.head.stamp < creation; });
   };
-  return newest.hlc > terms.since() && std::ranges::none_of(creations, ends_ttl) ? command
-                                                                                 : nullptr;
+  return std::ranges::any_of(creations, ends_ttl) ? nullptr : command;
 }
 
 bool may_hide_selected(const Place& share, const UndoTerms& terms) {
   const auto& selection = terms.selection;
   const auto& begun = share.versions.front().head.stamp;
   const auto until = core::end_of(selection.until);
-  if (!selection.has(begun.origin) || begun.hlc > until ||
-      !may_be_downsampled(share, selection.until, terms.node.ledger))
-    return false;
+  if (!selection.has(begun.origin) || begun.hlc > until) return false;  // None can be selected.
+  if (!may_be_downsampled(share, selection.until, terms.node.ledger)) return false;
+  // The increments that still count may lie on both sides of the selection's end.
   const auto all = share_at(share, ever);
   return all.taken.last() <= until && until < all.added.last();
 }

@@ -1,6 +1,23 @@
 #pragma once
-// Determines which version of a string or element an undo should restore, and plans the write that
-// restores it. See "Undo" in README.md.
+// Plans the undo of one item: a string or an element, with its increments and TTLs. undo_key.h
+// combines the items of a key.
+//
+// Undo compares versions, and never replays commands. The selection names the changes to revert: a
+// period, and perhaps some members. An item that they have affected gets its greatest version that
+// is not selected. The undo's own writes are stamped after the selection, so they are the versions
+// to keep, and repeating an undo does nothing. If the history cannot show for certain what to
+// restore, the item is left alone and reported as not kept.
+//
+// Terms that the rules use:
+//
+//   place       The versions that are or were stored under one encoded key.
+//   floor       The last SET or DEL of the whole key that stays. It ends all older elements.
+//   generation  Data that expires together. Its TTL is a record of its own (crdt/generations.h).
+//   share       One member's increments of a number. A write of the number takes the increments
+//               that it has seen; the others are the share's gain, which is added to the value.
+//   downsampled Under load, the history keeps only some cuts, and skips the versions in between.
+//
+// An expiry of 0 means that there is no TTL.
 
 #include <optional>
 
@@ -12,10 +29,11 @@ namespace starling::history {
 struct UndoTerms {
   const Circumstances& node;
   const Query& query;
-  bool is_incomplete;  // A query error concerns all keys: see Query::is_partial.
+  bool is_incomplete;  // The history of any key may have gaps: see Query::is_partial.
   Selection selection = query.widened();
 
   core::Hlc since() const { return core::end_of(selection.since); }
+  // Whether the write, or the amendment that made this version of it, is selected.
   bool selects(const Version& version) const {
     return selection.has(version.head.stamp) || selection.has(version.head.amended);
   }
@@ -50,14 +68,14 @@ struct ItemPlan {
   std::optional<Value> present{};
   std::optional<Value> wanted{};
   std::optional<Restore> restore{};  // None: the item stays, and `wanted` is `present`.
-  std::uint64_t valid_until_ms = 0;
+  std::uint64_t valid_until_ms = 0;  // A TTL ends then, which outdates the plan. 0: never.
 
   // Of an element: what it shows about the TTL of its key.
   Expiries key_expiries{};
   bool has_wrong_key_ttl = false;     // A selected command has changed it.
   bool has_outlived_key_ttl = false;  // The earlier TTL has passed, but the last one has not.
-  bool is_refilled =
-      false;  // The selection has removed the key, and a client has written it again.
+  // The selection has removed the key, and a client has written it again.
+  bool is_refilled = false;
 };
 
 // `string` is the string item of the same key.

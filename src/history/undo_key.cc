@@ -49,11 +49,14 @@ class KeyPlanner {
     plan_.valid_until_ms = crdt::earlier_end(plan_.valid_until_ms, end_ms);
   }
 
+  // A restored collection has a single TTL: that of a later command that is not selected, or else
+  // the longest one among its old generations. None: its TTL stays as it is.
   std::optional<std::uint64_t> collection_expiry() const {
     if (plan_.type <= crdt::Type::string) return std::nullopt;
     const auto* const floor = part_.string.value.last(
         [this](const Version& one) { return !terms_.selection.has(one.head.stamp); });
     const auto* const later = later_ttl(part_.string, plan_.type, stamp_of(floor), terms_);
+    // Clients have rewritten all of its old elements, into a generation without a TTL.
     if (survey_.is_refilled && survey_.expiries.of_old == Expiries::none &&
         survey_.expiries.of_all == 0) {
       const auto earlier_ms = later ? later->head.expiry_ms : survey_.then.last_end_ms;
@@ -65,12 +68,15 @@ class KeyPlanner {
     return survey_.expiries.common(later, terms_.node.now.ms());
   }
 
+  // Why the whole key must stay as it is, if it must.
   std::optional<Outcome> reason_to_leave(std::optional<std::uint64_t> expiry_ms) const {
     if (part_.string.is_damaged) return Outcome::not_kept;
+    // Without the selection it would have expired, and an undo must not delete it for that.
     if (survey_.has_outlived_ttl || crdt::is_over(expiry_ms.value_or(0), terms_.node.now.ms()))
       return Outcome::expired;
     if (survey_.standing != crdt::Type::none && survey_.standing != plan_.type)
       return Outcome::changed_since;  // Others have given the key another type.
+    // Only the member that may pop from a list knows which of its jobs are finished.
     const auto& is_foreign = terms_.query.is_popped_elsewhere;
     if (plan_.type == crdt::Type::list && survey_.needs_ttl && is_foreign && is_foreign(plan_.key))
       return Outcome::popped_elsewhere;
@@ -87,12 +93,15 @@ class KeyPlanner {
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (!found.restore) return note(found.outcome);
     const bool is_of_other_type = plan_.type != crdt::Type::none && plan_.type != item.type();
+    // A key has one type, so an item of another type can only be removed.
     if (is_of_other_type && found.wanted) return note(Outcome::changed_since);
     if (!is_of_other_type && !found.wanted && terms_.query.keeps_created)
       return note(Outcome::spared);
     note(found.outcome);
     if (found.outcome == Outcome::counted)
       plan_.surplus = plan_.surplus + number_in(found.present) - number_in(found.wanted);
+    // A string that is in the way of a collection is expired with a TTL. Writing the base record
+    // would delete elements that other hosts are writing.
     if (is_of_other_type && item.is_string()) {
       plan_.ends_string = true;
     } else {
@@ -100,6 +109,7 @@ class KeyPlanner {
     }
   }
 
+  // The items know only that they were overwritten. This tells what happened to the key as a whole.
   Outcome outcome_of_key() const {
     const auto outcome = survey_.outcome;
     if (outcome < Outcome::ttl_changed || outcome == Outcome::not_kept) return outcome;
