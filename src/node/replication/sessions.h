@@ -1,6 +1,20 @@
 #pragma once
 // Runs anti-entropy by connecting the sessions in reconcile/ to the rest of the node. Executes
 // their listings, reads and merges on the replica, and sends their messages.
+//
+//   a root that differs ──decide_repair──▶ Reconcile ──effects──▶ perform() ──▶ store, link
+//   a message of a peer ──────admit──────▶     ▲                                  │
+//                                              └─────────────answer()─────────────┘
+//
+// A *repair*, or session, finds and moves the records in which two nodes differ at a *cut*, the
+// end of one second. Either side may open it, with a probe. It runs under fixed *terms*: the
+// roster, and the *horizon* below which tombstones may be purged. A node is *current* if it holds
+// everything below the horizon. Otherwise it is *behind*, and may not send its *passed* records,
+// those below the horizon, because the members may have deleted them and purged the tombstones.
+//
+// Repairs that cannot succeed must not waste the link for ever. So this class notes each peer's
+// SyncProblem and the bytes spent in vain, backs off accordingly, and retries when the cause may
+// have ended. That part is in repair_admission.cc.
 
 #include <cstdint>
 #include <functional>
@@ -32,14 +46,18 @@ class Sessions {
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
   void update_local_state(bool is_ready);
+  // The root of this peer differs from ours, and no rumours in transit explain that.
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
+  // Fails if the peer has broken the protocol.
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
+  // The peer confirms that it has stored all that a repair has sent it (coverage_proofs.h).
   void on_covered(core::NodeId peer, const gossip::Covered& word);
   // The peer's frontier for each member of our roster.
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   // Ends the backoff towards a peer if its cause has ended, here or there. Call it regularly.
   void watch_sync_problems(const membership::Membership& members);
+  // A paused link keeps its frames and its repairs, and `continues` if it comes up again.
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
   void on_link_moved(const LinkMoved& event) {
@@ -95,6 +113,16 @@ class Sessions {
   void check_invariants() const { reconcile_.check_invariants(); }
 
  private:
+  // What is remembered of a batch of records while it is being merged.
+  struct Batch {
+    core::NodeId peer;
+    reconcile::SessionId session;
+    std::size_t records;
+    std::int64_t bytes_per_record;
+    bool has_backlog;              // Some records are older than this process.
+    gossip::SharedRecords recent;  // Neighbours may have missed these, too.
+  };
+
   const PeerRepair& state_of(core::NodeId peer) const;
   void reset_backoff(core::NodeId peer);
   bool has_one_ended(const PeerRepair::Causes& causes) const;
@@ -109,6 +137,11 @@ class Sessions {
   RepairBackoff::Changes changes(core::NodeId peer) const {
     return {storage_.records.tombstones() + shared_.rumours.end(), rumours_.newest_missed(peer)};
   }
+  // Reviews the backoff of all peers, before `next` replaces the present state.
+  void review_backoffs(const reconcile::LocalState& next);
+  // `was_open`: the reply belongs to a repair that had already found a difference.
+  void on_probe_reply(core::NodeId peer, const reconcile::ProbeReply& reply, bool was_open);
+  // Adds the cost of a message to the peer's backoff.
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_sync_problem(core::NodeId peer, SyncProblem sync_problem);
   // This node cannot store some records of the peer.
@@ -127,6 +160,7 @@ class Sessions {
   void read(reconcile::List&& list);
   void read(reconcile::Fetch&& fetch);
   void note_read(const core::Record& record);
+  // Passes the result of a request to its session, and performs the effects that follow.
   template <typename... Result>
   void answer(const reconcile::Done<Result...>& done, Result... result);
   void perform(reconcile::Effects effects);
@@ -134,11 +168,15 @@ class Sessions {
   void perform(reconcile::List&& list);
   void perform(reconcile::Fetch&& fetch);
   void perform(reconcile::Merge&& merge);
-  void perform(reconcile::SetAside&& leave);
+  void on_merged(const Batch& batch, const replica::Merger::Merged& merged);
+  void charge_merged(const Batch& batch, const replica::Merger::Merged& merged);
+  void perform(reconcile::SetAside&& request);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
   void open_repair(core::NodeId peer);
+  // A repair that this node had opened has ended.
   void end_repair(const reconcile::Ended& ended);
+  void count_repair(const reconcile::Ended& ended, bool is_done);
   void log_repair(const reconcile::Ended& ended, bool is_warning);
   // Counts a failed repair. Returns whether so many have failed that an operator should know.
   bool keeps_failing(core::NodeId peer);
@@ -156,8 +194,8 @@ class Sessions {
   Forwarding& forwarding_;
   CoverageProofs& proofs_;
   HorizonTracker& tracker_;
-  std::optional<core::Instant> ask_if_current_at_;
-  core::NodeId asked_if_current_;  // The last peer, so that all are asked in turn.
+  std::optional<core::Instant> ask_if_current_at_;  // See seek_current_peer().
+  core::NodeId asked_if_current_;                   // The last peer, so that all are asked in turn.
   reconcile::Reconcile reconcile_;
   std::map<core::NodeId, PeerRepair> peers_;
   std::vector<reconcile::SetAside> awaiting_disk_;  // Until its next measurement.
@@ -167,7 +205,7 @@ class Sessions {
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   core::Duration backlog_moved_at_{};
-  // The number of successful repairs since the last one that was logged.
+  // The number of repairs whose log line was suppressed since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
   bool has_logged_warning_ = false;  // That line was one.
