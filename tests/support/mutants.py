@@ -13,13 +13,13 @@ FOLDER = pathlib.Path(__file__).resolve().parents[2] / "src/replica"
 # The guard, a file, the beginning of a line that is unique in it, and the statement to insert before that line.
 # can_leave_out() in guards.h lists the same guards.
 PATCHES = [
-    ("share_per_generation", "write/collection.cc", "entry_.has_element_shares |= type != Type::string;",
-     "if (entry_.is_empty()) reset_shares(crdt::range_of_element(begin));"),
+    ("share_per_generation", "write/shares.cc", "entry_.has_element_shares |= type != Type::string;",
+     "if (entry_.is_empty()) reset(crdt::range_of_element(begin));"),
     ("delete_leaves_ttl", "write/collection.cc", "const auto* const written = transaction_.write(key_, std::move(base),",
      "amend(0);"),
-    ("longest_generation", "write/collection_ttl.cc", "const auto& [generation, end_ms] = *longest;",
+    ("longest_generation", "write/generations.cc", "const auto& [generation, end_ms] = *longest;",
      "if (!entry_.counts.generations.empty()) return entry_.counts.generations.front().generation;"),
-    ("expire_all", "write/collection_ttl.cc", "write_ttl(id, crdt::earlier_end(expiry_ms, deadline_ms));",
+    ("expire_all", "write/generations.cc", "write_ttl(id, crdt::earlier_end(expiry_ms, deadline_ms));",
      "if (id != longest_generation(crdt::Type::string).value_or(crdt::Candidate{}).generation.id) continue;"),
     ("trim_leaves_floor", "write/stream.cc", "state_.max_deleted_id = max_deleted_id;",
      "if (state_.shown == 0) return collection_.replace({{.tombstone = true}});"),

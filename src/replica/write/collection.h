@@ -2,6 +2,15 @@
 // Accesses one key, including its elements and shares, within a transaction. Applies the CRDT rules
 // from `crdt/`, and updates the key metadata and indexes on every change.
 //
+//   Collection ──▶ Shares ──▶ Generations ──▶ OpenKey
+//   elements       increments TTLs            base record, metadata and indexes
+//
+// A key consists of a base record (a string, a tombstone or nothing), one record for each element,
+// shares (each node's increments to a number) and TTL records. The stamp of the base record is the
+// floor: elements at or below it are dead, so DEL writes one record, however large the key is. A
+// sweep (key_sweep.h) removes dead records later. The horizon is the time up to which all members
+// hold all writes, so that no concurrent write below it can still arrive.
+//
 // After a cache miss, any function may behave as if the missing records did not exist. This is
 // harmless, because the run is discarded and retried. Callers need not check, but must terminate.
 
@@ -17,7 +26,10 @@
 #include "history/query.h"
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
+#include "replica/write/generations.h"
 #include "replica/write/local_writer.h"
+#include "replica/write/open_key.h"
+#include "replica/write/shares.h"
 
 namespace starling::replica {
 
@@ -56,25 +68,14 @@ class Collection {
   // Returns false to end the visit. It may read, but must not change any record.
   using Visit = core::FunctionRef<bool(const Element&)>;
 
-  // The memory of one collection, which the next one reuses.
-  struct Buffers {
-    core::Bytes key;
-    core::Bytes metadata_key;
-    std::vector<crdt::LiveGeneration> generations;
-    core::Context writers;
-  };
-
   // Transaction::collection() makes them. `base`: the encoded key. Takes the memory of `spare`.
   Collection(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
-             core::BytesView base, Buffers& spare);
+             core::BytesView base, OpenKey::Buffers& spare);
+  Collection(const Collection&) = delete;
+  Collection& operator=(const Collection&) = delete;
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
-  // Of the concurrent strings that a conflict rule combines, the one that expires last. Returns
-  // nullopt if there are no such strings.
-  std::optional<core::RecordHead> longest_combined();
-  // Whether a sibling holds the string that began this generation. It may have expired.
-  bool is_of_sibling(const core::Stamp& generation);
   const crdt::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------
@@ -94,8 +95,6 @@ class Collection {
   bool put(crdt::Type type, const Element& element);
   // False, and nothing is written, if the element is absent.
   bool erase(crdt::Type type, core::BytesView name);
-  // Changes only the TTL of a field that exists. 0: it has none.
-  void amend_field(core::BytesView name, std::uint64_t expiry_ms);
 
   // ---- numbers ----------------------------------------------------------------------------------
   // These change the share of this node, and create what is absent. The caller has checked that the
@@ -112,11 +111,6 @@ class Collection {
   // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
   // very many shares, a sweep amends them.
   void replace(core::Record base);
-  // Changes the TTL of the key, which exists. Refuses the run if the key has increments whose
-  // value has not arrived. So does amend_field().
-  void amend(std::uint64_t expiry_ms);
-  // Changes the TTL of the numeric sibling at `place` with this stamp, and of its increments.
-  void amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms);
   // A replacement that takes several transactions. The first function returns its floor. The caller
   // then writes all new elements and erases all others, while the horizon stays below the floor.
   // The second function writes the base record, which ends older elements that only peers have.
@@ -134,26 +128,9 @@ class Collection {
   std::optional<Arrival> arrival();
 
   // ---- records that an operator restores --------------------------------------------------------
-  bool has_ended(const core::Generation& generation);
-  // What has become of the TTLs under which a journaled element or share was written. `unknown`: it
-  // may have had one whose record has been purged.
-  enum class FormerTtl : std::uint8_t { none_or_running, expired, unknown };
-  FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost);
-  // Further writes of this transaction end with this generation, if its TTL still runs.
-  void resume(const core::Generation& former);
-  // The end of the field's generation that this share names; 0: none.
-  std::uint64_t field_expiry_of(const core::ElementKey& share);
-  // Writes the TTL record at `place`.
-  void restore_ttl(core::BytesView place, std::uint64_t end_ms);
-  // Further writes and deletes of this transaction replace no increments.
-  void keep_increments() { keeps_increments_ = true; }
-  // Replaces increments, as a delete on another node has done.
-  void restore_take(const history::Take& taken);
   // Removes the next part of the elements that a delete with this stamp would have ended, from the
   // key `from` on. Returns where the part after it begins; empty: there is none.
   core::Bytes erase_up_to(const core::Stamp& floor, const core::Bytes& from);
-  // Whether the TTL record at this place concerns an element or a gain.
-  bool has_data_under(core::BytesView ttl_place);
 
   // ---- records of peers (collection_merge.cc) ---------------------------------------------------
   // The key of the record that has ended this element or share for good: a delete, or a TTL that
@@ -182,165 +159,95 @@ class Collection {
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with
   // the same stamp. That still beats older versions, but loses to the element itself.
   void replace_by_tombstone(core::BytesView key);
-  // These two uphold the rule of crdt::reinstated(). The first says whether a share has a gain in
-  // the generation of this TTL record, even if that has ended.
-  bool has_gain_under(core::BytesView ttl_place);
-  // Stages and returns the TTL record that the caller must store along with this share, if any.
+  // Stages and returns the TTL record that the caller must store along with this share, if any:
+  // see crdt::reinstated().
   std::optional<ports::KeyedRecord> reinstate_ttl_of(core::BytesView key,
                                                      const core::RecordHead& head);
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
- private:
-  friend class Transaction;
-  friend class KeySweep;
-  friend class KeyUndo;
-  friend class List;
-  friend class Stream;
+  // ---- shortcuts: see OpenKey, Generations and Shares
+  // ---------------------------------------------
+  using FormerTtl = Generations::FormerTtl;
+  bool has_ended(const core::Generation& generation) { return open_.has_ended(generation); }
+  std::optional<core::RecordHead> longest_combined() { return generations_.longest_combined(); }
+  bool is_of_sibling(const core::Stamp& id) { return generations_.is_of_sibling(id); }
+  void amend(std::uint64_t expiry_ms) { generations_.amend(expiry_ms); }
+  void amend_field(core::BytesView name, std::uint64_t expiry_ms) {
+    generations_.amend_field(name, expiry_ms);
+  }
+  void amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms) {
+    generations_.amend_sibling(place, stamp, expiry_ms);
+  }
+  FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost) {
+    return generations_.former_ttl_of(key, lost);
+  }
+  void resume(const core::Generation& former) { generations_.resume(former); }
+  std::uint64_t field_expiry_of(const core::ElementKey& share) {
+    return generations_.field_expiry_of(share);
+  }
+  void restore_ttl(core::BytesView place, std::uint64_t end_ms) {
+    generations_.restore_ttl(place, end_ms);
+  }
+  bool has_data_under(core::BytesView ttl_place) { return generations_.has_data_under(ttl_place); }
+  bool has_gain_under(core::BytesView ttl_place) { return generations_.has_gain_under(ttl_place); }
+  void keep_increments() { shares_.keep(); }
+  void restore_take(const history::Take& taken) { shares_.restore_take(taken); }
+
+  // ---- building blocks for lists, streams, sweeps and undos -------------------------------------
+  OpenKey& open_key() { return open_; }
+  const OpenKey& open_key() const { return open_; }
+  Generations& generations() { return generations_; }
+  Shares& shares() { return shares_; }
+  // What the short-lived Stream objects of this key share during one run.
+  struct StreamRun {
+    std::uint64_t entries_dropped = 0;         // See Counters::stream_entries_dropped.
+    std::optional<crdt::StreamId> id_to_give;  // While Stream::add() runs.
+  };
+  StreamRun& stream_run() { return stream_run_; }
+  const StreamRun& stream_run() const { return stream_run_; }
+
   // How many more uncached records a visit will request. Each retry requests more than the last.
   struct ReadAhead {
     std::size_t left = 4;
     std::size_t growth = 1;  // For each record that is in memory.
   };
-  using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const crdt::Reading&)>;
-  using Admit = crdt::Reading::Admit;
-  static constexpr core::Hlc no_generation{~std::uint64_t{0}};
-
-  // Gives the transaction the metadata entry, if that has changed.
-  void flush();
-  // Gives its buffers to `spare`. The collection must not be used afterwards.
-  void hand_over(Buffers& spare);
-  // The net change in the key count so far: -1, 0 or 1.
-  int keys_added() const { return int{entry_.is_key()} - int{was_key_}; }
-  void follow_base();
-  core::Hlc horizon() const { return storage_.stability.horizon(); }
-
-  auto is_listed() const {
-    return [this](const crdt::Part& part) { return entry_.has(part.generation); };
-  }
-  crdt::Mark mark_of(core::BytesView element);
-  crdt::Reading read(core::BytesView element) {
-    return read(element, mark_of(element).live_from, is_listed());
-  }
-  crdt::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
-  void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
-  void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
   bool visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit);
-  static Element element_of(const core::ElementKey& key, const crdt::Reading& reading,
-                            core::Bytes& name, core::Bytes& text);
-  core::Bytes begin_of_index(core::Kind kind) const;
-  core::Range range_of(const ScoreRange& range) const;
-  core::Range expired_fields() const;
-  std::uint64_t count_expired();
-  bool has_many_expired();
-  bool has_only_expired() const;
-  std::uint64_t size_of(crdt::Type type);
-
-  // Runs `change`, which changes records of this element, and updates the key metadata and the
-  // indexes. Returns whether the element was live before. `oldest`: no share that sorts before this
-  // generation can come to life.
-  bool change_element(core::BytesView element, core::Hlc oldest,
-                      core::FunctionRef<void(const crdt::Reading& before)> change);
-  std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
-                                            const crdt::Reading& reading) const;
-  bool has_place(core::BytesView place);
-  void lower_count(std::uint64_t& counted, std::uint64_t by);
-  void uncount(const core::ElementKey& key, const crdt::Reading& reading);
-  void count(const core::ElementKey& key, const crdt::Reading& reading);
-  bool add_part(const crdt::Part& part);
-  void set_name_entry(const core::ElementKey& key, bool is_live);
-  void set_mark(core::BytesView element, crdt::Mark mark);
-
-  // collection_ttl.cc
-  std::optional<core::RecordHead> head_at(core::BytesView key);
-  bool is_of_string(const core::Stamp& generation) const {
-    return base_ && !base_->tombstone && base_->stamp == generation;
-  }
-  crdt::End end_of(const core::Stamp& generation);
-  std::pair<crdt::End, core::Bytes> field_end_of(const core::ElementKey& share);
-  crdt::LiveGeneration* admit(const core::Generation& generation);
-  void note_stub(const core::Generation& generation);
-  void follow_ttl(const core::Stamp& generation, const crdt::End& before);
-  void note_ttl_record(const core::Stamp& generation);
-  std::uint64_t deadline_from(core::Hlc begin) const;
-  crdt::Candidate generation_of_string(const core::RecordHead& string) const;
-  core::Generation generation_of_sibling(const core::RecordHead& sibling);
-  std::optional<crdt::Candidate> longest_generation(crdt::Type type) const;
+  // The generation that a new element or share of this type must name. May write a TTL record.
   core::Generation generation_to_write(crdt::Type type);
-  bool may_be_set_aside(const crdt::Candidate& candidate);
-  core::Generation reuse_generation();
-  core::Generation begin_generation(std::uint64_t end_ms);
-  core::Bytes field_generation_to_write(core::BytesView field);
-  bool awaits_value(const core::Stamp& generation, const core::Stamp& known) const;
-  core::Hlc last_change_of(core::BytesView place);
-  void retire_ttl_records(const core::Range& range);
-  std::optional<ports::KeyedRecord> retired_ttl_of(const core::ElementKey& share);
-  void amend_ttl_record(core::BytesView place, core::RecordHead head, core::ChangeKind kind);
-  void copy_ttl(core::BytesView place, const core::RecordHead& value);
-  void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
-  void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
-                 core::ChangeKind kind = core::ChangeKind::write);
-  bool needs_ttl_record(core::BytesView key);
-  void amend_value(core::BytesView key, core::BytesView ttl_place, std::uint64_t expiry_ms,
-                   bool may_have_increments);
-
-  core::Hlc stamps_above() const;
   core::Stamp new_stamp(const core::Generation& generation);
-  bool pin_unused(core::BytesView key);
   void put_new(crdt::Type type, const Element& element, const core::Generation& generation,
                const core::Stamp& now);
-  bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
-  void note_share(const core::ElementKey& key);
-  void write_share(core::BytesView key, core::BytesView long_name, core::Bytes payload,
-                   const core::Stamp& since, const core::Stamp& now);
-  enum class TakenBy : std::uint8_t { command, withdrawal };
-  void take_share(core::BytesView key, TakenBy by);
-  void reset_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
-  void reset_shares_of(core::BytesView element);
-  void take(const history::Take& planned);
+  // Writes the base record, but resets no shares.
   void write_beside_increments(const core::Record& base);
-  bool can_continue(const crdt::Row& share) const;
-  const ports::ReadResult* hold_own_share(core::Bytes& key, const core::Generation& generation);
-  void add_to_share(crdt::Type type, core::BytesView name, crdt::Amount amount);
-  core::Range range_of_shares() const;
-  bool has_many_shares();
-  bool is_too_long_to_clear(const core::Range& range);
 
-  static core::Record record_of(const crdt::Row& row);
-  core::Record record_at(core::BytesView key);
   std::optional<core::Bytes> ended_by(const crdt::Row& row);
-  void change_base(const core::Record& record, core::FunctionRef<void()> store);
-  void stage_base(const core::Record& record);
-  core::Record winner_for_journal() const;
   void journal(core::BytesView key, core::Record loser, core::Record winner);
+  // Call this before overwriting or removing a record that a sweep has yet to reach.
   void journal_if_dead(core::BytesView key);
+  static core::Record record_of(const crdt::Row& row);
+  core::Record winner_for_journal() const;
+
+ private:
+  void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
+  static Element element_of(const core::ElementKey& key, const crdt::Reading& reading,
+                            core::Bytes& name, core::Bytes& text);
+  core::Range range_of(const ScoreRange& range) const;
+  bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
+  void add_to_share(crdt::Type type, core::BytesView name, crdt::Amount amount);
+
+  void stage_base(const core::Record& record);
   void journal_gains(core::BytesView element);
   void journal_gains_if_withdrawn(core::BytesView key, const core::RecordHead& head);
 
-  Storage& storage_;
-  Clock& clock_;
-  LocalWriter& writer_;
+  OpenKey open_;
+  Generations generations_{open_};
+  Shares shares_{open_, generations_};
   Transaction& transaction_;
-  core::Bytes key_;
-  core::Bytes metadata_key_;
+  crdt::KeyMetadata& entry_ = open_.entry();
+  const core::Bytes& key_ = open_.key();
   const std::uint64_t now_ms_;
-  std::optional<core::RecordHead> base_;
-  crdt::KeyMetadata entry_;
-  bool is_stored_ = false;  // The store has `entry_`.
-  bool was_key_ = false;
-  bool is_changed_ = false;
-  bool is_dropped_ = false;
-  bool is_miscounted_ = false;  // See lower_count().
-  bool has_lost_last_expiry_ = false;
-  bool is_revived_ = false;  // An ended generation runs again, and may consist of stubs.
-  // These two are of the stored entry, because a sweep does not see the changes of this run.
-  bool needs_name_index_ = false;
-  std::uint64_t field_weight_ = 0;  // On average.
-  std::size_t names_written_ = 0;
-  std::uint64_t entries_dropped_ = 0;         // See Counters::stream_entries_dropped.
-  std::optional<crdt::StreamId> id_to_give_;  // While Stream::add() runs.
-  std::optional<core::Generation> resumed_;
-  bool keeps_increments_ = false;
+  StreamRun stream_run_;
   core::Bytes text_;  // The value that find() has computed.
 };
 

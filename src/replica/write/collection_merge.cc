@@ -52,13 +52,13 @@ std::optional<core::Bytes> Collection::ended_by(const Row& row) {
   const auto key = core::split_element(row.key, key_.size());
   if (key.is_ttl || row.is_reset) return std::nullopt;
   if (!key.is_share && row.stamp <= entry_.floor) return key_;
-  const auto passed = core::holds(core::Guard::ended_stay) ? horizon() : clock_.hlc();
+  const auto passed = core::holds(core::Guard::ended_stay) ? open_.horizon() : open_.clock().hlc();
   const auto generation = crdt::split_value(key, row.value).generation;
-  if (!entry_.has(generation) && end_of(generation.id).is_final(passed)) {
-    return is_of_string(generation.id) ? key_ : core::encode_key_ttl(key_, generation.id);
+  if (!entry_.has(generation) && open_.end_of(generation.id).is_final(passed)) {
+    return open_.is_of_string(generation.id) ? key_ : core::encode_key_ttl(key_, generation.id);
   }
   if (!key.is_share || key.kind != Kind::field) return std::nullopt;
-  auto [end, place] = field_end_of(key);
+  auto [end, place] = open_.field_end_of(key);
   return end.is_final(passed) ? std::optional{std::move(place)} : std::nullopt;
 }
 
@@ -70,16 +70,16 @@ bool Collection::is_hidden(const core::ElementKey& key, const core::Record& reco
   if (is_covered(key, record.head)) return true;
   if (record.head.tombstone) return false;
   const auto generation = crdt::split_value(key, record.value).generation;
-  return !entry_.has(generation) && has_ended(generation);
+  return !entry_.has(generation) && open_.has_ended(generation);
 }
 
 // The TTL record that revives a generation is above the horizon until all members have repaired.
 bool Collection::may_be_revived(const core::ElementKey& key, const core::Record& record) {
-  if (!storage_.are_all_upgraded || !key.suffix.empty()) return false;
+  if (!open_.storage().are_all_upgraded || !key.suffix.empty()) return false;
   if (!crdt::has_droppable_payload(Row::of(key.element, record.value, record.head))) return false;
   const auto generation = crdt::split_value(key, record.value).generation;
-  const auto ttl = head_at(core::encode_key_ttl(key_, generation.id));
-  return ttl && ttl->made().hlc > horizon();
+  const auto ttl = open_.head_at(core::encode_key_ttl(key_, generation.id));
+  return ttl && ttl->made().hlc > open_.horizon();
 }
 
 void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
@@ -98,29 +98,20 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
     winner = {winner.head, {}, true};
   }
   transaction_.journal(
-      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.hlc(), bytes});
-}
-
-// Bare if its value is not in memory.
-core::Record Collection::record_at(core::BytesView key) {
-  const auto* const stored = transaction_.read(key, ports::Want::heads);
-  if (stored == nullptr) return {};
-  auto record = stored->record;
-  record.is_bare = stored->bytes_left_out > 0;
-  return record;
+      {core::Bytes{key}, std::move(loser), std::move(winner), open_.clock().hlc(), bytes});
 }
 
 void Collection::journal_dead(core::BytesView key, const core::Record& dead,
                               core::BytesView ender) {
-  const auto& stability = storage_.stability;
+  const auto& stability = open_.storage().stability;
   const auto& stamp = dead.head.stamp;
   const auto split = core::split_element(key);
   if (split.is_share || ender != key_) {
     const auto write = last_write_of(split, dead);
-    auto ttl = record_at(ender);
+    auto ttl = open_.record_at(ender);
     // A host that returns from an absence would have kept the write, had the members a longer TTL.
     const bool knows_ttl =
-        stability.is_of_absent(write) && transaction_.sweeper_.has_fetched_ttls();
+        stability.is_of_absent(write) && transaction_.sweeper().has_fetched_ttls();
     const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
     const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;
     const auto value = split.is_share ? split.first_generation() : core::Stamp{};
@@ -131,12 +122,12 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     }
     return;
   }
-  if (!base_ || stamp >= base_->stamp || dead.head.is_expired(now_ms_)) return;
+  if (!open_.base() || stamp >= open_.base()->stamp || dead.head.is_expired(now_ms_)) return;
   // A context leaves out what all members hold. Such a write has met the delete on the node that
   // made it, or on its own.
-  const auto held = stability.held_by_all(base_->stamp.origin, stamp.origin);
+  const auto held = stability.held_by_all(open_.base()->stamp.origin, stamp.origin);
   if (stamp.hlc <= held && stability.membership_history().covers(stamp.origin, stamp.hlc)) return;
-  auto base = record_at(key_);
+  auto base = open_.record_at(key_);
   if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
 }
 
@@ -146,8 +137,8 @@ bool Collection::may_have_longer_ttl(core::BytesView dead) {
   const auto key = core::split_element(dead);
   const auto& record = stored->record;
   if (!key.is_share && record.head.stamp <= entry_.floor) return false;
-  return storage_.stability.is_of_absent(last_write_of(key, record)) &&
-         is_ttl_in_doubt(storage_.stability, key, record);
+  return open_.storage().stability.is_of_absent(last_write_of(key, record)) &&
+         is_ttl_in_doubt(open_.storage().stability, key, record);
 }
 
 void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
@@ -164,7 +155,7 @@ void Collection::stub_if_expired(core::BytesView element, std::uint64_t expired_
   auto stub = crdt::stub_of_element(element, record.head, record.value, 0, expired_by_ms);
   if (!stub) return;
   const auto changes = entry_.changes;
-  change_element(element, no_generation, [&](const crdt::Reading&) {
+  open_.change_element(element, no_generation, [&](const crdt::Reading&) {
     transaction_.replace_by_stub(element, *std::move(stub));
   });
   entry_.changes = changes;  // Clients see no difference, so version() stays.
@@ -175,8 +166,8 @@ void Collection::journal_if_dead(core::BytesView key) {
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto ender = ended_by(key, stored->record);
   // A delete of this node has seen what is stored here. Its context is complete only at the commit.
-  const bool is_seen =
-      ender == key_ && !core::is_share(key) && base_ && writer_.has_written(base_->stamp);
+  const bool is_seen = ender == key_ && !core::is_share(key) && open_.base() &&
+                       open_.writer().has_written(open_.base()->stamp);
   if (ender && !is_seen) journal_dead(key, stored->record, *ender);
 }
 
@@ -185,7 +176,7 @@ void Collection::journal_gains(core::BytesView element) {
   const auto key = core::split_element(element);
   const bool is_number = key.kind == Kind::number;
   if (!entry_.has_shares || key.kind == Kind::scored ||
-      !(is_number ? gain() : read(element).gain)) {
+      !(is_number ? gain() : open_.read(element).gain)) {
     return;
   }
   const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
@@ -197,7 +188,7 @@ void Collection::journal_gains(core::BytesView element) {
   }
   transaction_.each(crdt::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
     Reading one;
-    one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, is_listed());
+    one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, open_.is_listed());
     if (one.gain) journal(row.key, record_of(row), text);
     return true;
   });
@@ -228,7 +219,7 @@ void Collection::journal_gains_if_withdrawn(core::BytesView key, const core::Rec
   transaction_.each(shares, Direction::forwards, 0, [&](const Row& row) {
     const auto share = core::split_element(row.key);
     Reading one;
-    one.add(share, row, entry_.floors(), now_ms_, is_listed());
+    one.add(share, row, entry_.floors(), now_ms_, open_.is_listed());
     if (one.gain && share.first_generation() == value)
       journal_withdrawn(row.key, record_of(row), head);
     return true;
@@ -249,54 +240,51 @@ core::Record Collection::winner_for_journal() const {
   return {{.stamp = entry_.of(entry_.winning_type()).newest}, {}, true};
 }
 
-// Replaces the base record by running `store`, and leaves the shares as they are.
-void Collection::change_base(const core::Record& record, core::FunctionRef<void()> store) {
-  // The generation of a string has the TTL of that string only while it is there.
-  std::vector<std::pair<core::Stamp, crdt::End>> ends;
-  for (const auto& head : {base_, std::optional{record.head}}) {
-    if (!entry_.has_shares || !head || head->tombstone || !head->stamp.origin) continue;
-    if (ends.empty() || ends[0].first != head->stamp)
-      ends.emplace_back(head->stamp, end_of(head->stamp));
-  }
-  store();
-  base_ = head_at(key_);
-  for (const auto& [generation, before] : ends) follow_ttl(generation, before);
-  follow_base();
+std::optional<ports::KeyedRecord> Collection::reinstate_ttl_of(core::BytesView key,
+                                                               const core::RecordHead& head) {
+  const auto share = core::split_element(key, key_.size());
+  if (!share.is_share || head.is_reset() || !core::holds(core::Guard::merge_reinstates_ttl))
+    return std::nullopt;
+  auto ttl = generations_.retired_ttl_of(share);
+  if (!ttl) return std::nullopt;
+  ttl->record.head = crdt::reinstated(ttl->record.head);
+  stage(ttl->key, ttl->record);
+  return ttl;
 }
 
 void Collection::stage_base(const core::Record& record) {
-  change_base(record, [&] { transaction_.stage(key_, record); });
+  open_.change_base(record, [&] { transaction_.stage(key_, record); });
   if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
 }
 
 void Collection::stage(core::BytesView key, const core::Record& record) {
-  is_changed_ = true;
+  open_.mark_changed();
   // The record may bring a hidden write that this node must withdraw.
   if (entry_.sweep.journaled_for != crdt::Type::none && entry_.has_two_types() &&
       !record.head.is_expired(now_ms_) &&
       !key.starts_with(core::begin_of_elements(key_, crdt::kind_of(entry_.winning_type())))) {
-    transaction_.sweeper_.visit(key_);
+    transaction_.sweeper().visit(key_);
   }
   journal_gains_if_withdrawn(key, record.head);
   if (!core::is_element(key)) return stage_base(record);
   const auto split = core::split_element(key);
   if (split.kind == Kind::ttl) {
     const auto generation = split.first_generation();
-    const auto before = end_of(generation);
+    const auto before = open_.end_of(generation);
     transaction_.stage(key, record);
-    note_ttl_record(generation);
-    follow_ttl(generation, before);
-    return follow_base();
+    open_.note_ttl_record(generation);
+    open_.follow_ttl(generation, before);
+    return open_.follow_base();
   }
   if (entry_.sweep.is_removing()) journal_if_dead(key);
   auto oldest = split.suffix.empty() ? no_generation : split.first_generation().hlc;
   if (split.suffix.empty() && split.kind == Kind::field && entry_.indexes.has_marks) {
-    oldest = head_at(key).value_or(record.head).stamp.hlc;
+    oldest = open_.head_at(key).value_or(record.head).stamp.hlc;
   }
-  change_element(split.element, oldest, [&](const Reading&) {
+  open_.change_element(split.element, oldest, [&](const Reading&) {
     transaction_.stage(key, record);
     if (split.is_share) {
-      note_share(split);
+      shares_.note(split);
     } else if (split.is_ttl) {
       entry_.has_ttl_records = entry_.has_element_shares = true;
     } else if (!record.head.tombstone) {
@@ -306,7 +294,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
   });
   // A host that returns may bring the TTL of a field from below the horizon. Its increments must go
   // now, because the horizon cannot move until that host and this node agree on them.
-  if (!split.is_share && crdt::End::of(record.head).is_final(horizon())) follow_base();
+  if (!split.is_share && crdt::End::of(record.head).is_final(open_.horizon())) open_.follow_base();
   if (split.is_ttl) return;
   if (entry_.stubbed.up_to_ms != 0 && !record.head.tombstone && is_hidden(split, record))
     entry_.stubbed.up_to_ms = 0;

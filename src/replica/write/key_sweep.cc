@@ -60,25 +60,26 @@ core::Bytes visit_part(Transaction& transaction, const core::Range& range,
 
 KeySweep::KeySweep(Collection& collection, SweepProgress& progress)
     : collection_{collection},
+      open_{collection.open_key()},
       progress_{progress},
-      transaction_{collection.transaction_},
-      entry_{collection.entry_},
-      key_{collection.key_},
-      now_ms_{collection.now_ms_},
-      horizon_{collection.horizon()} {}
+      transaction_{open_.transaction()},
+      entry_{open_.entry()},
+      key_{open_.key()},
+      now_ms_{open_.now_ms()},
+      horizon_{open_.horizon()} {}
 
 bool KeySweep::step() {
-  if (!collection_.is_stored_) return true;
-  collection_.is_changed_ = true;
+  if (!open_.is_stored()) return true;
+  open_.mark_changed();
   if (entry_.sweep.clears_marked) {
     clear_some_marked();
   } else if (entry_.sweep.is_clearing()) {
     clear_some();
   } else if (entry_.sweep.is_counting()) {
     count_some();
-  } else if (progress_.is_awaited && collection_.has_many_expired()) {
+  } else if (progress_.is_awaited && open_.has_many_expired()) {
     if (!reap(now_ms_)) entry_.begin_count();
-  } else if (progress_.is_awaited && collection_.needs_name_index_) {
+  } else if (progress_.is_awaited && open_.needs_name_index()) {
     entry_.begin_count();
   } else if (entry_.sweep.is_removing()) {
     remove_some();
@@ -102,7 +103,7 @@ bool KeySweep::step() {
 
 bool KeySweep::keeps_calls_waiting() {
   return entry_.sweep.blocks_calls() || (!entry_.indexes.has_names && entry_.is_cluttered()) ||
-         collection_.has_many_expired();
+         open_.has_many_expired();
 }
 
 // Neither calls nor records of peers have come since the delete, so it has seen all these shares.
@@ -110,7 +111,7 @@ void KeySweep::clear_some() {
   auto part = elements_from(key_, progress_.cleared_to);
   progress_.cleared_to = visit_part(transaction_, part, [](const crdt::Row&) {});
   if (!progress_.cleared_to.empty()) part.end = progress_.cleared_to;
-  collection_.reset_shares(part, entry_.sweep.clears_up_to);
+  collection_.shares().reset(part, entry_.sweep.clears_up_to);
   if (!progress_.cleared_to.empty()) return;
   // No share that began earlier has a gain now, so nothing comes back without this floor.
   entry_.sweep.clears_up_to = {};
@@ -142,7 +143,7 @@ void KeySweep::clear_some_marked() {
   const auto end = next.empty()
                        ? mark.live_from
                        : core::Hlc{core::split_element(next).first_generation().hlc.value + 1};
-  collection_.reset_shares(shares_before(end));
+  collection_.shares().reset(shares_before(end));
   mark.untaken_from = end;
   mark.is_clearing = end < mark.live_from;
   transaction_.set_derived(place, mark.encode());
@@ -156,9 +157,9 @@ void KeySweep::count_some() {
   std::vector<std::pair<core::ElementKey, crdt::Reading>> found;
   Part part;
   core::Bytes next;
-  collection_.each_reading(
+  open_.each_reading(
       elements_from(key_, entry_.sweep.counted_to), 0,
-      [this](const crdt::Part& one) { return collection_.add_part(one); },
+      [this](const crdt::Part& one) { return open_.add_part(one); },
       [&](const core::ElementKey& key, const crdt::Reading& reading) {
         part.add(reading.weight + reading.dead_weight - crdt::row_weight);
         found.emplace_back(key, reading);
@@ -166,13 +167,13 @@ void KeySweep::count_some() {
         return next.empty();
       });
   for (const auto& [key, reading] : found) {
-    if (key.kind == core::Kind::ttl) collection_.note_ttl_record(key.first_generation());
-    collection_.count(key, reading);
+    if (key.kind == core::Kind::ttl) open_.note_ttl_record(key.first_generation());
+    open_.count(key, reading);
     if (reading.is_live && key.kind == core::Kind::entry)
       Stream{collection_}.on_counted(key, reading);
-    if (reading.is_live) collection_.set_name_entry(key, true);
+    if (reading.is_live) open_.set_name_entry(key, true);
     if (reading.rows_to_mark > limits::dead_shares_max)
-      collection_.set_mark(key.element, {.live_from = reading.mark});
+      open_.set_mark(key.element, {.live_from = reading.mark});
     if (reading.stub_of) drop_if_revived(core::Bytes{key.element}, *reading.stub_of);
   }
   if (next.empty())
@@ -183,11 +184,11 @@ void KeySweep::count_some() {
 
 // If the generation of this stub runs again, its value must come from a peer: see crdt/stub.h.
 void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& generation) {
-  if (collection_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
+  if (open_.has_ended(generation) || !core::holds(core::Guard::revived_stub_goes)) return;
   if (!core::holds(core::Guard::revived_stub_tombstone)) return transaction_.remove(element, {});
   collection_.replace_by_tombstone(element);
-  auto& storage = collection_.storage_;
-  storage.last_placeholder_at = collection_.clock_.hlc();
+  auto& storage = open_.storage();
+  storage.last_placeholder_at = open_.clock().hlc();
   // The horizon may have passed the placeholder already. If this run is dropped, purges only wait.
   if (storage.stability.on_placeholder()) {
     storage.records.write_meta(ports::Meta::purge_progress,
@@ -213,8 +214,8 @@ void KeySweep::stub_some() {
     if (entry_.has(value.generation)) return;
     auto kept_bytes = row.value.size();
     if (crdt::has_droppable_payload(row)) {
-      const auto end_ms = collection_.end_of(value.generation.id).ms;
-      const auto head = collection_.head_at(row.key);
+      const auto end_ms = open_.end_of(value.generation.id).ms;
+      const auto head = open_.head_at(row.key);
       auto stub =
           head ? crdt::stub_of_element(row.key, *head, row.value, end_ms, bound_ms) : std::nullopt;
       if (stub) {
@@ -243,10 +244,10 @@ std::uint64_t KeySweep::look_at_kept(const crdt::Row& row) {
     const auto generation = crdt::split_value(key, row.value).generation;
     if (!entry_.has(generation)) {
       is_dead = true;
-      entry_.note_removable(collection_.end_of(generation.id).final_at);
+      entry_.note_removable(open_.end_of(generation.id).final_at);
     }
     if (key.is_share && key.kind == core::Kind::field) {
-      const auto end = collection_.field_end_of(key).first;
+      const auto end = open_.field_end_of(key).first;
       is_dead |= crdt::is_over(end.ms, now_ms_);
       entry_.note_removable(end.final_at);
     }
@@ -301,7 +302,7 @@ void KeySweep::remove_dead(const core::Bytes& key, const core::Stamp& stamp) {
   if (stamp <= entry_.floor) return collection_.remove_deleted(key);
   // The element has expired. If it was written during an absence, the members may still hold an
   // older one that it has replaced, or that was deleted before it was written.
-  const auto& stability = collection_.storage_.stability;
+  const auto& stability = open_.storage().stability;
   const bool is_unsent =
       stability.is_of_absent(stamp) && !stability.membership_history().was_received(stamp);
   if (is_unsent && core::holds(core::Guard::unseen_element_ends))
@@ -346,10 +347,10 @@ std::size_t KeySweep::remove_index_entries(const core::Range& range) {
 
 void KeySweep::remove_old_indexes() {
   const auto next_epoch = crdt::begin_of_index(key_, entry_.indexes.epoch + 1, core::Kind::field);
-  const auto names = core::range_beginning(collection_.begin_of_index(core::Kind::member));
+  const auto names = core::range_beginning(open_.begin_of_index(core::Kind::member));
   entry_.indexes.has_obsolete =
-      remove_index_entries({core::Bytes{core::index_prefix} + key_,
-                            collection_.begin_of_index(core::Kind::field)}) > 0 ||
+      remove_index_entries(
+          {core::Bytes{core::index_prefix} + key_, open_.begin_of_index(core::Kind::field)}) > 0 ||
       remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
       (!entry_.indexes.has_names && remove_index_entries(names) > 0) ||
       Stream{collection_}.remove_ended_groups(
@@ -359,15 +360,14 @@ void KeySweep::remove_old_indexes() {
 // Expired fields stay counted until the horizon passes them, unless they slow calls down, or would
 // keep an absent key in DBSIZE.
 std::uint64_t KeySweep::reap_bound_ms() {
-  return collection_.has_only_expired() || collection_.has_many_expired()
-             ? now_ms_
-             : std::min(now_ms_, horizon_.ms());
+  return open_.has_only_expired() || open_.has_many_expired() ? now_ms_
+                                                              : std::min(now_ms_, horizon_.ms());
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.
 bool KeySweep::reap(std::uint64_t up_to_ms) {
   if (entry_.counts.expiring == 0) return false;
-  const auto begin = collection_.begin_of_index(core::Kind::field);
+  const auto begin = open_.begin_of_index(core::Kind::field);
   const core::Range expired{begin, crdt::index_key(begin, up_to_ms + 1)};
   std::vector<core::Bytes> named;
   visit_part(transaction_, expired, [&](const crdt::Row& row) {
@@ -376,17 +376,16 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
       named.push_back(core::encode_element(key_, core::Kind::field, sub_key));
     if (end_ms <= horizon_.ms()) return;
     entry_.note_hidden(end_ms, now_ms_);
-    entry_.dead_weight += collection_.field_weight_;
+    entry_.dead_weight += open_.field_weight();
   });
   for (const auto& field : named) {
     // Its record may have been purged, and written again.
-    if (!collection_.read(field).is_live)
-      collection_.set_name_entry(core::split_element(field), false);
+    if (!open_.read(field).is_live) open_.set_name_entry(core::split_element(field), false);
   }
   const std::uint64_t reaped = remove_index_entries(expired);
-  collection_.lower_count(entry_.counts.expiring, reaped);
-  entry_.counts.weight -= std::min(entry_.counts.weight, reaped * collection_.field_weight_);
-  collection_.lower_count(entry_.of(crdt::Type::hash).count, reaped);
+  open_.lower_count(entry_.counts.expiring, reaped);
+  entry_.counts.weight -= std::min(entry_.counts.weight, reaped * open_.field_weight());
+  open_.lower_count(entry_.of(crdt::Type::hash).count, reaped);
   entry_.tidy();
   return reaped > 0;
 }
@@ -395,15 +394,15 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
 std::optional<core::Stamp> KeySweep::hidden_write(const crdt::Row& row) const {
   const auto key = core::split_element(row.key);
   crdt::Reading reading;
-  reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
+  reading.add(key, row, entry_.floors(), now_ms_, open_.is_listed());
   if (!reading.is_live || crdt::type_of(key.kind) == entry_.winning_type()) return std::nullopt;
   return reading.newest;
 }
 
 void KeySweep::journal_hidden() {
   const auto type = entry_.winning_type();
-  if (progress_.journaled_to.empty() && type != crdt::Type::string && collection_.base_ &&
-      collection_.base_->is_live(now_ms_)) {
+  if (progress_.journaled_to.empty() && type != crdt::Type::string && open_.base() &&
+      open_.base()->is_live(now_ms_)) {
     const auto* const string = transaction_.hold(key_, ports::Want::values);
     if (string != nullptr)
       collection_.journal(key_, string->record, collection_.winner_for_journal());
@@ -417,7 +416,7 @@ void KeySweep::journal_hidden() {
       });
   if (!progress_.journaled_to.empty()) return;
   entry_.sweep.journaled_for = type;
-  entry_.sweep.journaled_at = collection_.clock_.hlc();
+  entry_.sweep.journaled_at = open_.clock().hlc();
   progress_.withdrawn_to.clear();
   progress_.has_withdrawn = false;
 }
@@ -426,7 +425,7 @@ void KeySweep::journal_hidden() {
 // winner, or this node holds everything that the writer held.
 bool KeySweep::is_proven_conflict(const core::Stamp& write) const {
   if (write.hlc < entry_.of(entry_.winning_type()).newest.hlc) return true;
-  const auto& stability = collection_.storage_.stability;
+  const auto& stability = open_.storage().stability;
   auto held = core::end_of(stability.frontier_of(write.origin).value_or(core::Cut{}));
   if (stability.membership_history().covers(write.origin, write.hlc))
     held = std::max(held, stability.proven_completeness());
@@ -434,7 +433,7 @@ bool KeySweep::is_proven_conflict(const core::Stamp& write) const {
 }
 
 bool KeySweep::can_withdraw(const core::Stamp& write) {
-  const auto& storage = collection_.storage_;
+  const auto& storage = open_.storage();
   if (write.origin == storage.options.id) return true;
   if (progress_.has_timed_out && is_proven_conflict(write)) return true;
   progress_.has_skipped_writes = true;
@@ -449,7 +448,7 @@ bool KeySweep::can_withdraw(const core::Stamp& write) {
 // Each write is journaled with its removal, because its first entry may have left the journal.
 void KeySweep::withdraw_some() {
   withdraw_siblings();
-  if (entry_.has_live_string && can_withdraw(collection_.base_->stamp)) return withdraw_string();
+  if (entry_.has_live_string && can_withdraw(open_.base()->stamp)) return withdraw_string();
   std::vector<core::Bytes> hidden;
   auto& from = progress_.withdrawn_to;
   from = visit_part(transaction_, elements_from(key_, from), [&](const crdt::Row& row) {
@@ -464,13 +463,14 @@ void KeySweep::withdraw_some() {
 
   for (const auto& place : hidden) {
     const auto key = core::split_element(place);
-    collection_.change_element(key.element, Collection::no_generation, [&](const auto& before) {
-      if (key.is_share) return collection_.take_share(place, Collection::TakenBy::withdrawal);
+    open_.change_element(key.element, no_generation, [&](const auto& before) {
+      if (key.is_share) return collection_.shares().take_all(place, Shares::TakenBy::withdrawal);
       if (!before.payload) return;  // It is not in memory, or corrupt.
       const auto end_ms = crdt::end_if_withdrawn(before.written);
       if (key.kind == core::Kind::field) {
-        collection_.amend_value(place, core::encode_field_ttl(place, before.written), end_ms,
-                                crdt::Decimal::parse(*before.payload).has_value());
+        collection_.generations().amend_value(place, core::encode_field_ttl(place, before.written),
+                                              end_ms,
+                                              crdt::Decimal::parse(*before.payload).has_value());
       } else {
         transaction_.amend(place, end_ms);
       }
@@ -496,10 +496,11 @@ void KeySweep::withdraw_string() {
   }
   const auto stamp = string->record.head.stamp;
   collection_.journal(key_, string->record, collection_.winner_for_journal());
-  collection_.amend_value(key_, core::encode_key_ttl(key_, stamp), crdt::end_if_withdrawn(stamp),
-                          crdt::Decimal::parse(string->record.value).has_value());
-  collection_.base_ = collection_.head_at(key_);
-  entry_.follow_within_call(collection_.base_, now_ms_, horizon_);
+  collection_.generations().amend_value(key_, core::encode_key_ttl(key_, stamp),
+                                        crdt::end_if_withdrawn(stamp),
+                                        crdt::Decimal::parse(string->record.value).has_value());
+  open_.reload_base();
+  open_.follow_base_within_call();
 }
 
 void KeySweep::drop_if_unused() {
@@ -508,15 +509,18 @@ void KeySweep::drop_if_unused() {
     return entry_.count_nothing();  // Its writers are indexed.
   // An expired key keeps its TTL record until the purge. That is cheaper to read than a range.
   if (entry_.has_expired && entry_.removable_from > horizon_) {
-    const auto ttl = collection_.head_at(core::encode_key_ttl(key_, entry_.last_ended));
+    const auto ttl = open_.head_at(core::encode_key_ttl(key_, entry_.last_ended));
     if (ttl && !ttl->tombstone) return;
   }
-  collection_.is_dropped_ = true;
+  open_.set_dropped(true);
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
-                    0, [this](const crdt::Row&) { return collection_.is_dropped_ = false; });
-  if (!collection_.is_dropped_ || !entry_.indexes.has_marks) return;
+                    0, [this](const crdt::Row&) {
+                      open_.set_dropped(false);
+                      return false;
+                    });
+  if (!open_.is_dropped() || !entry_.indexes.has_marks) return;
   entry_.indexes.has_obsolete = remove_index_entries(marks_of(key_)) > 0;
-  collection_.is_dropped_ = !entry_.indexes.has_obsolete;
+  open_.set_dropped(!entry_.indexes.has_obsolete);
 }
 
 }

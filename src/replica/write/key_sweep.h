@@ -70,6 +70,7 @@ class KeySweep {
   void drop_if_unused();
 
   Collection& collection_;
+  OpenKey& open_;
   SweepProgress& progress_;
   Transaction& transaction_;
   crdt::KeyMetadata& entry_;

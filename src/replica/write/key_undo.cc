@@ -9,12 +9,13 @@ namespace starling::replica {
 KeyUndo::KeyUndo(Collection& collection, const history::KeyPlan& plan,
                  const history::Selection& selection)
     : collection_{collection},
+      open_{collection.open_key()},
       plan_{plan},
       selection_{selection},
-      transaction_{collection.transaction_},
-      entry_{collection.entry_},
-      key_{collection.key_},
-      now_ms_{collection.now_ms_} {}
+      transaction_{open_.transaction()},
+      entry_{open_.entry()},
+      key_{open_.key()},
+      now_ms_{open_.now_ms()} {}
 
 // The change is newer than what the plan has seen, and is not selected for the undo.
 bool KeyUndo::stays(const core::Stamp& change, const core::Stamp& seen) const {
@@ -23,7 +24,7 @@ bool KeyUndo::stays(const core::Stamp& change, const core::Stamp& seen) const {
 
 KeyUndo::Outcome KeyUndo::perform() {
   if (crdt::is_over(plan_.valid_until_ms, now_ms_)) return Outcome::outdated;
-  const auto& base = collection_.base_;
+  const auto& base = open_.base();
   if ((base && stays(base->stamp, plan_.base_seen)) || has_newer_type())
     return Outcome::changed_since;
   auto expiry_ms = plan_.expiry_ms;
@@ -34,7 +35,7 @@ KeyUndo::Outcome KeyUndo::perform() {
 
   if (plan_.ends_string) end_string();
   for (const auto& restore : plan_.restores) {
-    const auto head = collection_.head_at(restore.key).value_or(core::RecordHead{});
+    const auto head = open_.head_at(restore.key).value_or(core::RecordHead{});
     if (stays(head.stamp, restore.seen.stamp)) continue;
     const auto end_ms =
         stays(head.amended, restore.seen.made()) ? head.expiry_ms : restore.expiry_ms;
@@ -45,7 +46,7 @@ KeyUndo::Outcome KeyUndo::perform() {
     if (one.end_ms() != expiry_ms) return true;
     // A selected TTL must not stay, or a further undo would take it back.
     const auto ttl = entry_.has_ttl_records
-                         ? collection_.head_at(core::encode_key_ttl(key_, one.generation.id))
+                         ? open_.head_at(core::encode_key_ttl(key_, one.generation.id))
                          : std::nullopt;
     return ttl && selection_.has(ttl->stamp);
   };
@@ -65,7 +66,7 @@ bool KeyUndo::has_newer_type() const {
 
 // Whether an EXPIRE or PERSIST has written this TTL record since the plan was made.
 bool KeyUndo::has_newer_ttl(core::BytesView place) {
-  const auto head = collection_.head_at(place);
+  const auto head = open_.head_at(place);
   return head && head->stamp > plan_.newest_seen && head->kind == core::ChangeKind::write;
 }
 
@@ -78,24 +79,23 @@ void KeyUndo::end_string() {
                       return true;
                     });
   for (const auto& share : shares) {
-    collection_.change_element(share, Collection::no_generation, [&](const auto&) {
-      collection_.reset_shares({share, share + '\0'});
-    });
+    open_.change_element(share, no_generation,
+                         [&](const auto&) { collection_.shares().reset({share, share + '\0'}); });
   }
   if (!entry_.has_live_string) return;
-  collection_.amend_value(key_, core::encode_key_ttl(key_, collection_.base_->stamp), now_ms_,
-                          false);
-  collection_.base_ = collection_.head_at(key_);
-  collection_.is_changed_ = true;
-  entry_.follow_within_call(collection_.base_, now_ms_, collection_.horizon());
+  collection_.generations().amend_value(key_, core::encode_key_ttl(key_, open_.base()->stamp),
+                                        now_ms_, false);
+  open_.reload_base();
+  open_.mark_changed();
+  open_.follow_base_within_call();
 }
 
 void KeyUndo::restore_string(const history::Restore& restore, std::uint64_t expiry_ms) {
   if (restore.is_only_ttl) return collection_.amend(expiry_ms);
-  for (const auto& one : restore.takes) collection_.restore_take(one);
+  for (const auto& one : restore.takes) collection_.shares().restore_take(one);
   for (const auto& place : restore.ttl_records) {
     if (!has_newer_ttl(place))
-      collection_.write_ttl(core::split_element(place).first_generation(), expiry_ms);
+      collection_.generations().write_ttl(core::split_element(place).first_generation(), expiry_ms);
   }
   auto base = restore.payload ? core::Record{{.expiry_ms = expiry_ms}, *restore.payload}
                               : core::Record{{.tombstone = true}};
@@ -114,16 +114,16 @@ void KeyUndo::restore_element(const history::Restore& restore, std::uint64_t exp
               crdt::element_value(generation, restore.name, *restore.payload)};
   }
   if (entry_.sweep.is_removing()) collection_.journal_if_dead(restore.key);
-  collection_.change_element(restore.key, {}, [&](const crdt::Reading&) {
-    for (const auto& one : restore.takes) collection_.take(one);
+  open_.change_element(restore.key, {}, [&](const crdt::Reading&) {
+    for (const auto& one : restore.takes) collection_.shares().take_planned(one);
     for (const auto& place : restore.ttl_records) {
       if (!has_newer_ttl(place))
-        collection_.write_ttl_record(place, expiry_ms, core::ChangeKind::write);
+        collection_.generations().write_ttl_record(place, expiry_ms, core::ChangeKind::write);
       entry_.has_ttl_records = true;
     }
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(restore.key, std::move(record),
-                       std::max(collection_.stamps_above(), generation.id.hlc));
+                       std::max(open_.stamps_above(), generation.id.hlc));
   });
 }
 

@@ -33,6 +33,7 @@ class KeyUndo {
   void restore_element(const history::Restore& restore, std::uint64_t expiry_ms);
 
   Collection& collection_;
+  OpenKey& open_;
   const history::KeyPlan& plan_;
   const history::Selection& selection_;
   Transaction& transaction_;

@@ -23,8 +23,8 @@ void List::each_from(End from, core::BytesView first, Collection::Visit visit) {
 // The first items are read one by one. For more of them, a listing of the records is cheaper.
 void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection::Visit visit) {
   if (skip >= size()) return;
-  auto& transaction = collection_.transaction_;
-  const auto begin = collection_.begin_of_index(core::Kind::item);
+  auto& transaction = open_.transaction();
+  const auto begin = open_.begin_of_index(core::Kind::item);
   auto index = core::range_beginning(begin);
   if (!first.empty()) {
     const auto place = core::concatenate(begin, first);
@@ -47,12 +47,12 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
 
 // Reads an item through the range cache, which then has its successors, too.
 std::optional<core::Bytes> List::listed_value(core::BytesView position, End from) {
-  const auto& base = collection_.key_;
+  const auto& base = open_.key();
   const auto key = core::encode_element(base, core::Kind::item, position);
   auto rest = core::range_beginning(core::begin_of_elements(base, core::Kind::item));
   from == End::left ? rest.begin = key : rest.end = key + '\0';
   std::optional<core::Bytes> value;
-  collection_.transaction_.each(rest, direction_from(from), 0, [&](const crdt::Row& row) {
+  open_.transaction().each(rest, direction_from(from), 0, [&](const crdt::Row& row) {
     if (row.key == key) value = crdt::split_value(core::split_element(key), row.value).payload;
     return false;
   });
@@ -62,14 +62,14 @@ std::optional<core::Bytes> List::listed_value(core::BytesView position, End from
 // The next position on this side; empty: there is none. An empty `position` is the other end.
 core::Bytes List::neighbour(core::BytesView position, End side) {
   if (size() == 0) return {};
-  const auto begin = collection_.begin_of_index(core::Kind::item);
+  const auto begin = open_.begin_of_index(core::Kind::item);
   auto range = core::range_beginning(begin);
   if (!position.empty()) {
     const auto place = core::concatenate(begin, position);
     side == End::left ? range.end = place : range.begin = place + '\0';
   }
   const auto direction = side == End::left ? core::Direction::backwards : core::Direction::forwards;
-  return collection_.transaction_.first_key(range, direction).erase(0, begin.size());
+  return open_.transaction().first_key(range, direction).erase(0, begin.size());
 }
 
 bool List::put_between(core::BytesView left, core::BytesView right, core::BytesView value,
@@ -84,7 +84,7 @@ bool List::put_between(core::BytesView left, core::BytesView right, core::BytesV
 // A new stamp is above those in all positions, unless a clock has been far ahead.
 bool List::push(End end, core::BytesView value) {
   const bool is_left = end == End::left;
-  const bool must_look = collection_.entry_.has_positions_ahead;
+  const bool must_look = open_.entry().has_positions_ahead;
   const auto last = must_look ? neighbour({}, is_left ? End::right : End::left) : core::Bytes{};
   return is_left ? put_between({}, last, value, end) : put_between(last, {}, value, end);
 }

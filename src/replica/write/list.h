@@ -15,7 +15,7 @@ class List {
   using End = crdt::ListEnd;
 
   // The key is a list or absent. `collection` must outlive this object.
-  explicit List(Collection& collection) : collection_{collection} {}
+  explicit List(Collection& collection) : collection_{collection}, open_{collection.open_key()} {}
 
   std::uint64_t size() const { return collection_.entry().of(crdt::Type::list).count; }
   // Visits the items from this end on, after exactly `skip` of them. Element::name is the position.
@@ -39,6 +39,7 @@ class List {
   bool put_between(core::BytesView left, core::BytesView right, core::BytesView value, End end);
 
   Collection& collection_;
+  OpenKey& open_;
 };
 
 }

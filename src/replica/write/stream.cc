@@ -50,12 +50,12 @@ core::Bytes wait_of(const core::Stamp& entry, const crdt::Reading& reading) {
 
 Stream::Stream(Collection& collection)
     : collection_{collection},
-      transaction_{collection.transaction_},
-      state_{collection.entry_.stream} {}
+      open_{collection.open_key()},
+      transaction_{open_.transaction()},
+      state_{open_.entry().stream} {}
 
 core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
-  return crdt::begin_of_index(collection_.key_, collection_.entry_.indexes.epoch, index)
-      .append(rest);
+  return crdt::begin_of_index(open_.key(), open_.entry().indexes.epoch, index).append(rest);
 }
 
 // ---- reading ------------------------------------------------------------------------------------
@@ -104,7 +104,7 @@ core::Bytes Stream::payload_of(StreamId id) {
 
 Stream::Undelivered Stream::undelivered() {
   if (accepts_ids()) return {};
-  const auto& storage = collection_.storage_;
+  const auto& storage = open_.storage();
   const auto own = [&](std::uint64_t timestamp) {
     return place(StreamIndex::ids, crdt::entry_name({{timestamp}, storage.options.id}));
   };
@@ -112,7 +112,7 @@ Stream::Undelivered Stream::undelivered() {
   core::Hlc oldest;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
     const core::Hlc timestamp{core::big_endian_at(row.key, row.key.size() - 8)};
-    if (!collection_.writer_.is_delivered(timestamp)) oldest = timestamp;
+    if (!open_.writer().is_delivered(timestamp)) oldest = timestamp;
     return oldest == core::Hlc{};
   });
   if (oldest == core::Hlc{}) return {};
@@ -124,29 +124,29 @@ Stream::Undelivered Stream::undelivered() {
 
 void Stream::create() {
   // The delete of another host may have ended the marker, and left later entries.
-  const bool has_marker = collection_.entry_.floor == core::Stamp{}
+  const bool has_marker = open_.entry().floor == core::Stamp{}
                               ? exists()
                               : collection_.find(Type::stream, crdt::stream_marker).has_value();
   if (!has_marker) collection_.put(Type::stream, {crdt::stream_marker});
 }
 
 StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId> id) {
-  const auto self = collection_.storage_.options.id;
-  const auto last = std::max(last_shown(self), last_forgotten(collection_.entry_, self));
+  const auto self = open_.storage().options.id;
+  const auto last = std::max(last_shown(self), last_forgotten(open_.entry(), self));
   create();
   const auto generation = collection_.generation_to_write(Type::stream);
   const auto now = collection_.new_stamp(generation);
   const auto payload = crdt::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
-  collection_.id_to_give_ = id ? *id : new_id();
+  collection_.stream_run().id_to_give = id ? *id : new_id();
   collection_.put_new(Type::stream, {crdt::entry_name(now), payload}, generation, now);
-  collection_.id_to_give_.reset();
+  collection_.stream_run().id_to_give.reset();
   return state_.last_id;
 }
 
 void Stream::restore(core::BytesView name, core::BytesView payload) {
   create();
   const auto entry = crdt::entry_of_name(name);
-  if (entry && entry->hlc > collection_.clock_.hlc()) {  // Peers would refuse that name.
+  if (entry && entry->hlc > open_.clock().hlc()) {  // Peers would refuse that name.
     const auto fields = crdt::fields_of(payload);
     add(std::vector<core::Bytes>(fields.begin(), fields.end()));
   } else {
@@ -161,9 +161,9 @@ bool Stream::erase(StreamId id) {
 
 void Stream::trim(core::BytesView name) {
   const auto entry = crdt::entry_of_name(name).value_or(core::Stamp{});
-  if (entry.origin == collection_.storage_.options.id && !accepts_ids() &&
-      !collection_.writer_.is_delivered(entry.hlc)) {
-    ++collection_.entries_dropped_;
+  if (entry.origin == open_.storage().options.id && !accepts_ids() &&
+      !open_.writer().is_delivered(entry.hlc)) {
+    ++collection_.stream_run().entries_dropped;
   }
   const auto max_deleted_id = state_.max_deleted_id;
   collection_.erase(Type::stream, name);
@@ -174,21 +174,21 @@ void Stream::set_ids(const crdt::StreamState& ids) {
   state_.last_id = ids.last_id;
   state_.max_deleted_id = ids.max_deleted_id;
   state_.added = ids.added;
-  collection_.is_changed_ = true;
+  open_.mark_changed();
 }
 
 // ---- groups -------------------------------------------------------------------------------------
 
 std::vector<ConsumerGroup> Stream::groups() {
   std::vector<ConsumerGroup> found;
-  if (!collection_.entry_.has_groups) return found;
-  const auto& base = collection_.key_;
+  if (!open_.entry().has_groups) return found;
+  const auto& base = open_.key();
   const auto begin = core::begin_of_elements(base, core::Kind::entry);
   // A group with an owner sorts after the free group of that name, and hides it.
   std::map<core::Bytes, ConsumerGroup> by_name;
-  collection_.each_reading(
+  open_.each_reading(
       {begin + crdt::free_group_name({}), core::end_of_prefix(begin + crdt::group_name({}))}, 0,
-      collection_.is_listed(), [&](const core::ElementKey& key, const crdt::Reading& reading) {
+      open_.is_listed(), [&](const core::ElementKey& key, const crdt::Reading& reading) {
         const core::Bytes name{*crdt::group_of_name(core::unescape(key.escaped))};
         if (reading.is_live)
           by_name.insert_or_assign(name, ConsumerGroup{transaction_, base, name, reading});
@@ -199,8 +199,8 @@ std::vector<ConsumerGroup> Stream::groups() {
 }
 
 std::optional<ConsumerGroup> Stream::group_at(core::BytesView element) {
-  const auto& base = collection_.key_;
-  const auto reading = collection_.read(crdt::element_key(base, core::Kind::entry, element));
+  const auto& base = open_.key();
+  const auto reading = open_.read(crdt::element_key(base, core::Kind::entry, element));
   if (!reading.is_live) return std::nullopt;
   return ConsumerGroup{transaction_, base, *crdt::group_of_name(element), reading};
 }
@@ -226,7 +226,7 @@ std::optional<ConsumerGroup> Stream::claim(ConsumerGroup group, core::BytesView 
   STARLING_ASSERT(group.is_free());
   const auto position = group.position();
   auto owned = put_group(crdt::group_name(group.name()),
-                         crdt::group_payload({collection_.storage_.options.id, host}));
+                         crdt::group_payload({open_.storage().options.id, host}));
   if (owned) owned->set_position(position);
   collection_.erase(Type::stream, crdt::free_group_name(group.name()));
   return owned;
@@ -238,19 +238,19 @@ bool Stream::destroy_group(core::BytesView name) {
 }
 
 bool Stream::may_use(const ConsumerGroup& group, core::BytesView host) const {
-  const auto& storage = collection_.storage_;
+  const auto& storage = open_.storage();
   const auto [id, name] = group.owner();
   return group.is_free() || id == storage.options.id ||
          (name == host && (!storage.stability.frontier_of(id) || group.has_position()));
 }
 
 bool Stream::remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part) {
-  auto& has_groups = collection_.entry_.has_groups;
+  auto& has_groups = open_.entry().has_groups;
   if (!has_groups) return false;
   std::vector<core::Bytes> live;
   for (auto& one : groups()) live.push_back(std::move(one.begin_));
   std::ranges::sort(live);
-  auto rest = core::range_beginning(crdt::begin_of_groups(collection_.key_));
+  auto rest = core::range_beginning(crdt::begin_of_groups(open_.key()));
   for (const auto& begin : live) {
     if (remove_part({rest.begin, begin}) > 0) return true;
     rest.begin = core::end_of_prefix(begin);
@@ -271,25 +271,25 @@ core::Hlc Stream::last_shown(core::NodeId writer) {
 std::optional<core::Hlc> Stream::awaited(const core::Stamp& entry, core::BytesView wait) {
   if (wait.empty()) return std::nullopt;
   const auto predecessor = crdt::predecessor_of(wait);
-  const bool is_dead = predecessor <= last_deleted(collection_.entry_.floor, entry.origin);
+  const bool is_dead = predecessor <= last_deleted(open_.entry().floor, entry.origin);
   return crdt::awaited_by(
       {entry.hlc, is_dead ? core::Hlc{} : predecessor, last_shown(entry.origin)});
 }
 
 // The ids of all streams come from one series. So they also grow across a delete of the stream.
 StreamId Stream::new_id() {
-  auto& last = transaction_.last_stream_id_;
-  const auto now_ms = collection_.clock_.hlc().ms();
+  auto& last = transaction_.last_stream_id();
+  const auto now_ms = open_.clock().hlc().ms();
   last = last.ms == now_ms ? last.next() : StreamId{now_ms};
   return std::max(last, state_.last_id.next());
 }
 
 void Stream::show(core::BytesView name, bool is_restored) {
-  auto id = collection_.id_to_give_ ? *collection_.id_to_give_ : new_id();
+  auto id = collection_.stream_run().id_to_give ? *collection_.stream_run().id_to_give : new_id();
   state_.last_id = id;
   ++state_.added;
-  ++collection_.entry_.changes;
-  state_.ids_epoch = collection_.entry_.indexes.epoch + 1;
+  ++open_.entry().changes;
+  state_.ids_epoch = open_.entry().indexes.epoch + 1;
   index(name, id, is_restored);
 }
 
@@ -308,17 +308,17 @@ void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
   transaction_.set_derived(place(StreamIndex::waiting, name), std::move(wait),
                            Transaction::Known::absent);
   ++state_.waiting;
-  collection_.entry_.sweep.may_release = true;
+  open_.entry().sweep.may_release = true;
 }
 
 void Stream::remove_waiting(core::BytesView name) {
   transaction_.set_derived(place(StreamIndex::waiting, name), std::nullopt,
                            Transaction::Known::present);
-  collection_.lower_count(state_.waiting, 1);
+  open_.lower_count(state_.waiting, 1);
 }
 
 void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::Reading& after) {
-  auto& metadata = collection_.entry_;
+  auto& metadata = open_.entry();
   const auto name = core::unescape(key.escaped);
   const auto entry = crdt::entry_of_name(name);
   metadata.indexes.has_entries = true;
@@ -328,14 +328,14 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::
   }
   if (!entry) return;
   auto wait = wait_of(*entry, after);
-  const bool is_added_here = collection_.id_to_give_.has_value();
+  const bool is_added_here = collection_.stream_run().id_to_give.has_value();
   const auto id = was_live ? transaction_.derived(place(StreamIndex::ids, name)) : std::nullopt;
   if (id) {
     if (after.is_live) return;  // It was restored, but this node had not lost it.
     transaction_.set_derived(place(StreamIndex::ids, name), std::nullopt);
     transaction_.set_derived(place(StreamIndex::names, *id), std::nullopt,
                              Transaction::Known::present);
-    collection_.lower_count(state_.shown, 1);
+    open_.lower_count(state_.shown, 1);
     state_.max_deleted_id = std::max(state_.max_deleted_id, StreamId::decode(*id));
     return;
   }
@@ -349,9 +349,9 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::
 
 void Stream::on_counted(const core::ElementKey& key, const crdt::Reading& reading) {
   const auto name = core::unescape(key.escaped);
-  collection_.entry_.indexes.has_entries = true;
+  open_.entry().indexes.has_entries = true;
   if (const auto of_group = crdt::group_of_name(name)) {
-    collection_.entry_.has_groups = true;
+    open_.entry().has_groups = true;
     // If the metadata was lost, new ids must still lie beyond the group.
     const auto last = ConsumerGroup{transaction_, key.base, *of_group, reading}.position().last_id;
     if (state_.added == 0 && last.ms <= core::Hlc::ms_max)
@@ -371,7 +371,7 @@ void Stream::release_some(SweepProgress& progress) {
   const auto begin = place(StreamIndex::waiting);
   auto& from = progress.released_to;
   if (from.empty()) {
-    collection_.entry_.sweep.may_release = false;
+    open_.entry().sweep.may_release = false;
     progress.awaited.clear();
   }
   for (std::size_t step = 0; step < core::limits::run_rows / 2; ++step) {
@@ -388,7 +388,7 @@ void Stream::release_some(SweepProgress& progress) {
     progress.has_released = !entry;
     if (!entry || transaction_.has_cache_misses()) return from.clear();
     const auto timestamp = awaited(*entry, wait);
-    if (timestamp && !transaction_.sweeper_.writer_waits().is_over({*timestamp, entry->origin})) {
+    if (timestamp && !transaction_.sweeper().writer_waits().is_over({*timestamp, entry->origin})) {
       if (progress.awaited.size() < core::limits::roster_members_max)
         progress.awaited.push_back({*timestamp, entry->origin});
       from = crdt::entry_name({{~std::uint64_t{0}}, entry->origin}) + '\0';

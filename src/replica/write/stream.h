@@ -43,7 +43,7 @@ class Stream {
   bool exists() const { return collection_.entry().of(crdt::Type::stream).count > 0; }
   const crdt::StreamState& state() const { return state_; }
   // Whether clients may choose ids, which requires that this node is the only member.
-  bool accepts_ids() const { return collection_.storage_.stability.member_count() <= 1; }
+  bool accepts_ids() const { return open_.storage().stability.member_count() <= 1; }
 
   // ---- entries that are shown -------------------------------------------------------------------
   void each(const IdRange& range, core::Direction direction, Visit visit);
@@ -84,7 +84,7 @@ class Stream {
   bool may_use(const ConsumerGroup& group, core::BytesView host) const;
 
  private:
-  friend class Collection;
+  friend class OpenKey;
   friend class KeySweep;
 
   // Called when an element changes, and when a recount finds one, respectively.
@@ -106,6 +106,7 @@ class Stream {
   void remove_waiting(core::BytesView name);
 
   Collection& collection_;
+  OpenKey& open_;
   Transaction& transaction_;
   crdt::StreamState& state_;
 };

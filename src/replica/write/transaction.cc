@@ -242,7 +242,8 @@ Collection& Transaction::collection(core::BytesView base) {
   if (collections_.size() >= core::limits::call_records_max) refuse_as_too_large();
   auto node = std::move(spare_collection_);
   if (node.empty()) node = collections_.extract(collections_.try_emplace(base).first);
-  node.key() = node.mapped().emplace(storage_, clock_, writer_, *this, base, spare_buffers_).key_;
+  auto& made = node.mapped().emplace(storage_, clock_, writer_, *this, base, spare_buffers_);
+  node.key() = made.open_key().key();
   return *collections_.insert(std::move(node)).position->second;
 }
 
@@ -611,7 +612,7 @@ std::uint64_t Transaction::keys_added(core::Space database) {
   auto added = bases_added_[database];
   for (const auto& [base, collection] : collections_) {
     if (core::space_of(base) != database) continue;
-    added += static_cast<std::uint64_t>(collection->keys_added());
+    added += static_cast<std::uint64_t>(collection->open_key().keys_added());
   }
   return added;
 }
@@ -619,7 +620,7 @@ std::uint64_t Transaction::keys_added(core::Space database) {
 // ---- ending -------------------------------------------------------------------------------------
 
 void Transaction::flush_collections() {
-  for (auto& [base, collection] : collections_) collection->flush();
+  for (auto& [base, collection] : collections_) collection->open_key().flush();
   if (own_.size() > 1 && !has_misses_) mark_replacements();
 }
 
@@ -698,15 +699,15 @@ core::Hlc Transaction::apply() {
     records_.journal(std::move(conflict));
   }
   for (const auto& [base, collection] : collections_) {
-    storage_.counters.stream_entries_dropped += collection->entries_dropped_;
-    if (collection->is_miscounted_) log_miscount(storage_, base);
+    const auto& open = collection->open_key();
+    storage_.counters.stream_entries_dropped += collection->stream_run().entries_dropped;
+    if (open.is_miscounted()) log_miscount(storage_, base);
     // Without metadata, the purge of the base record would leave no trace.
-    if (collection->is_dropped_ && collection->base_)
-      records_.recorder().keep_trace(base, *collection->base_);
-    if (collection->is_changed_ && !collection->is_dropped_ &&
-        (collection->entry_.needs_sweep() || collection->has_only_expired() ||
-         collection->entry_.needs_stubs(sweeper_.stub_bound_ms()))) {
-      sweeper_.visit(base, collection->entry_.sweep.removes_passed || collection->is_revived_);
+    if (open.is_dropped() && open.base()) records_.recorder().keep_trace(base, *open.base());
+    if (open.is_changed() && !open.is_dropped() &&
+        (open.entry().needs_sweep() || open.has_only_expired() ||
+         open.entry().needs_stubs(sweeper_.stub_bound_ms()))) {
+      sweeper_.visit(base, open.entry().sweep.removes_passed || open.is_revived());
     }
   }
   close();
@@ -748,7 +749,7 @@ void Transaction::clear() {
     conflicts_.clear();
     unused_.clear();
     spare_collection_ = collections_.extract(collections_.begin());
-    spare_collection_.mapped()->hand_over(spare_buffers_);
+    spare_collection_.mapped()->open_key().hand_over(spare_buffers_);
     spare_collection_.mapped().reset();
     collections_.clear();
   }

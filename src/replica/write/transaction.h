@@ -165,12 +165,23 @@ class Transaction {
   void set_derived(core::BytesView key, std::optional<core::Bytes> value,
                    Known known = Known::nothing);
   void journal(ports::Kept conflict) { conflicts_.push_back(std::move(conflict)); }
+  // For a key that contains a stamp of this run, so the store need not be asked for it. It must not
+  // be: the next run would have another key. Returns false if this run will be dropped.
+  bool pin_unused(core::BytesView key) {
+    return !has_cache_misses() && pin(key, ports::Want::values, Known::absent) != nullptr;
+  }
+  void note_unused(const core::Bytes& prefix);
+  void wait_for_count(core::BytesView base);
+  void answer_after_sweep(core::BytesView base);
+  void refuse(Refusal why);
+  void refuse_as_too_large();
+  Sweeper& sweeper() { return sweeper_; }
+  // The remainder of limits::cleared_per_call_max, which all keys of the run share.
+  std::uint64_t& rows_to_clear() { return rows_to_clear_; }
+  // The last id that this node has given to an entry of any stream.
+  crdt::StreamId& last_stream_id() { return last_stream_id_; }
 
  private:
-  friend class Collection;
-  friend class KeySweep;
-  friend class KeyUndo;
-  friend class Stream;
   enum class How : std::uint8_t {
     unchanged,
     written,
@@ -211,11 +222,6 @@ class Transaction {
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
   void each_behind_emptied(const core::Range& range, core::Direction direction, Visit visit);
-  void note_unused(const core::Bytes& prefix);
-  void wait_for_count(core::BytesView base);
-  void answer_after_sweep(core::BytesView base);
-  void refuse(Refusal why);
-  void refuse_as_too_large();
   void flush_collections();
   void mark_replacements();
   void note_call();
@@ -248,8 +254,8 @@ class Transaction {
   std::uint64_t rows_used_ = 0;
   std::uint64_t work_ = 0;
   bool may_list_in_memory_ = true;
-  std::size_t listed_ = 0;           // See limits::listed_per_call_max.
-  std::uint64_t rows_to_clear_ = 0;  // The remainder of limits::cleared_per_call_max.
+  std::size_t listed_ = 0;  // See limits::listed_per_call_max.
+  std::uint64_t rows_to_clear_ = 0;
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Kept> conflicts_;
@@ -259,7 +265,7 @@ class Transaction {
   Collections collections_;
   // Most runs use one collection, and need no allocation for it.
   Collections::node_type spare_collection_;
-  Collection::Buffers spare_buffers_;
+  OpenKey::Buffers spare_buffers_;
   core::Bytes spare_value_;
 };
 
