@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/assert.h"
 #include "replica/limits.h"
 #include "replica/write/transaction.h"
 #include "stability/replacement.h"
@@ -34,10 +35,13 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
 
 KeyState Collection::state() {
   const auto fields = open_.size_of(Type::hash);
+  // If hosts have given the key several types, the one that comes last in crdt::Type hides the
+  // others. A hash whose fields have all expired does not take part.
   auto type = entry_.winning_type(fields > 0);
   if (type == Type::none && open_.base() && open_.base()->is_live(now_ms_)) type = Type::string;
   if (type == Type::none) return {};
-  const auto size = type == Type::string ? 0 : type == Type::hash ? fields : open_.size_of(type);
+  std::uint64_t size = 0;
+  if (type != Type::string) size = type == Type::hash ? fields : open_.size_of(type);
   const auto longest = generations_.longest_generation(type);
   return {type, longest ? longest->end_ms : 0, size};
 }
@@ -53,9 +57,12 @@ std::optional<Collection::Arrival> Collection::arrival() {
   if (type <= Type::string || type == Type::stream) return std::nullopt;
   const auto newest = entry_.of(type).newest;
   const auto frontier = open_.storage().stability.frontier_of(newest.origin);
-  if (!frontier || newest.origin == open_.storage().options.id) return std::nullopt;
+  if (!frontier) return std::nullopt;  // The writer is no member, so nothing more will arrive.
+  if (newest.origin == open_.storage().options.id) return std::nullopt;
   const auto held = std::max(core::end_of(*frontier), open_.storage().stability.completeness());
-  if (newest.hlc <= held || (open_.base() && newest <= open_.base()->made())) return std::nullopt;
+  if (newest.hlc <= held) return std::nullopt;  // We hold all of its writes up to that one.
+  // A replacement's base record is made after its last element, and arrives after it.
+  if (open_.base() && newest <= open_.base()->made()) return std::nullopt;
   const auto age_of = [this](core::Hlc then) {
     return std::chrono::milliseconds{now_ms_ - std::min(now_ms_, then.ms())};
   };
@@ -102,6 +109,8 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
 
 void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit visit) {
   if (entry_.of(type).count == 0) return;
+  // Calls do not scan dead records, which stay for the whole tombstone window. If there are many,
+  // the call waits for a sweep that builds the name index or reaps the expired fields.
   if (open_.needs_name_index() || open_.has_many_expired())
     return transaction_.wait_for_count(key_);
   const auto kind = crdt::kind_of(type);
@@ -118,6 +127,7 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
 
 // Reads the elements that the name index has in `range`, one by one.
 void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visit visit) {
+  STARLING_ASSERT(entry_.indexes.has_names);
   const auto prefix = core::begin_of_elements(key_);
   const auto index_bytes = crdt::name_index_key(key_, entry_.indexes.epoch, prefix).size();
   const core::Range names{crdt::name_index_key(key_, entry_.indexes.epoch, range.begin),
@@ -137,6 +147,7 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
 
 // Visits an element that an index has named; the caller owns the name. False: the walk ends.
 bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit) {
+  // This run will be retried. Go on for a few rows, so that the next one finds them in memory.
   if (transaction_.has_cache_misses()) return --ahead.left > 0;
   ahead.left += ahead.growth;
   // The visit may read other records into the same memory.
@@ -170,6 +181,7 @@ std::uint64_t Collection::count(const ScoreRange& range) {
 
 std::optional<crdt::Decimal> Collection::gain() {
   if (entry_.of(Type::string).count == 0) return std::nullopt;
+  // The metadata keeps a counter's sums, so no share is read.
   crdt::Decimal sum;
   for (const auto& one : entry_.counts.generations) sum = sum + one.gain;
   return sum;
@@ -190,10 +202,13 @@ core::Generation Collection::generation_to_write(Type type) {
 
 // Returns whether the element was live before.
 bool Collection::write_element(core::BytesView element, core::Record record, core::Hlc generation) {
+  // The write may replace a dead record that the sweep would have journaled.
   if (entry_.sweep.is_removing()) journal_if_dead(element);
   return open_.change_element(element, no_generation, [&](const Reading&) {
+    // A write or delete replaces the increments that this node has seen, and no others.
     if (entry_.has_shares && entry_.has_element_shares && !shares_.are_kept())
       shares_.reset_element(element);
+    // The TTL records of former values now matter only to increments that are in transit.
     if (entry_.has_element_shares && core::split_element(element, key_.size()).kind == Kind::field)
       generations_.retire_ttl_records(crdt::range_of_element(element));
     entry_.has_elements |= !record.head.tombstone;
@@ -218,6 +233,7 @@ core::Stamp Collection::new_stamp(const core::Generation& generation) {
 // The name contains `now`, which is from new_stamp().
 void Collection::put_new(Type type, const Element& element, const core::Generation& generation,
                          const core::Stamp& now) {
+  STARLING_ASSERT(type == Type::list || type == Type::stream);
   const auto key = crdt::element_key(key_, crdt::kind_of(type), element.name);
   if (!transaction_.pin_unused(key)) return;
   open_.change_element(key, no_generation, [&](const Reading&) {
@@ -227,14 +243,21 @@ void Collection::put_new(Type type, const Element& element, const core::Generati
   });
 }
 
+// Whether removing one element would empty the key, and reveal a value of another type that has not
+// been withdrawn yet.
+bool Collection::would_reveal_hidden(Type type) {
+  if (!entry_.may_hide_writes() || open_.size_of(type) != 1) return false;
+  if (entry_.has_two_types()) return true;
+  const auto is_live = [this](const auto& one) { return one.second->record.head.is_live(now_ms_); };
+  return std::ranges::any_of(transaction_.siblings_of(key_, ports::Want::heads), is_live);
+}
+
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // A hidden value that is not withdrawn yet must not appear now. In a queue, this delete would
-  // also end the jobs that are in transit.
-  const auto is_live = [this](const auto& one) { return one.second->record.head.is_live(now_ms_); };
-  if (type < Type::list && entry_.may_hide_writes() && open_.size_of(type) == 1 &&
-      (entry_.has_two_types() ||
-       std::ranges::any_of(transaction_.siblings_of(key_, ports::Want::heads), is_live))) {
+  // Deleting the whole key ends the hidden value too. In a list or stream, however, that would also
+  // end the jobs that are in transit.
+  const bool is_queue = type >= Type::list;
+  if (!is_queue && would_reveal_hidden(type)) {
     replace({{.tombstone = true}});
     return true;
   }
@@ -255,8 +278,11 @@ core::Bytes Collection::erase_up_to(const core::Stamp& floor, const core::Bytes&
       return false;
     }
     weight += crdt::row_weight + row.key.size() + row.value.size();
-    const bool is_ended = entry_.floor < row.stamp && row.stamp <= floor && row.key != marker;
-    if (is_ended && core::split_element(row.key).suffix.empty()) older.emplace_back(row.key);
+    if (row.stamp <= entry_.floor) return true;  // It is dead already.
+    if (row.stamp > floor) return true;          // That delete would have left it.
+    if (row.key == marker) return true;          // It keeps an empty stream in existence.
+    const bool is_share_or_ttl = !core::split_element(row.key).suffix.empty();
+    if (!is_share_or_ttl) older.emplace_back(row.key);
     return true;
   });
   for (const auto& element : older) write_element(element, {{.tombstone = true}}, {});
@@ -300,11 +326,19 @@ void Collection::write_beside_increments(const core::Record& base) {
 void Collection::replace(core::Record base) {
   if (shares_.are_kept() && entry_.has_shares) return write_beside_increments(base);
   const bool needs_sweep = entry_.sweep.is_clearing() || shares_.has_many();
-  needs_sweep ? transaction_.answer_after_sweep(key_) : shares_.reset(shares_.range_with_gains());
+  // The floor ends the elements, but not the shares: increments that this node has not seen must
+  // survive. So each share that it has seen is reset.
+  if (needs_sweep) {
+    transaction_.answer_after_sweep(key_);
+  } else {
+    shares_.reset(shares_.range_with_gains());
+  }
+  // TTL records are never removed here, so that concurrent writes still expire.
   if (entry_.has_string)
     generations_.retire_ttl_records(
         core::range_beginning(core::begin_of_elements(key_, Kind::ttl)));
-  // A write of which this node may lack earlier ones does not count as seen.
+  // The context tells peers which elements this node has seen; they journal the others. A write
+  // does not count as seen if earlier ones of its writer may be missing here.
   for (const auto& [hlc, origin] : entry_.writers) {
     base.context.push_back({std::min(hlc, open_.writer().heard().up_to(origin)), origin});
   }
@@ -327,8 +361,11 @@ core::Hlc Collection::begin_replacement() {
 
 void Collection::end_replacement(core::Hlc floor) {
   const core::Stamp stamp{floor, open_.storage().options.id};
-  if (floor <= open_.horizon() || (open_.base() && stamp <= open_.base()->stamp)) return;
+  if (floor <= open_.horizon()) return;  // Peers would refuse a record below the horizon.
+  if (open_.base() && stamp <= open_.base()->stamp) return;  // A newer SET or DEL has won.
   const auto now = transaction_.stamp_above(std::max(open_.stamps_above(), floor));
+  // Its stamp lies below the new elements, so they survive. Its amendment lies above them, so peers
+  // receive it last.
   core::Record base{
       {.stamp = stamp, .tombstone = true, .kind = core::ChangeKind::replacement, .amended = now}};
   if (open_.base()) base.context = open_.record_at(key_).context;

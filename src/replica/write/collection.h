@@ -233,10 +233,18 @@ class Collection {
   static Element element_of(const core::ElementKey& key, const crdt::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
   core::Range range_of(const ScoreRange& range) const;
+  bool would_reveal_hidden(crdt::Type type);
   bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
   void add_to_share(crdt::Type type, core::BytesView name, crdt::Amount amount);
 
+  bool may_need_withdrawal(core::BytesView key, const core::RecordHead& head) const;
   void stage_base(const core::Record& record);
+  void stage_key_ttl(core::BytesView key, const core::Stamp& generation,
+                     const core::Record& record);
+  void stage_element(core::BytesView key, const core::ElementKey& split,
+                     const core::Record& record);
+  void journal_expired(core::BytesView key, const core::Record& dead, core::BytesView ender);
+  void journal_deleted(core::BytesView key, const core::Record& dead);
   void journal_gains(core::BytesView element);
   void journal_gains_if_withdrawn(core::BytesView key, const core::RecordHead& head);
 

@@ -51,12 +51,16 @@ std::optional<core::Bytes> Collection::ended_by(core::BytesView key, const core:
 std::optional<core::Bytes> Collection::ended_by(const Row& row) {
   const auto key = core::split_element(row.key, key_.size());
   if (key.is_ttl || row.is_reset) return std::nullopt;
+  // The base record is the tombstone of all older elements. Shares are reset one by one instead.
   if (!key.is_share && row.stamp <= entry_.floor) return key_;
+  // Expired data is only hidden at first, because a later EXPIRE or PERSIST may be in transit. It
+  // has ended for good once the horizon has passed its TTL.
   const auto passed = core::holds(core::Guard::ended_stay) ? open_.horizon() : open_.clock().hlc();
   const auto generation = crdt::split_value(key, row.value).generation;
   if (!entry_.has(generation) && open_.end_of(generation.id).is_final(passed)) {
     return open_.is_of_string(generation.id) ? key_ : core::encode_key_ttl(key_, generation.id);
   }
+  // The increments of a field also end with the TTL of that field.
   if (!key.is_share || key.kind != Kind::field) return std::nullopt;
   auto [end, place] = open_.field_end_of(key);
   return end.is_final(passed) ? std::optional{std::move(place)} : std::nullopt;
@@ -75,7 +79,8 @@ bool Collection::is_hidden(const core::ElementKey& key, const core::Record& reco
 
 // The TTL record that revives a generation is above the horizon until all members have repaired.
 bool Collection::may_be_revived(const core::ElementKey& key, const core::Record& record) {
-  if (!open_.storage().are_all_upgraded || !key.suffix.empty()) return false;
+  if (!open_.storage().are_all_upgraded) return false;  // Elements get no stubs until then.
+  if (!key.suffix.empty()) return false;                // Shares and TTL records never do.
   if (!crdt::has_droppable_payload(Row::of(key.element, record.value, record.head))) return false;
   const auto generation = crdt::split_value(key, record.value).generation;
   const auto ttl = open_.head_at(core::encode_key_ttl(key_, generation.id));
@@ -94,6 +99,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
     head.amended = last > head.stamp.hlc ? core::Stamp{last, head.stamp.origin} : core::Stamp{};
   }
   const auto bytes = loser.value.size();
+  // Only the loser can be restored, so a large winner is kept without its value.
   if (winner.value.size() > limits::conflict_winner_bytes_max) {
     winner = {winner.head, {}, true};
   }
@@ -103,26 +109,38 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
 
 void Collection::journal_dead(core::BytesView key, const core::Record& dead,
                               core::BytesView ender) {
+  // A share is never ended by a delete. If its ender is the base record, that string has expired.
+  const bool is_deleted = !core::split_element(key).is_share && ender == key_;
+  if (is_deleted) return journal_deleted(key, dead);
+  journal_expired(key, dead, ender);
+}
+
+// Ordinary expiry loses nothing. There are three exceptions.
+void Collection::journal_expired(core::BytesView key, const core::Record& dead,
+                                 core::BytesView ender) {
+  const auto& stability = open_.storage().stability;
+  const auto split = core::split_element(key);
+  const auto write = last_write_of(split, dead);
+  auto ttl = open_.record_at(ender);
+  // A host that returns from an absence would have kept the write, had the members a longer TTL.
+  const bool knows_ttl = stability.is_of_absent(write) && transaction_.sweeper().has_fetched_ttls();
+  const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
+  // The write was accepted after the key had expired, by a host that did not know the TTL.
+  const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;
+  // The increment was added to a value that has lost a type conflict.
+  const auto value = split.is_share ? split.first_generation() : core::Stamp{};
+  const bool is_withdrawn = value.origin && ttl.head.expiry_ms == crdt::end_if_withdrawn(value);
+  if (!is_unheard && !is_late && !is_withdrawn) return;
+  if (core::holds(core::Guard::late_writes_journaled)) journal(key, dead, std::move(ttl));
+}
+
+// An element that a SET or DEL has ended is a conflict only if that command had not seen it.
+void Collection::journal_deleted(core::BytesView key, const core::Record& dead) {
   const auto& stability = open_.storage().stability;
   const auto& stamp = dead.head.stamp;
-  const auto split = core::split_element(key);
-  if (split.is_share || ender != key_) {
-    const auto write = last_write_of(split, dead);
-    auto ttl = open_.record_at(ender);
-    // A host that returns from an absence would have kept the write, had the members a longer TTL.
-    const bool knows_ttl =
-        stability.is_of_absent(write) && transaction_.sweeper().has_fetched_ttls();
-    const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
-    const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;
-    const auto value = split.is_share ? split.first_generation() : core::Stamp{};
-    const bool is_withdrawn = value.origin && ttl.head.expiry_ms == crdt::end_if_withdrawn(value);
-    if ((is_late || is_unheard || is_withdrawn) &&
-        core::holds(core::Guard::late_writes_journaled)) {
-      journal(key, dead, std::move(ttl));
-    }
-    return;
-  }
-  if (!open_.base() || stamp >= open_.base()->stamp || dead.head.is_expired(now_ms_)) return;
+  // The floor outlasts its base record, without which we cannot tell what the delete had seen.
+  if (!open_.base() || stamp >= open_.base()->stamp) return;
+  if (dead.head.is_expired(now_ms_)) return;  // It would be gone anyway.
   // A context leaves out what all members hold. Such a write has met the delete on the node that
   // made it, or on its own.
   const auto held = stability.held_by_all(open_.base()->stamp.origin, stamp.origin);
@@ -136,7 +154,7 @@ bool Collection::may_have_longer_ttl(core::BytesView dead) {
   if (stored == nullptr || stored->presence != ports::Presence::found) return false;
   const auto key = core::split_element(dead);
   const auto& record = stored->record;
-  if (!key.is_share && record.head.stamp <= entry_.floor) return false;
+  if (!key.is_share && record.head.stamp <= entry_.floor) return false;  // Deleted, not expired.
   return open_.storage().stability.is_of_absent(last_write_of(key, record)) &&
          is_ttl_in_doubt(open_.storage().stability, key, record);
 }
@@ -175,17 +193,19 @@ void Collection::journal_if_dead(core::BytesView key) {
 void Collection::journal_gains(core::BytesView element) {
   const auto key = core::split_element(element);
   const bool is_number = key.kind == Kind::number;
-  if (!entry_.has_shares || key.kind == Kind::scored ||
-      !(is_number ? gain() : open_.read(element).gain)) {
-    return;
-  }
+  if (!entry_.has_shares) return;
+  if (key.kind == Kind::scored) return;  // A score is always a number.
+  const auto sum = is_number ? gain() : open_.read(element).gain;
+  if (!sum) return;
   const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto& text = stored->record;
-  if (!text.head.is_live(now_ms_) || (!is_number && is_hidden(key, text))) return;
-  if (crdt::Decimal::parse(is_number ? text.value : crdt::split_value(key, text.value).payload)) {
-    return;
-  }
+  // A text that is itself absent hides nothing.
+  if (!text.head.is_live(now_ms_)) return;
+  if (!is_number && is_hidden(key, text)) return;
+  const auto payload =
+      is_number ? core::BytesView{text.value} : crdt::split_value(key, text.value).payload;
+  if (crdt::Decimal::parse(payload)) return;  // The increments add to it.
   transaction_.each(crdt::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
     Reading one;
     one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, open_.is_listed());
@@ -210,6 +230,7 @@ void Collection::journal_gains_if_withdrawn(core::BytesView key, const core::Rec
   if (!entry_.has_shares || !head.is_amended() || core::is_share(key)) return;
   const auto split = core::is_element(key) ? core::split_element(key) : core::ElementKey{};
   const auto value = split.is_ttl ? split.first_generation() : head.stamp;
+  // A withdrawal is an amendment that makes the value expire as of its own stamp.
   if (!value.origin || head.expiry_ms != crdt::end_if_withdrawn(value)) return;
   const bool is_string = key == key_ || split.kind == Kind::ttl;
   const auto element =
@@ -257,26 +278,39 @@ void Collection::stage_base(const core::Record& record) {
   if (!record.is_bare) journal_gains(core::encode_element(key_, Kind::number, {}));
 }
 
+// Whether the record may be a hidden write that has arrived after the sweep for a type conflict.
+bool Collection::may_need_withdrawal(core::BytesView key, const core::RecordHead& head) const {
+  if (entry_.sweep.journaled_for == crdt::Type::none) return false;  // Any sweep is still to come.
+  if (!entry_.has_two_types() || head.is_expired(now_ms_)) return false;
+  return !key.starts_with(core::begin_of_elements(key_, crdt::kind_of(entry_.winning_type())));
+}
+
 void Collection::stage(core::BytesView key, const core::Record& record) {
   open_.mark_changed();
-  // The record may bring a hidden write that this node must withdraw.
-  if (entry_.sweep.journaled_for != crdt::Type::none && entry_.has_two_types() &&
-      !record.head.is_expired(now_ms_) &&
-      !key.starts_with(core::begin_of_elements(key_, crdt::kind_of(entry_.winning_type())))) {
-    transaction_.sweeper().visit(key_);
-  }
+  if (may_need_withdrawal(key, record.head)) transaction_.sweeper().visit(key_);
   journal_gains_if_withdrawn(key, record.head);
   if (!core::is_element(key)) return stage_base(record);
   const auto split = core::split_element(key);
-  if (split.kind == Kind::ttl) {
-    const auto generation = split.first_generation();
-    const auto before = open_.end_of(generation);
-    transaction_.stage(key, record);
-    open_.note_ttl_record(generation);
-    open_.follow_ttl(generation, before);
-    return open_.follow_base();
-  }
+  if (split.kind == Kind::ttl) return stage_key_ttl(key, split.first_generation(), record);
+  stage_element(key, split, record);
+}
+
+void Collection::stage_key_ttl(core::BytesView key, const core::Stamp& generation,
+                               const core::Record& record) {
+  const auto before = open_.end_of(generation);
+  transaction_.stage(key, record);
+  open_.note_ttl_record(generation);
+  open_.follow_ttl(generation, before);
+  open_.follow_base();
+}
+
+// The record is an element, a share, or the TTL record of a field.
+void Collection::stage_element(core::BytesView key, const core::ElementKey& split,
+                               const core::Record& record) {
+  // It may replace a dead record that the sweep would have journaled.
   if (entry_.sweep.is_removing()) journal_if_dead(key);
+  // The record may bring shares before the mark to life: those of its own generation, or those of
+  // the field value that it amends or replaces.
   auto oldest = split.suffix.empty() ? no_generation : split.first_generation().hlc;
   if (split.suffix.empty() && split.kind == Kind::field && entry_.indexes.has_marks) {
     oldest = open_.head_at(key).value_or(record.head).stamp.hlc;
@@ -296,8 +330,11 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
   // now, because the horizon cannot move until that host and this node agree on them.
   if (!split.is_share && crdt::End::of(record.head).is_final(open_.horizon())) open_.follow_base();
   if (split.is_ttl) return;
+  // It has expired already, and the sweep that makes stubs has missed it.
   if (entry_.stubbed.up_to_ms != 0 && !record.head.tombstone && is_hidden(split, record))
     entry_.stubbed.up_to_ms = 0;
+  // During a recount the winning type is unknown, so the sweep must journal hidden writes again.
+  // Otherwise a write that another type hides is journaled here.
   if (entry_.sweep.is_counting()) entry_.sweep.journaled_for = crdt::Type::none;
   const bool is_of_other_type = entry_.has_two_types() && !entry_.sweep.is_counting() &&
                                 entry_.type_at(now_ms_) > crdt::type_of(split.kind);

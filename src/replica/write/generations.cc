@@ -91,7 +91,9 @@ std::optional<crdt::Candidate> Generations::longest_generation(crdt::Type type) 
   // A concurrent EXPIRE skips an empty generation, so avoid one that may be empty.
   auto occupied = longest;
   for (const auto& one : entry_.counts.generations) {
-    if (!one.is_read(now_ms_) || (!is_number && one.generation.id.origin)) continue;
+    if (!one.is_read(now_ms_)) continue;
+    // The generation of a string holds only increments.
+    if (!is_number && one.generation.id.origin) continue;
     const crdt::Candidate candidate{one.generation, one.end_ms()};
     crdt::prefer(longest, candidate);
     if (!one.may_be_empty()) crdt::prefer(occupied, candidate);
@@ -101,14 +103,21 @@ std::optional<crdt::Candidate> Generations::longest_generation(crdt::Type type) 
 
 core::Generation Generations::choose(crdt::Type type) {
   if (resumed_) return *resumed_;
+  // Clients see the TTL that ends last, and the write must last that long.
   const auto longest = longest_generation(type);
   // An increment must last as long as the value that it adds to, which may be a sibling's.
   const auto combined = type == crdt::Type::string ? longest_combined() : std::nullopt;
   if (combined && (!longest || crdt::ends_later(combined->expiry_ms, longest->end_ms)))
     return generation_of_sibling(*combined);
-  if (!longest) return open_.storage().max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
+  if (!longest) {
+    // Under a max_ttl, a generation has a deadline that counts from its beginning, so an old one
+    // cannot serve again.
+    if (open_.storage().max_ttl.of(key_)) return begin_generation(0);
+    return reuse_generation();
+  }
   const auto& [generation, end_ms] = *longest;
   if (may_be_set_aside(*longest)) return begin_generation(end_ms);
+  // The increment may outlast the string, if a replacement has not seen it. It must still expire.
   if (open_.is_of_string(generation.id) && open_.base()->expiry_ms != 0) {
     copy_ttl(core::encode_key_ttl(key_, generation.id), *open_.base());
   }
@@ -121,15 +130,18 @@ core::Generation Generations::choose(crdt::Type type) {
 bool Generations::may_be_set_aside(const crdt::Candidate& candidate) {
   const auto& [id, deadline_ms] = candidate.generation;
   if (open_.storage().max_ttl.of(key_)) {
-    return crdt::ends_later(deadline_ms, deadline_from(open_.clock().hlc())) ||
-           crdt::is_over(deadline_ms, now_ms_);
+    const bool exceeds_limit = crdt::ends_later(deadline_ms, deadline_from(open_.clock().hlc()));
+    return exceeds_limit || crdt::is_over(deadline_ms, now_ms_);
   }
-  if (candidate.end_ms == 0 || open_.storage().stability.is_current()) return false;
+  if (candidate.end_ms == 0) return false;
+  const auto& stability = open_.storage().stability;
+  // Only a node that joins or returns sets records aside.
+  if (stability.is_current()) return false;
   const auto head =
       open_.is_of_string(id) ? open_.base() : open_.head_at(core::encode_key_ttl(key_, id));
-  return head && head->stamp.hlc <= open_.horizon() &&
-         !open_.storage().stability.membership_history().covers(head->stamp.origin,
-                                                                head->stamp.hlc);
+  if (!head || head->stamp.hlc > open_.horizon()) return false;
+  // Below the horizon, the members accept only what was written by one of them.
+  return !stability.membership_history().covers(head->stamp.origin, head->stamp.hlc);
 }
 
 // The key is absent. A TTL record that still runs has outlived its data, and serves again.
@@ -139,6 +151,7 @@ core::Generation Generations::reuse_generation() {
   if (end.ms == 0 || end.has_come(now_ms_, open_.horizon())) {
     return {crdt::new_generation(open_.clock().hlc(), open_.horizon(), newest.hlc)};
   }
+  // As in Redis, a key that is created again has no TTL.
   if (core::holds(Guard::reuse_removes_ttl)) write_ttl(newest, 0, core::ChangeKind::creation);
   return {newest};
 }
@@ -148,8 +161,9 @@ core::Generation Generations::begin_generation(std::uint64_t end_ms) {
   const auto deadline_ms = deadline_from(core::Hlc::from_ms(now_ms_));
   end_ms = crdt::earlier_end(end_ms, deadline_ms);
   for (const auto& one : entry_.counts.generations) {  // An earlier write may have begun it.
-    const bool fits = !one.generation.id.origin && one.is_read(now_ms_) && one.end_ms() == end_ms;
-    if (fits && !may_be_set_aside({one.generation, end_ms})) return one.generation;
+    if (one.generation.id.origin) continue;            // It belongs to a string.
+    if (!one.is_read(now_ms_) || one.end_ms() != end_ms) continue;
+    if (!may_be_set_aside({one.generation, end_ms})) return one.generation;
   }
   const auto newest = std::max(open_.clock().hlc(), entry_.newest_generation);
   const auto id = crdt::new_generation(newest, open_.horizon(), newest);
@@ -169,12 +183,14 @@ core::Bytes Generations::field_generation_to_write(core::BytesView field) {
     return true;
   });
   if (!longest) {
+    // The field is absent. Its new generation must lie after the mark, or reads would skip it.
     const auto newest =
         mark == no_generation ? core::Hlc{} : std::max(reading.newest_generation, mark);
     return core::encode_field_ttl(
         field, crdt::new_generation(open_.clock().hlc(), open_.horizon(), newest));
   }
   auto place = core::encode_field_ttl(field, longest->generation.id);
+  // As for a string: the increment may outlast the value, and must still expire.
   if (longest->generation.id == reading.written && longest->end_ms != 0) {
     if (const auto value = open_.head_at(field)) copy_ttl(place, *value);
   }
@@ -186,12 +202,13 @@ core::Bytes Generations::field_generation_to_write(core::BytesView field) {
 // The generation is that of a string or field value which this node has yet to get. Its TTL cannot
 // be changed here: wherever the value is, its own TTL holds. `known`: the stamp at its place.
 bool Generations::awaits_value(const core::Stamp& generation, const core::Stamp& known) const {
-  if (!generation.origin || generation <= known) return false;
+  if (!generation.origin) return false;   // It has no value.
+  if (generation <= known) return false;  // The value is here, or has been replaced.
   // Below this bound, a current node lacks only values that were purged or are lost for good.
   const auto& stability = open_.storage().stability;
   const bool is_covered = stability.membership_history().covers(generation.origin, generation.hlc);
-  return !stability.is_current() ||
-         generation.hlc > (is_covered ? stability.completeness() : open_.horizon());
+  const auto bound = is_covered ? stability.completeness() : open_.horizon();
+  return !stability.is_current() || generation.hlc > bound;
 }
 
 // New stamps for the TTL record at `place` must lie above this.
@@ -200,6 +217,9 @@ core::Hlc Generations::last_change_of(core::BytesView place) {
                   open_.head_at(place).value_or(core::RecordHead{}).made().hlc);
 }
 
+// Repeats the TTL of a string or field in a TTL record, unless it has one. The record gets the
+// stamp of the value's last change, so the two merge in the same order and cannot expire at
+// different times.
 void Generations::copy_ttl(core::BytesView place, const core::RecordHead& value) {
   if (!core::holds(Guard::increment_copies_ttl) || open_.head_at(place)) return;
   const auto now = transaction_.stamp_above(value.made().hlc);
@@ -209,6 +229,7 @@ void Generations::copy_ttl(core::BytesView place, const core::RecordHead& value)
 
 void Generations::write_ttl_record(core::BytesView place, std::uint64_t end_ms,
                                    core::ChangeKind kind) {
+  STARLING_ASSERT(kind == core::ChangeKind::write || kind == core::ChangeKind::creation);
   auto head = crdt::ttl_record(crdt::later_end(end_ms, now_ms_),
                                transaction_.stamp_above(last_change_of(place)));
   head.kind = kind;
@@ -228,6 +249,8 @@ void Generations::write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
 bool Generations::needs_ttl_record(core::BytesView key) {
   const auto value = open_.head_at(key).value_or(core::RecordHead{});
   if (entry_.counts.newest_share > value.stamp.hlc) return true;  // It may have one already.
+  // If no peer has seen the value, they get only the version with the TTL (unsent_values.h). A key
+  // that is set and given a TTL again and again therefore stays one record.
   return !transaction_.withhold(key);
 }
 
@@ -237,8 +260,9 @@ void Generations::amend_value(core::BytesView key, core::BytesView ttl_place,
                               std::uint64_t expiry_ms, bool may_have_increments) {
   // Nobody has seen a value of this call without its TTL.
   if (!entry_.has_shares && transaction_.set_written_expiry(key, expiry_ms)) return;
-  const bool has_record = (may_have_increments && core::holds(Guard::expire_of_number)) ||
-                          (entry_.has_ttl_records && open_.head_at(ttl_place));
+  const bool needs_record = may_have_increments && core::holds(Guard::expire_of_number);
+  // An existing record must follow the value in any case.
+  const bool has_record = needs_record || (entry_.has_ttl_records && open_.head_at(ttl_place));
   const auto* const amended =
       transaction_.amend(key, expiry_ms, has_record ? last_change_of(ttl_place) : core::Hlc{});
   if (amended == nullptr || !has_record) return;
@@ -252,9 +276,12 @@ void Generations::amend_value(core::BytesView key, core::BytesView ttl_place,
 void Generations::amend(std::uint64_t expiry_ms) {
   open_.mark_changed();
   const auto known = open_.base() ? open_.base()->stamp : core::Stamp{};
+  // Hosts that created the key independently have begun several generations. All that are visible
+  // here get the TTL. The loop uses a copy, because write_ttl() changes the list.
   for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
-    if (!one.is_read(now_ms_) || open_.is_of_string(id)) continue;
+    if (!one.is_read(now_ms_)) continue;
+    if (open_.is_of_string(id)) continue;  // The string itself is amended below.
     if (awaits_value(id, known) && !is_of_sibling(id))
       return transaction_.refuse(Refusal::value_in_transit);
     write_ttl(id, crdt::earlier_end(expiry_ms, deadline_ms));
@@ -283,23 +310,23 @@ void Generations::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
   const auto known = std::max(value.stamp, entry_.floor);
   std::vector<crdt::Part> parts;  // One of each generation of the field.
   open_.read(key, open_.mark_of(key).live_from, [&](const crdt::Part& part) {
-    if (entry_.has(part.generation) && !crdt::is_over(part.end_ms, now_ms_) &&
-        !std::ranges::contains(parts, part.field_generation, &crdt::Part::field_generation)) {
+    if (!entry_.has(part.generation) || crdt::is_over(part.end_ms, now_ms_)) return false;
+    if (!std::ranges::contains(parts, part.field_generation, &crdt::Part::field_generation))
       parts.push_back(part);
-    }
-    return false;
+    return false;  // Only the parts are of interest, not their sum.
   });
   open_.change_element(key, no_generation, [&](const crdt::Reading& before) {
     const bool is_number = !before.payload || crdt::Decimal::parse(*before.payload);
     for (const auto& part : parts) {
       const auto& id = part.field_generation;
       const auto place = core::encode_field_ttl(key, id);
-      if (id == value.stamp && id > entry_.floor) {
+      if (id == value.stamp && id > entry_.floor) {  // The value is here, and carries the TTL.
         const auto end_ms = crdt::earlier_end(expiry_ms, part.generation.deadline_ms);
         amend_value(key, place, end_ms, is_number && needs_ttl_record(key));
       } else if (awaits_value(id, known)) {
         transaction_.refuse(Refusal::value_in_transit);
       } else {
+        // These increments never had a value, or have outlasted it.
         write_ttl_record(place, expiry_ms, core::ChangeKind::write);
       }
     }
@@ -310,6 +337,7 @@ void Generations::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
 
 Generations::FormerTtl Generations::former_ttl_of(const core::ElementKey& key,
                                                   const core::Record& lost) {
+  // A value that lost a type conflict was withdrawn by giving it an expiry. That is no TTL.
   const auto has_run_out = [&](const core::Stamp& id, std::uint64_t end_ms) {
     return crdt::is_over(end_ms, now_ms_) && !(id.origin && end_ms == crdt::end_if_withdrawn(id));
   };
@@ -408,21 +436,24 @@ void Generations::retire_ttl_records(const core::Range& range) {
   for (const auto& place : places) {
     const auto head = open_.head_at(place);
     // A record from the future cannot be amended, and must not make the call fail.
-    if (!head || open_.clock().is_future(head->made().hlc) || has_gain_under(place)) continue;
+    if (!head || open_.clock().is_future(head->made().hlc)) continue;
+    if (has_gain_under(place)) continue;  // Those increments still need it.
     amend_ttl_record(place, *head, core::ChangeKind::replacement);
   }
 }
 
 void Generations::amend_ttl_record(core::BytesView place, core::RecordHead head,
                                    core::ChangeKind kind) {
+  STARLING_ASSERT(kind == core::ChangeKind::replacement || kind == core::ChangeKind::ttl_copy);
   head.amend(kind, transaction_.stamp_above(head.made().hlc));
   transaction_.write_stamped(place, {head});
 }
 
 std::optional<ports::KeyedRecord> Generations::retired_ttl_of(const core::ElementKey& share) {
   const auto id = share.first_generation();
-  if (!entry_.has_ttl_records || !id.origin || share.kind == core::Kind::scored)
-    return std::nullopt;
+  if (!entry_.has_ttl_records) return std::nullopt;
+  // Only the TTL records of strings and field values are ever retired.
+  if (!id.origin || share.kind == core::Kind::scored) return std::nullopt;
   auto place = share.kind == core::Kind::number ? core::encode_key_ttl(key_, id)
                                                 : core::encode_field_ttl(share.element, id);
   const auto head = open_.head_at(place);

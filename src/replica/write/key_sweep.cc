@@ -71,6 +71,7 @@ KeySweep::KeySweep(Collection& collection, SweepProgress& progress)
 bool KeySweep::step() {
   if (!open_.is_stored()) return true;
   open_.mark_changed();
+  // The phases are in order of urgency. Calls wait for the first five; the rest is cleanup.
   if (entry_.sweep.clears_marked) {
     clear_some_marked();
   } else if (entry_.sweep.is_clearing()) {
@@ -150,6 +151,7 @@ void KeySweep::clear_some_marked() {
 }
 
 void KeySweep::count_some() {
+  // If the newest generation is unknown, the count includes the TTL records of the key.
   if (entry_.sweep.counted_to.empty() && entry_.newest_generation == core::Hlc{}) {
     entry_.sweep.counted_to = core::begin_of_elements(key_);
   }
@@ -399,6 +401,7 @@ std::optional<core::Stamp> KeySweep::hidden_write(const crdt::Row& row) const {
   return reading.newest;
 }
 
+// Every node journals the writes that another type hides, before any node withdraws them.
 void KeySweep::journal_hidden() {
   const auto type = entry_.winning_type();
   if (progress_.journaled_to.empty() && type != crdt::Type::string && open_.base() &&
@@ -434,7 +437,10 @@ bool KeySweep::is_proven_conflict(const core::Stamp& write) const {
 
 bool KeySweep::can_withdraw(const core::Stamp& write) {
   const auto& storage = open_.storage();
+  // Only the writer is certain to hold the deletes that preceded its write. Other nodes may be
+  // seeing a change of type that is still in transit.
   if (write.origin == storage.options.id) return true;
+  // The writer may be offline for weeks, so others step in where that is safe.
   if (progress_.has_timed_out && is_proven_conflict(write)) return true;
   progress_.has_skipped_writes = true;
   if (storage.stability.frontier_of(write.origin)) return false;
@@ -466,6 +472,7 @@ void KeySweep::withdraw_some() {
     open_.change_element(key.element, no_generation, [&](const auto& before) {
       if (key.is_share) return collection_.shares().take_all(place, Shares::TakenBy::withdrawal);
       if (!before.payload) return;  // It is not in memory, or corrupt.
+      // It is made to expire, because a tombstone would replace newer writes that are in transit.
       const auto end_ms = crdt::end_if_withdrawn(before.written);
       if (key.kind == core::Kind::field) {
         collection_.generations().amend_value(place, core::encode_field_ttl(place, before.written),
@@ -478,6 +485,7 @@ void KeySweep::withdraw_some() {
   }
 }
 
+// A sibling can be live although the base record is a tombstone.
 void KeySweep::withdraw_siblings() {
   for (const auto& [place, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
     const auto head = sibling->record.head;

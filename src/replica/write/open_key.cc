@@ -36,6 +36,7 @@ OpenKey::OpenKey(Storage& storage, Clock& clock, LocalWriter& writer, Transactio
   entry_.writers.swap(spare.writers);
   const auto* stored = transaction.read(key_, ports::Want::heads);
   if (stored != nullptr && stored->presence == ports::Presence::found) base_ = stored->record.head;
+  // Plain strings have no metadata, and the filter saves them a second read.
   if (storage.records.metadata_filter().may_have(key_)) {
     stored = transaction.read(metadata_key_, ports::Want::values);
     is_stored_ = stored != nullptr && stored->presence != ports::Presence::absent;
@@ -62,6 +63,7 @@ OpenKey::OpenKey(Storage& storage, Clock& clock, LocalWriter& writer, Transactio
   if (entry_.counts.expiring > 0) {
     field_weight_ = entry_.counts.weight / std::max(entry_.counts.expiring, entry_.elements());
   }
+  // Until the sweep is done, the counts are wrong, or replaced shares still have a gain.
   if (entry_.sweep.blocks_calls() && !transaction.has_cache_misses())
     transaction.wait_for_count(key_);
 }
@@ -93,10 +95,13 @@ void OpenKey::change_base(const core::Record& record, core::FunctionRef<void()> 
 }
 
 void OpenKey::flush() {
-  is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
+  const bool needs_entry = entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
+  if (!is_stored_ && !needs_entry) is_changed_ = false;  // A plain string stays one record.
   if (!is_changed_) return;
+  // The type conflict is over. The next one must be journaled afresh.
   if (!entry_.sweep.is_counting() && !entry_.may_hide_writes())
     entry_.sweep.journaled_for = crdt::Type::none;
+  // Done here, so that a call that changes many fields searches the expiry index only once.
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
     const auto end = crdt::index_key(begin, std::exchange(entry_.counts.last_expiry_ms, 0) + 1);
@@ -147,6 +152,7 @@ core::Range OpenKey::expired_fields() const {
 // The fields that are counted, although they have expired.
 std::uint64_t OpenKey::count_expired() {
   if (entry_.counts.expiring == 0 || now_ms_ < entry_.counts.first_expiry_ms) return 0;
+  // The index is needed only if some fields have expired and others have not.
   return entry_.counts.last_expiry_ms <= now_ms_ ? entry_.counts.expiring
                                                  : transaction_.count(expired_fields());
 }
@@ -166,6 +172,7 @@ std::uint64_t OpenKey::size_of(Type type) {
   if (type == Type::stream) return entry_.stream.shown;
   const auto counted = entry_.of(type).count;
   const auto expired = type == Type::hash ? count_expired() : 0;
+  // Every call would have to count them again, so a sweep takes them out of the index.
   if (expired * field_weight_ >= crdt::dead_weight_free) transaction_.sweeper().visit(key_);
   return counted - std::min(counted, expired);
 }
@@ -178,6 +185,7 @@ crdt::Mark OpenKey::mark_of(core::BytesView element) {
   if (stored == nullptr) return {.live_from = no_generation, .untaken_from = no_generation};
   if (stored->presence != ports::Presence::found) return {};
   const auto mark = crdt::Mark::decode(stored->record.value);
+  // A mark from before the last recount may skip shares that are live again.
   return mark.epoch == entry_.indexes.counted_epoch ? mark : crdt::Mark{};
 }
 
@@ -188,7 +196,10 @@ Reading OpenKey::read(core::BytesView element, core::Hlc mark, Admit admit) {
   const bool has_shares =
       entry_.has_element_shares && (key.kind == Kind::field || key.kind == Kind::scored);
   const bool has_mark = mark != core::Hlc{};
-  if ((!has_shares || has_mark) && (key.is_share ? entry_.has_shares : entry_.has_elements)) {
+  // The listing below includes the element's own record, unless it begins at a mark.
+  const bool needs_own_read = !has_shares || has_mark;
+  const bool may_exist = key.is_share ? entry_.has_shares : entry_.has_elements;
+  if (needs_own_read && may_exist) {
     const auto* const stored = transaction_.read(element, ports::Want::values);
     if (stored != nullptr && stored->presence == ports::Presence::found &&
         !stored->record.head.tombstone) {
@@ -234,6 +245,7 @@ void OpenKey::each_reading(const core::Range& range, std::uint64_t skip, Admit a
 // ---- when generations end -----------------------------------------------------------------------
 
 End OpenKey::end_of(const core::Stamp& generation) {
+  // While a string exists, its own TTL applies to its shares, whatever the TTL record says.
   if (is_of_string(generation)) return End::of(*base_);
   if (!entry_.has_ttl_records) return {};
   return End::of(head_at(core::encode_key_ttl(key_, generation)).value_or(core::RecordHead{}));
@@ -247,6 +259,7 @@ bool OpenKey::has_ended(const core::Generation& generation) {
 std::pair<End, core::Bytes> OpenKey::field_end_of(const core::ElementKey& share) {
   const auto generation = share.first_generation();
   const auto value = generation.origin ? head_at(share.element) : std::nullopt;
+  // While the value is there, its own TTL applies to its increments.
   if (value && value->stamp == generation && generation > entry_.floor) {
     return {End::of(*value), core::Bytes{share.element}};
   }
@@ -278,10 +291,14 @@ void OpenKey::follow_ttl(const core::Stamp& generation, const End& before) {
   for (auto& one : entry_.counts.generations) {
     if (one.generation.id == generation) one.ttl = after;
   }
-  if (after.has_come(now_ms_, horizon())) entry_.stubbed.up_to_ms = 0;
-  if (entry_.hidden_since_ms == 0) return;
-  if (after.has_come(now_ms_, horizon())) return entry_.note_hidden(after.ms, now_ms_);
+  const bool is_over = after.has_come(now_ms_, horizon());
+  if (is_over) entry_.stubbed.up_to_ms = 0;  // More values may be dropped.
+  if (entry_.hidden_since_ms == 0) return;   // Nothing is hidden, so nothing can come back.
+  if (is_over) return entry_.note_hidden(after.ms, now_ms_);
   if (!before.has_come(now_ms_, horizon())) return;
+
+  // The generation had ended, and runs again. Its elements are spread among the others, so only a
+  // recount finds them.
   if (entry_.has_elements || entry_.has_element_shares || !entry_.sweep.has_exact_counts()) {
     entry_.sweep.request_recount();
     // Busy keys are revived all the time, but have no stubs. A peer may have sent one by its own
@@ -304,6 +321,7 @@ void OpenKey::follow_ttl(const core::Stamp& generation, const End& before) {
 
 void OpenKey::note_ttl_record(const core::Stamp& generation) {
   is_changed_ = entry_.has_ttl_records = true;
+  // A value's generation is never reused, so only the others count as the newest.
   if (generation.origin) return;
   entry_.newest_generation = std::max(entry_.newest_generation, generation.hlc);
 }
@@ -369,6 +387,7 @@ void OpenKey::count(const core::ElementKey& key, const Reading& reading) {
   if (reading.written.origin) entry_.note_writer(reading.written);
   if (key.kind == Kind::number && key.owner() == storage_.options.id)
     entry_.own_series = key.series();
+  // It has expired by its own TTL, and stays on the disk until it is purged.
   if (!reading.is_live) {
     entry_.dead_weight += reading.weight;
     return entry_.note_hidden(reading.expiry_ms, now_ms_);
@@ -389,6 +408,7 @@ void OpenKey::count(const core::ElementKey& key, const Reading& reading) {
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
   if (key.kind == Kind::item && !entry_.has_positions_ahead) {
+    // From then on, List::push() cannot rely on a new stamp to sort last.
     entry_.has_positions_ahead = crdt::is_ahead_of(core::unescape(key.escaped), reading.written);
   }
   if (key.kind != Kind::number) entry_.counts.weight += reading.weight;
@@ -409,6 +429,7 @@ bool OpenKey::add_part(const crdt::Part& part) {
 
 void OpenKey::set_name_entry(const core::ElementKey& key, bool is_live) {
   if (!entry_.indexes.has_names || key.kind == Kind::number) return;
+  // The name index is optional, and must not make a large call exceed its limits.
   if (++names_written_ > limits::names_per_call_max) return entry_.indexes.drop_names();
   entry_.indexes.has_entries = true;
   transaction_.set_derived(crdt::name_index_key(key_, entry_.indexes.epoch, key.element),
@@ -429,8 +450,8 @@ bool OpenKey::change_element(core::BytesView element, core::Hlc oldest,
   if (key.is_share || entry_.has_elements) transaction_.hold(element, ports::Want::values);
   is_changed_ = true;
   ++entry_.changes;
-  if (entry_.sweep.is_counting() &&
-      element >= entry_.sweep.counted_to) {  // The count has not come here yet.
+  // A recount has yet to reach this element, and will count it as it is then.
+  if (entry_.sweep.is_counting() && element >= entry_.sweep.counted_to) {
     change({});
     return false;
   }
@@ -439,6 +460,7 @@ bool OpenKey::change_element(core::BytesView element, core::Hlc oldest,
   // The sweep that this call has asked for could not tell the new share from the replaced ones.
   if (entry_.sweep.clears_marked && stored_mark.is_clearing && mark < stored_mark.live_from)
     transaction_.refuse_as_too_large();
+  // Take the element out of the sums of its generations, change it, and put it back in.
   const auto before = read(element, mark, [this](const crdt::Part& part) {
     auto* const generation = entry_.find(part.generation);
     if (generation != nullptr) generation->remove(part);
@@ -450,7 +472,10 @@ bool OpenKey::change_element(core::BytesView element, core::Hlc oldest,
   count(key, after);
   if (key.kind == Kind::entry)
     Stream{transaction_.collection(key_)}.on_changed(key, before.is_live, after);
-  if (after.is_live ? !before.is_live : before.is_counted) set_name_entry(key, after.is_live);
+  if (after.is_live && !before.is_live) set_name_entry(key, true);
+  // An expired field keeps its name entry for as long as it is counted.
+  if (!after.is_live && before.is_counted) set_name_entry(key, false);
+  // The mark moves forward past many dead shares, and back if an older share may be live again.
   if (after.rows_to_mark > limits::dead_shares_max) mark = after.mark;
   if (mark != stored_mark.live_from || oldest < stored_mark.untaken_from) {
     auto moved = mark_of(element);  // `change` may have updated it.

@@ -30,10 +30,13 @@ void Shares::note(const core::ElementKey& key) {
   if (key.kind != Kind::number) {
     entry_.has_element_shares = true;
   } else if (entry_.untaken_from != core::Hlc{}) {
+    // The next replacement must look back as far as this share.
     entry_.untaken_from = std::min(entry_.untaken_from, key.first_generation().hlc);
   }
 }
 
+// `since`: the stamp of the first increment, which the share keeps. `long_name`: the name of its
+// element, which the value holds if it is too long for the key.
 void Shares::write(core::BytesView key, core::BytesView long_name, core::Bytes payload,
                    const core::Stamp& since, const core::Stamp& now) {
   const auto generation = core::split_element(key, key_.size()).generation();
@@ -65,6 +68,8 @@ const ports::ReadResult* Shares::hold_own(core::Bytes& key, const core::Generati
     return stored != nullptr && stored->presence == ports::Presence::found ? stored : nullptr;
   };
   if (!entry_.has_shares) return nullptr;
+  // A counter's metadata remembers the series, so INCR needs no listing. Fields and scores find
+  // their share among the rows that they have read anyway.
   if (core::split_element(key, key_.size()).kind == Kind::number) {
     if (entry_.own_series == 0) return nullptr;
     const auto* const stored = hold(key);
@@ -84,6 +89,8 @@ const ports::ReadResult* Shares::hold_own(core::Bytes& key, const core::Generati
 
 void Shares::add(Type type, core::BytesView name, crdt::Amount amount,
                  const core::Generation& generation) {
+  STARLING_ASSERT(type == Type::string || type == Type::hash || type == Type::zset);
+  // A node has one share for each generation, so that each increment expires with its own.
   auto begin = crdt::element_key(key_, crdt::kind_of(type), name);
   entry_.has_element_shares |= type != Type::string;
   if (type == Type::hash) begin = generations_.field_generation_to_write(begin);
@@ -98,6 +105,7 @@ void Shares::add(Type type, core::BytesView name, crdt::Amount amount,
   const auto* const stored = hold_own(key, generation);
   const auto first = core::split_element(key, key_.size()).first_generation().hlc;
   const auto made = stored != nullptr ? stored->record.head.made().hlc : core::Hlc{};
+  // The stamp must follow the share's last change, and the beginning of its generations.
   const auto now =
       transaction_.stamp_above(std::max({open_.stamps_above(), made, generation.id.hlc, first}));
   if (stored == nullptr) {
@@ -126,6 +134,7 @@ void Shares::reset(const core::Range& range, core::Hlc begun_up_to) {
     if (!row.is_reset && row.stamp.hlc <= begun_up_to && core::is_share(row.key)) {
       keys.emplace_back(row.key);
     }
+    // With more shares than this, the call is refused as too large anyway.
     return keys.size() <= core::limits::call_records_max;
   });
   for (const auto& key : keys) take_all(key, TakenBy::command);
@@ -156,6 +165,7 @@ void Shares::reset_element(core::BytesView element) {
   reset(range);
   if (mark.untaken_from == mark.live_from) return;
   const core::Range expired{core::encode_field_ttl(element, {mark.untaken_from, {}}), range.begin};
+  // The shares before the mark have expired, and may be very many. Then a sweep resets them.
   if (is_too_long_to_clear(expired)) {
     mark.is_clearing = entry_.sweep.clears_marked = true;
     transaction_.answer_after_sweep(key_);
@@ -172,7 +182,9 @@ void Shares::take_planned(const history::Take& planned) {
   const auto head = stored->record.head;
   const auto value = crdt::split_value(core::split_element(planned.key), stored->record.value);
   auto share = crdt::Share::decode(value.payload);
-  if (!share || head.stamp != planned.stamp || share->taken.includes(planned.up_to)) return;
+  if (!share) return;
+  if (head.stamp != planned.stamp) return;           // It is not the share that the plan has seen.
+  if (share->taken.includes(planned.up_to)) return;  // Another replacement has taken as much.
   share->take_up_to(planned.up_to);
   write(planned.key, value.long_name, share->encode(), head.stamp,
         transaction_.stamp_above(head.made().hlc));
@@ -194,19 +206,24 @@ core::Range Shares::range_with_gains() const {
 }
 
 bool Shares::has_many() {
+  if (!entry_.has_shares) return false;
+  // A plain counter has few live shares, so only dead ones can make it worth a listing.
   const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * crdt::row_weight;
-  if (!entry_.has_shares || (!entry_.has_element_shares && !has_many_dead)) return false;
+  if (!entry_.has_element_shares && !has_many_dead) return false;
   return is_too_long_to_clear(range_with_gains());
 }
 
 // The call cannot amend all shares in this range, beside those that it has amended already.
 bool Shares::is_too_long_to_clear(const core::Range& range) {
   auto& left = transaction_.rows_to_clear();
-  bool has_many = left == 0;
-  if (has_many) return true;
-  left -= transaction_.each(range, Direction::forwards, left,
-                            [&](const Row&) { return !(has_many = true); });
-  return has_many;
+  if (left == 0) return true;
+  // Skips as many rows as the call may still amend. Any row after those is one too many.
+  bool has_more = false;
+  left -= transaction_.each(range, Direction::forwards, left, [&](const Row&) {
+    has_more = true;
+    return false;
+  });
+  return has_more;
 }
 
 }

@@ -170,9 +170,13 @@ class Transaction {
   bool pin_unused(core::BytesView key) {
     return !has_cache_misses() && pin(key, ports::Want::values, Known::absent) != nullptr;
   }
+  // The prefix contains a stamp of this run, so the store has no key with it.
   void note_unused(const core::Bytes& prefix);
+  // Drops this run. It is retried when the key has been swept.
   void wait_for_count(core::BytesView base);
+  // The run commits, but its reply waits until a sweep has reset the key's shares.
   void answer_after_sweep(core::BytesView base);
+  // These drop the run, and the call fails.
   void refuse(Refusal why);
   void refuse_as_too_large();
   Sweeper& sweeper() { return sweeper_; }

@@ -1,7 +1,7 @@
 #pragma once
 // Knows which of this node's values no peer can have seen yet. If such a value gets a TTL, the
 // node can withhold it, so that peers receive only the amended version. No increment can then miss
-// that TTL, and a number needs no TTL record (crdt/README.md, "Generations").
+// that TTL, and a number needs no TTL record (Generations::needs_ttl_record).
 //
 //   written ──a rumour or a repair takes it──▶ sent
 //      └──EXPIRE──▶ withheld ──the amendment takes its place in the rumour log──▶ gone
