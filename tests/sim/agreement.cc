@@ -84,26 +84,26 @@ std::optional<std::string> what_differs(const std::vector<HostState>& all, std::
 
 Violations check_rest(const node::Status& status) {
   if (status.pending_calls == 0 && status.unsynced_bytes == 0) return {};
-  return {{"quiet", std::format("{}: {} calls pending, {} bytes unsynced", status.name,
-                                status.pending_calls, status.unsynced_bytes)}};
+  return {{Invariant::quiet, std::format("{}: {} calls pending, {} bytes unsynced", status.name,
+                                         status.pending_calls, status.unsynced_bytes)}};
 }
 
 Violations check_comparison(const std::optional<diff::Summary>& summary) {
-  if (!summary) return {{"comparison", "no answer"}};
-  if (!summary->failure.empty()) return {{"comparison", summary->failure}};
+  if (!summary) return {{Invariant::comparison, "no answer"}};
+  if (!summary->failure.empty()) return {{Invariant::comparison, summary->failure}};
   if (summary->is_equal()) return {};
-  return {{"comparison", "finds differences between equal hosts"}};
+  return {{Invariant::comparison, "finds differences between equal hosts"}};
 }
 
 Violations check_roster(std::size_t host, std::size_t before, std::size_t after) {
   if (after >= before) return {};
-  return {{"roster survives",
+  return {{Invariant::roster_survives,
            std::format("host {} knew {} members, and knows {}", host, before, after)}};
 }
 
 Violations check_wire(const std::string& what, const std::string& failure) {
   if (failure.empty()) return {};
-  return {{"wire", what + ": " + failure}};
+  return {{Invariant::wire, what + ": " + failure}};
 }
 
 }

@@ -27,7 +27,7 @@ Violations BoundBook::on_batch(core::NodeId node, const ports::Batch& batch, con
     if (!heard.holds_up_to(write.rank->made())) return false;
     if (!holdings.holds(node, key, *write.rank)) {
       violations.push_back(
-          {"a host holds all writes up to their writer's bound",
+          {Invariant::bounds_are_held,
            core::to_text(node) + " lacks " + text_of_key(key) + " " + rank_text(*write.rank)});
     }
     return true;

@@ -82,7 +82,7 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
              write.fate != Fate::refused;
     });
     if (was_deleted) return std::nullopt;
-    return Violation{"genuine", "a tombstone that no client wrote: " + where};
+    return Violation{Invariant::records_genuine, "a tombstone that no client wrote: " + where};
   }
   if (crdt::is_stub(key, record)) {
     const bool was_written = std::ranges::any_of(history.writes(), [&](const Write& write) {
@@ -94,18 +94,20 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
     if (was_written) return std::nullopt;
   }
   if (merkle::value_hash(record.value) != record.head.value_hash) {
-    return Violation{"genuine", "a value that does not belong to its head: " + where};
+    return Violation{Invariant::records_genuine,
+                     "a value that does not belong to its head: " + where};
   }
   const auto id = write_of(record.value);
   const auto* write = id ? history.find(*id) : nullptr;
   if (write == nullptr || write->intent.is_erase || write->intent.key != key) {
-    return Violation{"genuine", "a value that no client wrote: " + where};
+    return Violation{Invariant::records_genuine, "a value that no client wrote: " + where};
   }
   if (write->fate == Fate::refused) {
-    return Violation{"refused stays refused", text_of(*write) + " took effect"};
+    return Violation{Invariant::refused_stays_refused, text_of(*write) + " took effect"};
   }
   if (!write->rank || write->rank->stamp != record.head.stamp) {
-    return Violation{"genuine", text_of(*write) + " came back under another stamp: " + where};
+    return Violation{Invariant::records_genuine,
+                     text_of(*write) + " came back under another stamp: " + where};
   }
   return std::nullopt;
 }
@@ -134,7 +136,7 @@ Violations check_promises(const History& history, const Contents& contents, core
       const auto left =
           is_held ? "the record of " + rank_text(Rank{found->second.head}) : "nothing";
       violations.push_back(
-          {write->intent.is_erase ? "no delete undone" : "no write lost",
+          {write->intent.is_erase ? Invariant::no_delete_undone : Invariant::no_write_lost,
            text_of(*write) + " was acknowledged at " + rank_text(rank) + ", and there is " + left,
            excuse, key, rank.stamp, rank.amended});
       if (!excuse) break;
@@ -142,7 +144,8 @@ Violations check_promises(const History& history, const Contents& contents, core
   }
   for (const auto& write : history.writes()) {
     if (write.fate != Fate::acknowledged || write.did_nothing || write.at_least) continue;
-    violations.push_back({"no write lost", text_of(write) + " was acknowledged and never written"});
+    violations.push_back(
+        {Invariant::no_write_lost, text_of(write) + " was acknowledged and never written"});
   }
   return violations;
 }
@@ -151,7 +154,7 @@ Violations check_purged(std::size_t host, const Contents& contents, core::Hlc ho
   const auto left = std::ranges::find_if(
       contents, [&](const auto& entry) { return has_passed(horizon, entry.second.head); });
   if (left == contents.end()) return {};
-  return {{"purgeable records are purged",
+  return {{Invariant::purgeable_records_are_purged,
            std::format("host {} still holds {} at {}", host, text_of(left->first),
                        stamp_text(left->second.head.stamp))}};
 }
@@ -164,7 +167,7 @@ Violations check_kept(const Contents& before, const Contents& after,
     if (after.contains(key) || !has_value(head, now)) continue;
     if (listed.contains({core::Bytes{core::key_for_users(key)}, head.stamp})) continue;
     violations.push_back(
-        {always::no_live_record_dropped,
+        {Invariant::no_live_record_dropped,
          std::format("a start removes {} at {}", text_of(key), stamp_text(head.stamp))});
   }
   return violations;
@@ -177,7 +180,7 @@ Violations check_stubs(std::size_t host, const ports::Batch& changes, core::Hlc 
     if (core::is_element(change.key) || change.after.is_expired(now.ms())) continue;
     if (!crdt::is_stub(change.key, change.record())) continue;
     violations.push_back(
-        {always::no_live_record_dropped,
+        {Invariant::no_live_record_dropped,
          std::format("host {} stores a stub of {}", host, text_of_key(change.key))});
   }
   return violations;
@@ -192,9 +195,9 @@ Violations check_counts(const node::Status& status, const Contents& contents) {
   for (std::size_t space = 0; space < core::spaces; ++space) {
     const auto told = status.live_records[space];
     if (told == held[space]) continue;
-    violations.push_back(
-        {"records are counted", std::format("{} reports {} live records in space {}, and holds {}",
-                                            status.name, told, space, held[space])});
+    violations.push_back({Invariant::records_are_counted,
+                          std::format("{} reports {} live records in space {}, and holds {}",
+                                      status.name, told, space, held[space])});
   }
   return violations;
 }
@@ -206,7 +209,7 @@ Violations check_shares(const Contents& contents) {
   for (const auto& [key, record] : contents) {
     if (!core::is_share(key) || record.head.is_reset()) continue;
     if (++shares[key.substr(0, key.size() - series_bytes)] <= shares_max) continue;
-    return {{"shares are bounded", text_of(key) + " is the third one of its node"}};
+    return {{Invariant::shares_are_bounded, text_of(key) + " is the third one of its node"}};
   }
   return {};
 }
@@ -215,7 +218,7 @@ Violations check_answers(const History& history) {
   Violations violations;
   for (const auto& write : history.writes()) {
     if (write.fate == Fate::open)
-      violations.push_back({"answers", text_of(write) + " got no reply"});
+      violations.push_back({Invariant::calls_are_answered, text_of(write) + " got no reply"});
   }
   return violations;
 }
@@ -236,9 +239,9 @@ Violations check_roots(const merkle::DigestKey& key, const std::vector<View>& vi
       if (!has_passed(view.horizon, record.head)) sum += key.item(name, record.head);
     }
     if (sum != view.root) {
-      violations.push_back(
-          {"root is the sum", std::format("host {} at cut {}: {} records, sum of {}", view.host,
-                                          view.cut.second, view.root.count, sum.count)});
+      violations.push_back({Invariant::root_is_sum,
+                            std::format("host {} at cut {}: {} records, sum of {}", view.host,
+                                        view.cut.second, view.root.count, sum.count)});
     }
     by_cut[{view.cut, view.horizon}].push_back(&view);
   }
@@ -250,7 +253,7 @@ Violations check_roots(const merkle::DigestKey& key, const std::vector<View>& vi
       const bool are_equal = heads == heads_above(horizon, view->contents);
       if ((view->root == first->root) == are_equal) continue;
       violations.push_back(
-          {"equal data, equal roots",
+          {Invariant::equal_data_equal_roots,
            std::format("hosts {} and {} at cut {}", first->host, view->host, cut.second)});
     }
   }
@@ -266,7 +269,7 @@ Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRe
            !one.record.head.is_amended() && !absent.contains(one.record.head.stamp.origin);
   });
   if (below == given.end()) return {};
-  return {{"a host behind sends nothing old",
+  return {{Invariant::host_behind_sends_nothing_old,
            std::format("{} gave {} at {}, horizon {}", giver.name, text_of(below->key),
                        stamp_text(below->record.head.stamp), giver.horizon.ms())}};
 }
@@ -286,7 +289,7 @@ Violations check_no_repair(const node::Status& before, const node::Status& after
   const auto was = sum(before.counters);
   const auto is = sum(after.counters);
   if (was == is && after.sessions_open == 0) return {};
-  return {{"no repair when equal",
+  return {{Invariant::no_repair_when_equal,
            std::format("{}: sessions equal {}, repaired {}, failed {}, open {}; records in {}, "
                        "out {}",
                        after.name, is[0] - was[0], is[1] - was[1], is[2] - was[2],
@@ -298,16 +301,16 @@ void ReadBook::on_read(const History& history, std::size_t host, const core::Byt
   const auto id = write_of(value);
   const auto* write = id ? history.find(*id) : nullptr;
   if (write == nullptr || write->intent.key != key || write->intent.is_erase) {
-    violations_.push_back({"reads genuine", "host " + std::to_string(host) +
-                                                " returned a value that no client wrote for " +
-                                                text_of(key)});
+    violations_.push_back({Invariant::reads_genuine,
+                           "host " + std::to_string(host) +
+                               " returned a value that no client wrote for " + text_of(key)});
     return;
   }
   if (!write->rank) return;  // Not in a batch yet: nothing to compare.
   const auto& stamp = write->rank->stamp;
   auto& [newest, excuse] = served_[{host, key}];
   if (stamp < newest) {
-    violations_.push_back({"reads rise",
+    violations_.push_back({Invariant::reads_rise,
                            std::format("host {} served {} of {} after {}", host, stamp_text(stamp),
                                        text_of(key), stamp_text(newest)),
                            is_ruled(key) ? Exemption::older_read_under_rule : excuse, key, newest});

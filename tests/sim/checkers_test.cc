@@ -59,12 +59,12 @@ struct Story {
   }
 };
 
-std::vector<std::string> broken(const Violations& violations) {
-  std::vector<std::string> names;
-  for (const auto& violation : violations) names.push_back(violation.name());
-  return names;
+using Findings = std::vector<Finding>;
+Findings broken(const Violations& violations) {
+  Findings findings;
+  for (const auto& violation : violations) findings.push_back(violation.finding());
+  return findings;
 }
-using Names = std::vector<std::string>;
 
 TEST_CASE("a third share of one node in one counter is found") {
   const auto counter = core::encode_element(key, core::Kind::number, {});
@@ -91,9 +91,9 @@ TEST_CASE("a lost write is found, whether the key is missing or has an older rec
   Story story;
   const auto first = story.put(at(1));
   story.put(at(2));
-  CHECK(broken(check_promises(story.history, {}, {})) == Names{"no write lost"});
+  CHECK(broken(check_promises(story.history, {}, {})) == Findings{Invariant::no_write_lost});
   CHECK(broken(check_promises(story.history, {{key, value_at(at(1), first)}}, {})) ==
-        Names{"no write lost"});
+        Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE("a deleted value that came back and a lost tombstone are found") {
@@ -101,8 +101,8 @@ TEST_CASE("a deleted value that came back and a lost tombstone are found") {
   const auto first = story.put(at(1));
   story.erase(at(2));
   CHECK(broken(check_promises(story.history, {{key, value_at(at(1), first)}}, {})) ==
-        Names{"no delete undone"});
-  CHECK(broken(check_promises(story.history, {}, {})) == Names{"no delete undone"});
+        Findings{Invariant::no_delete_undone});
+  CHECK(broken(check_promises(story.history, {}, {})) == Findings{Invariant::no_delete_undone});
 }
 
 TEST_CASE("a fast write may be lost to a power failure before its sync, a durable one never") {
@@ -111,13 +111,14 @@ TEST_CASE("a fast write may be lost to a power failure before its sync, a durabl
     story.put(at(1), level);
     story.history.on_down(0, 0);
     const auto found = broken(check_promises(story.history, {}, {}));
-    CHECK(found == (level == node::Ack::fast ? Names{"power_loss"} : Names{"no write lost"}));
+    CHECK(found == (level == node::Ack::fast ? Findings{Exemption::power_loss}
+                                             : Findings{Invariant::no_write_lost}));
   }
   // A write that is still on the disk is not excused.
   Story story;
   story.put(at(1), node::Ack::fast);
   story.history.on_down(0, 1);
-  CHECK(broken(check_promises(story.history, {}, {})) == Names{"no write lost"});
+  CHECK(broken(check_promises(story.history, {}, {})) == Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE(
@@ -127,7 +128,8 @@ TEST_CASE(
   const auto last = story.put(at(2));
   story.history.lose(Exemption::lost_disk, [&](const Write& write) { return write.id == last; });
   CHECK(check_promises(story.history, {{key, value_at(at(2), last)}}, {}).empty());
-  CHECK(broken(check_promises(story.history, {}, {})) == Names{"lost_disk", "no write lost"});
+  CHECK(broken(check_promises(story.history, {}, {})) ==
+        Findings{Exemption::lost_disk, Invariant::no_write_lost});
 }
 
 TEST_CASE("a journal must have the loser exactly if the winner had not seen it") {
@@ -146,8 +148,8 @@ TEST_CASE("a journal must have the loser exactly if the winner had not seen it")
   };
   CHECK(found(false, true).empty());
   CHECK(found(true, false).empty());
-  CHECK(found(false, false) == Names{"no loser in silence"});
-  CHECK(found(true, true) == Names{"false_conflict"});
+  CHECK(found(false, false) == Findings{Invariant::no_loser_in_silence});
+  CHECK(found(true, true) == Findings{Exemption::false_conflict});
 }
 
 void store_in(ConflictBook& book, std::size_t host, const testing::Write& write) {
@@ -169,7 +171,7 @@ TEST_CASE("a write needs no journal entry if the winner's host held it until an 
     return broken(book.violations());
   };
   CHECK(found(true).empty());
-  CHECK(found(false) == Names{"no loser in silence"});
+  CHECK(found(false) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("a write needs no journal entry if a write that had replaced it has one") {
@@ -186,7 +188,7 @@ TEST_CASE("a write needs no journal entry if a write that had replaced it has on
     return broken(book.violations());
   };
   CHECK(found(true).empty());
-  CHECK(found(false) == Names{"no loser in silence"});
+  CHECK(found(false) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("below the horizon, an element that had expired elsewhere may lack a journal entry") {
@@ -206,9 +208,9 @@ TEST_CASE("below the horizon, an element that had expired elsewhere may lack a j
     book.on_batch(1, batch, {}, core::Hlc::from_ms(horizon_ms));
     return broken(book.violations());
   };
-  CHECK(found(4, 5) == Names{"deleted_meanwhile"});
-  CHECK(found(4, 1) == Names{"no loser in silence"});
-  CHECK(found(60'000, 5) == Names{"no loser in silence"});
+  CHECK(found(4, 5) == Findings{Exemption::deleted_meanwhile});
+  CHECK(found(4, 1) == Findings{Invariant::no_loser_in_silence});
+  CHECK(found(60'000, 5) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {
@@ -226,7 +228,7 @@ TEST_CASE("an element needs no journal entry if the winner had seen the DEL that
     return broken(book.violations());
   };
   CHECK(found(true).empty());
-  CHECK(found(false) == Names{"no loser in silence"});
+  CHECK(found(false) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("a writer may have seen an element that a DEL removed before it was stored") {
@@ -245,8 +247,8 @@ TEST_CASE("a writer may have seen an element that a DEL removed before it was st
     return broken(book.violations());
   };
   CHECK(found(true, true).empty());
-  CHECK(found(true, false) == Names{"no loser in silence"});
-  CHECK(found(false, true) == Names{"no loser in silence"});
+  CHECK(found(true, false) == Findings{Invariant::no_loser_in_silence});
+  CHECK(found(false, true) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("a writer has seen those of its earlier writes that are on its old disk") {
@@ -264,7 +266,7 @@ TEST_CASE("a writer has seen those of its earlier writes that are on its old dis
     return broken(book.violations());
   };
   CHECK(found(true).empty());
-  CHECK(found(false) == Names{"no loser in silence"});
+  CHECK(found(false) == Findings{Invariant::no_loser_in_silence});
 }
 
 TEST_CASE("of two writes to a key in one batch, only the last one must be present") {
@@ -280,20 +282,20 @@ TEST_CASE("of two writes to a key in one batch, only the last one must be presen
   story.history.acknowledged(second, 1);
   CHECK(check_promises(story.history, {{key, value_at(at(2), second)}}, {}).empty());
   CHECK(broken(check_promises(story.history, {{key, value_at(at(1), first)}}, {})) ==
-        Names{"no write lost"});
+        Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE("a write that was acknowledged and never reached a batch is found") {
   Story story;
   const auto id = story.history.begin({0, key, false, node::Ack::fast});
   story.history.acknowledged(id, 0);
-  CHECK(broken(check_promises(story.history, {}, {})) == Names{"no write lost"});
+  CHECK(broken(check_promises(story.history, {}, {})) == Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE("a value, tombstone, key or stamp that no client wrote is found") {
   Story story;
   const auto id = story.put(at(1));
-  const Names genuine{"genuine"};
+  const Findings genuine{Invariant::records_genuine};
   const auto with = [&](const core::Bytes& name, core::Record record) {
     return broken(
         check_promises(story.history, {{key, value_at(at(1), id)}, {name, std::move(record)}}, {}));
@@ -312,13 +314,13 @@ TEST_CASE("a refused write that took effect is found") {
   const auto id = story.history.begin({0, key, false, node::Ack::fast});
   story.history.refused(id);
   CHECK(broken(check_promises(story.history, {{key, value_at(at(1), id)}}, {})) ==
-        Names{"refused stays refused"});
+        Findings{Invariant::refused_stays_refused});
 }
 
 TEST_CASE("a call without a reply is found, unless its host died") {
   Story story;
   story.history.begin({0, key, false, node::Ack::fast});
-  CHECK(broken(check_answers(story.history)) == Names{"answers"});
+  CHECK(broken(check_answers(story.history)) == Findings{Invariant::calls_are_answered});
   story.history.on_down(0, 0);
   CHECK(check_answers(story.history).empty());
 }
@@ -338,11 +340,11 @@ TEST_CASE(
 
   CHECK(check({{0, cut, {}, summary(one), one}, {1, cut, {}, summary(one), one}}).empty());
   CHECK(check({{0, cut, {}, summary(one), one}, {1, cut, {}, summary(two), two}}).empty());
-  CHECK(check({{0, cut, {}, summary(two), one}}) == Names{"root is the sum"});
+  CHECK(check({{0, cut, {}, summary(two), one}}) == Findings{Invariant::root_is_sum});
   CHECK(check({{0, cut, {}, summary(one), one}, {1, cut, {}, summary(two), one}}) ==
-        Names{"root is the sum", "equal data, equal roots"});
+        Findings{Invariant::root_is_sum, Invariant::equal_data_equal_roots});
   CHECK(check({{0, cut, {}, summary(one), one}, {1, cut, {}, summary(one), two}}) ==
-        Names{"root is the sum", "equal data, equal roots"});
+        Findings{Invariant::root_is_sum, Invariant::equal_data_equal_roots});
   // Views at different cuts are not compared, and views that are not settled are not checked.
   CHECK(check({{0, cut, {}, summary(one), one}, {1, {6}, {}, summary(two), two}}).empty());
   CHECK(check({{0, {0}, {}, summary(two), one}}).empty());
@@ -354,7 +356,7 @@ TEST_CASE("a repair between equal hosts is found, whatever its result") {
   const auto found = [&](auto change) {
     auto after = before;
     change(after);
-    return broken(check_no_repair(before, after)) == Names{"no repair when equal"};
+    return broken(check_no_repair(before, after)) == Findings{Invariant::no_repair_when_equal};
   };
   CHECK(found([](node::Status& status) { ++status.counters.sessions_equal; }));
   CHECK(found([](node::Status& status) { ++status.counters.sessions_repaired; }));
@@ -373,7 +375,7 @@ TEST_CASE("reads of older versions and of values that no client wrote are found"
   reads.on_read(story.history, 1, key, value_of(first));  // Another host may be behind.
   CHECK(reads.violations().empty());
   reads.on_read(story.history, 0, key, value_of(first));
-  CHECK(broken(reads.violations()) == Names{"reads rise"});
+  CHECK(broken(reads.violations()) == Findings{Invariant::reads_rise});
 
   ReadBook after_power_loss;
   after_power_loss.on_read(story.history, 0, key, value_of(second));
@@ -381,11 +383,12 @@ TEST_CASE("reads of older versions and of values that no client wrote are found"
   after_power_loss.on_read(story.history, 0, key, value_of(first));
   after_power_loss.on_read(story.history, 0, key, value_of(second));
   after_power_loss.on_read(story.history, 0, key, value_of(first));
-  CHECK(broken(after_power_loss.violations()) == Names{"power_loss", "reads rise"});
+  CHECK(broken(after_power_loss.violations()) ==
+        Findings{Exemption::power_loss, Invariant::reads_rise});
 
   ReadBook invented;
   invented.on_read(story.history, 0, other_key, value_of(first));
-  CHECK(broken(invented.violations()) == Names{"reads genuine"});
+  CHECK(broken(invented.violations()) == Findings{Invariant::reads_genuine});
 }
 
 TEST_CASE("one stamp for two records is found, on one host or across hosts") {
@@ -394,7 +397,7 @@ TEST_CASE("one stamp for two records is found, on one host or across hosts") {
   book.on_batch(1, node_b, 1, batch_of(key, value_at(at(5), 1)));
   CHECK(book.violations().empty());
   book.on_batch(1, node_b, 2, batch_of(other_key, value_at(at(5), 2)));
-  CHECK(broken(book.violations()) == Names{"stamps unique"});
+  CHECK(broken(book.violations()) == Findings{Invariant::stamps_unique});
 }
 
 TEST_CASE("a rumour that leaves before the sync of its batch is found") {
@@ -403,7 +406,7 @@ TEST_CASE("a rumour that leaves before the sync of its batch is found") {
   book.on_rumour(0, at(5), 2);
   CHECK(book.violations().empty());
   book.on_rumour(0, at(5), 1);
-  CHECK(broken(book.violations()) == Names{"rumours are durable"});
+  CHECK(broken(book.violations()) == Findings{Invariant::rumours_are_durable});
 }
 
 TEST_CASE("a stamp that does not rise is found, also over a restart") {
@@ -411,7 +414,7 @@ TEST_CASE("a stamp that does not rise is found, also over a restart") {
   book.on_batch(0, node_a, 1, batch_of(key, value_at(at(5), 1)));
   book.on_down(0, node_a, 1, false);
   book.on_batch(0, node_a, 2, batch_of(other_key, value_at(at(4), 2)));
-  CHECK(broken(book.violations()) == Names{"stamps rise"});
+  CHECK(broken(book.violations()) == Findings{Invariant::stamps_rise});
 }
 
 TEST_CASE(
@@ -424,7 +427,7 @@ TEST_CASE(
     book.on_down(0, node_a, 0, true);
     book.on_batch(0, node_a, 1, batch_of(other_key, value_at(at(4), 2)));
     if (arrives_late) book.on_batch(1, node_b, 1, told);
-    CHECK(broken(book.violations()) == Names{"stamps rise"});
+    CHECK(broken(book.violations()) == Findings{Invariant::stamps_rise});
   }
 }
 
@@ -439,8 +442,8 @@ TEST_CASE("a stamp may be issued again after a power loss if no other host saw i
     return broken(book.violations());
   };
   CHECK(again(false, false).empty());
-  CHECK(again(true, false) == Names{"stamps unique"});
-  CHECK(again(false, true) == Names{"stamps unique"});
+  CHECK(again(true, false) == Findings{Invariant::stamps_unique});
+  CHECK(again(false, true) == Findings{Invariant::stamps_unique});
 }
 
 TEST_CASE("a record with a reissued stamp is not mistaken for the lost one") {
@@ -461,10 +464,10 @@ TEST_CASE("only records that the horizon has passed may be missing") {
   const auto gone = [&](std::uint64_t horizon_ms) {
     return check_promises(story.history, {}, core::Hlc::from_ms(horizon_ms));
   };
-  CHECK(broken(gone(1)) == Names{"no delete undone"});
+  CHECK(broken(gone(1)) == Findings{Invariant::no_delete_undone});
   CHECK(gone(2).empty());
   story.put(at(3));
-  CHECK(broken(gone(9)) == Names{"no write lost"});
+  CHECK(broken(gone(9)) == Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE("an older value after a purged delete is a delete undone") {
@@ -472,14 +475,14 @@ TEST_CASE("an older value after a purged delete is a delete undone") {
   const auto first = story.put(at(1));
   story.erase(at(2));
   CHECK(broken(check_promises(story.history, {{key, value_at(at(1), first)}},
-                              core::Hlc::from_ms(9))) == Names{"no delete undone"});
+                              core::Hlc::from_ms(9))) == Findings{Invariant::no_delete_undone});
 }
 
 TEST_CASE("a purgeable record that is still present is found") {
   const Contents contents{{key, tombstone_at(at(2))}};
   CHECK(check_purged(0, contents, core::Hlc::from_ms(1)).empty());
   CHECK(broken(check_purged(0, contents, core::Hlc::from_ms(2))) ==
-        Names{"purgeable records are purged"});
+        Findings{Invariant::purgeable_records_are_purged});
   const Contents values{{key, value_at(at(2), 1)}};
   CHECK(check_purged(0, values, core::Hlc::from_ms(2)).empty());
 }
@@ -492,7 +495,7 @@ TEST_CASE("a wrong count of records is found") {
   status.live_records = {1, 1};
   CHECK(check_counts(status, contents).empty());
   status.live_records = {1, 2};
-  CHECK(broken(check_counts(status, contents)) == Names{"records are counted"});
+  CHECK(broken(check_counts(status, contents)) == Findings{Invariant::records_are_counted});
 }
 
 TEST_CASE("a host that is behind and sends records below the horizon is found") {
@@ -502,7 +505,7 @@ TEST_CASE("a host that is behind and sends records below the horizon is found") 
   const auto gives = [&](core::Record record) {
     return broken(check_gives(giver, std::vector{ports::KeyedRecord{key, std::move(record)}}));
   };
-  const Names found{"a host behind sends nothing old"};
+  const Findings found{Invariant::host_behind_sends_nothing_old};
   CHECK(gives(value_at(at(5), 1)) == found);
   CHECK(gives(tombstone_at(at(5))) == found);
   CHECK(gives(value_at(at(6), 1)).empty());
@@ -527,13 +530,14 @@ TEST_CASE("a host that all members have shut out reads nothing that is written l
   leaks.on_batch(1, write(at(2), false), noon + 3s);
   CHECK(leaks.violations().empty());
   leaks.on_batch(2, write(at(2), false), noon + 3s);
-  CHECK(broken(leaks.violations()) == std::vector<std::string>{"strangers read nothing"});
+  CHECK(broken(leaks.violations()) == Findings{Invariant::strangers_read_nothing});
 
   leaks.on_batch(3, write(at(3), true), noon + 4s, true);  // By a host that was forgotten, too.
   leaks.on_batch(2, write(at(3), false), noon + 5s);
   leaks.on_let_in(2);
   leaks.on_batch(2, write(at(2), false), noon + 5s);
-  CHECK(broken(leaks.violations()) == Names{"strangers read nothing", "unheard_expulsion"});
+  CHECK(broken(leaks.violations()) ==
+        Findings{Invariant::strangers_read_nothing, Exemption::unheard_expulsion});
 
   // Only a new id that the thief got before all knew the new key excuses a read.
   const auto excuse_of_read = [&] {
@@ -559,19 +563,19 @@ TEST_CASE("only a forgotten member can have ended a value that stays") {
   story.written(id, ended);
   const Contents left{{key, value}};
   const auto horizon = core::Hlc::from_ms(9);
-  CHECK(broken(check_promises(story.history, left, horizon)) == Names{"no write lost"});
+  CHECK(broken(check_promises(story.history, left, horizon)) == Findings{Invariant::no_write_lost});
   CHECK(broken(check_promises(story.history, left, horizon, {}, {node_a})) ==
-        Names{"ttl_of_forgotten_host"});
+        Findings{Exemption::ttl_of_forgotten_host});
   CHECK(broken(check_promises(story.history, left, at(1).hlc, {}, {node_a})) ==
-        Names{"no write lost"});
+        Findings{Invariant::no_write_lost});
 }
 
 TEST_CASE("under a conflict rule, only what nobody had seen or set aside is lost") {
   const auto ruled = core::encode_key("key-2");
   SiblingBook book;
   book.on_batch(0, batch_of(ruled, value_at(at(1), 1)));  // Another host has written it.
-  CHECK(broken(book.check({}, {})) == Names{"rules see what no other write had seen"});
-  CHECK(broken(book.check({}, {{ruled, at(1)}})) == Names{"rescue_list"});
+  CHECK(broken(book.check({}, {})) == Findings{Invariant::rules_see_unseen_writes});
+  CHECK(broken(book.check({}, {{ruled, at(1)}})) == Findings{Exemption::rescue_list});
   CHECK(book.check({{ruled, value_at(at(1), 1)}}, {}).empty());
 }
 
@@ -598,9 +602,9 @@ TEST_CASE("under a conflict rule, only a synced copy saves a write from a lost d
   book.on_batch(1, batch_of(ruled, record));
   book.on_disk_lost(0, {});
   book.on_start(1, {{ruled, record}});
-  CHECK(broken(book.check({}, {})) == Names{"rules see what no other write had seen"});
+  CHECK(broken(book.check({}, {})) == Findings{Invariant::rules_see_unseen_writes});
   book.on_start(1, {});
-  CHECK(broken(book.check({}, {})) == Names{"lost_disk"});
+  CHECK(broken(book.check({}, {})) == Findings{Exemption::lost_disk});
 }
 
 TEST_CASE("under a conflict rule, a loss is blamed on the winner that removed the write") {

@@ -202,7 +202,7 @@ Violations ConflictBook::violations() const {
     if (std::ranges::any_of(journaled_, stands_for_it)) continue;
     const auto excuse = excuse_if(stale_.contains(loser), Exemption::deleted_meanwhile);
     violations.push_back(
-        {"no loser in silence",
+        {Invariant::no_loser_in_silence,
          std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),
                      stamp_text(loser.second), stamp_text(winner)),
          excuse, loser.first, loser.second, winner});
@@ -210,7 +210,7 @@ Violations ConflictBook::violations() const {
   for (const auto& [loser, winner] : false_ones_) {
     const auto usual =
         is_typed(loser.first) ? Exemption::false_typed_conflict : Exemption::false_conflict;
-    violations.push_back({"journals are true",
+    violations.push_back({Invariant::journals_are_true,
                           std::format("{} of {} was seen by {}", text_of_key(loser.first),
                                       stamp_text(loser.second), stamp_text(winner)),
                           beyond_context_.contains(loser) ? Exemption::full_context : usual});

@@ -107,7 +107,7 @@ TEST_CASE("a star recovers when expired data has filled its only hub") {
   // KI-335 may occur, depending on the timing. Once it is fixed, there must be no violations.
   for (const auto& violation : outcome.violations) {
     CHECK((violation.excuse == Exemption::rescue_list ||
-           violation.invariant == "no write waits on a rescue list"));
+           violation.invariant == Invariant::no_write_waits_on_rescue_list));
   }
 }
 
@@ -125,7 +125,7 @@ TEST_CASE("hosts that have returned do not remove the last current member") {
   const auto outcome = World{plan, false}.run();
   CHECK(outcome.tally.of(Exemption::absent_host_returns) > 0);
   for (const auto& violation : outcome.violations)
-    CHECK(violation.invariant != "full disks recover unaided");
+    CHECK(violation.invariant != Invariant::full_disks_recover_unaided);
 }
 
 TEST_CASE("two tills return together after their removal, with the sales that they made offline") {

@@ -41,7 +41,7 @@ Violations ExpulsionBook::check_roster(std::size_t host, const membership::Roste
   Violations violations;
   for (const auto& [id, member] : roster.contacts()) {
     if (!bars(roster, member.key)) continue;
-    violations.push_back({always::expelled_keys_stay_out,
+    violations.push_back({Invariant::expelled_keys_stay_out,
                           std::format("but host {} lists one for {}", host, called(member))});
   }
   return violations;

@@ -45,7 +45,7 @@ Outcome run_unharmed(const Forgery& forgery) {
   return outcome;
 }
 
-bool is_broken(const Outcome& outcome, std::string_view invariant) {
+bool is_broken(const Outcome& outcome, Invariant invariant) {
   return std::ranges::contains(outcome.violations, invariant, &Violation::invariant);
 }
 
@@ -73,9 +73,9 @@ TEST_CASE("if a roster that has missed an expulsion is believed, forged keys get
   core::left_out = core::Guard::unvouched_members;
   const auto outcome = World{plan_with({.new_ids = 1}), false}.run();
   core::left_out = core::Guard::none;
-  CHECK(is_broken(outcome, always::expelled_keys_stay_out));
-  CHECK(is_broken(outcome, always::expelled_keys_get_no_link));
-  CHECK(is_broken(outcome, always::expelled_keys_get_no_data));
+  CHECK(is_broken(outcome, Invariant::expelled_keys_stay_out));
+  CHECK(is_broken(outcome, Invariant::expelled_keys_get_no_link));
+  CHECK(is_broken(outcome, Invariant::expelled_keys_get_no_data));
 }
 
 TEST_CASE("an expulsion bars the keys that its member did not list, and only with its mark") {

@@ -56,42 +56,43 @@ Plan with_stuck_link(std::uint64_t seed) {
   return plan;
 }
 
-std::string first_violation(const Plan& plan) {
+std::optional<Invariant> first_violation(const Plan& plan) {
   const auto outcome = World{plan, false}.run();
-  return outcome.violations.empty() ? std::string{} : outcome.violations.front().invariant;
+  if (outcome.violations.empty()) return std::nullopt;
+  return outcome.violations.front().invariant;
 }
 
 // The first violation that occurs without the guard; empty if there is none. With the guard, the
 // same history must break no promise.
-std::string found_without(core::Guard guard, Plan (*plan)(std::uint64_t), std::uint64_t seed,
-                          std::uint64_t plans = plans_max) {
+std::optional<Invariant> found_without(core::Guard guard, Plan (*plan)(std::uint64_t),
+                                       std::uint64_t seed, std::uint64_t plans = plans_max) {
   for (const auto end = seed + plans; seed < end; ++seed) {
     core::left_out = guard;
     const auto found = first_violation(plan(seed));
     core::left_out = core::Guard::none;
-    if (found.empty()) continue;
+    if (!found) continue;
     CAPTURE(seed);
     const auto guarded = World{plan(seed), false}.run();
     CHECK_MESSAGE(guarded.violations.empty(), guarded.text());
-    MESSAGE("seed ", seed, ": ", found);
+    MESSAGE("seed ", seed, ": ", std::string{name_of(*found)});
     return found;
   }
   return {};
 }
 
 TEST_CASE("without the horizon check for rumours, a promise is broken") {
-  CHECK(found_without(core::Guard::rumour_horizon, with_stuck_link, 1) != "");
+  CHECK(found_without(core::Guard::rumour_horizon, with_stuck_link, 1).has_value());
 }
 // Open: no known plan shows this violation. The model in tests/model shows it.
 TEST_CASE("if a session continues under another horizon, a promise is broken" *
           doctest::should_fail()) {
-  CHECK(found_without(core::Guard::session_horizon, drawn, 45, plans_without_hope) != "");
+  CHECK(found_without(core::Guard::session_horizon, drawn, 45, plans_without_hope).has_value());
 }
 // Open: about one in a hundred drawn plans with a new host shows this violation, and no plan shows
 // it reliably. The model in tests/model shows it.
 TEST_CASE("if frontiers survive a change of the roster, a promise is broken" *
           doctest::should_fail()) {
-  CHECK(found_without(core::Guard::roster_restart, drawn, 217, plans_without_hope) != "");
+  CHECK(found_without(core::Guard::roster_restart, drawn, 217, plans_without_hope).has_value());
 }
 Plan with_rot(std::uint64_t seed) {
   auto plan = busy(seed);
@@ -103,10 +104,10 @@ Plan with_rot(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("without the check of value hashes, a promise is broken") {
-  CHECK(found_without(core::Guard::value_hash, with_rot, 1) != "");
+  CHECK(found_without(core::Guard::value_hash, with_rot, 1).has_value());
 }
 TEST_CASE("if a record is sent before it is durable on its writer, a promise is broken") {
-  CHECK(found_without(core::Guard::durable_first, with_power_losses, 1) != "");
+  CHECK(found_without(core::Guard::durable_first, with_power_losses, 1).has_value());
 }
 
 // The disk of a host is copied, and its key changes.
@@ -118,7 +119,7 @@ Plan with_thief(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an older key of a member is accepted, a promise is broken") {
-  CHECK(found_without(core::Guard::newest_key, with_thief, 1) != "");
+  CHECK(found_without(core::Guard::newest_key, with_thief, 1).has_value());
 }
 
 // Few writes and a good network: these faults alone decide.
@@ -156,11 +157,12 @@ TEST_CASE("without a rule for generations, a promise is broken" * doctest::test_
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
     if (!core::can_leave_out(guard)) continue;
-    CHECK(found_without(guard, with_applications, seed, 5 * plans_max) != "");
+    CHECK(found_without(guard, with_applications, seed, 5 * plans_max).has_value());
   }
 }
 TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {
-  CHECK(found_without(core::Guard::replacement_held, with_applications, 82, 5 * plans_max) != "");
+  CHECK(found_without(core::Guard::replacement_held, with_applications, 82, 5 * plans_max)
+            .has_value());
 }
 
 // Rumours wait on a link, so they arrive late and leave no gap.
@@ -178,7 +180,7 @@ TEST_CASE("without a rule for the rows of the history, a promise is broken") {
   for (const auto guard :
        {row_of_late_loser, row_of_swept, row_of_ended, row_of_purged_ttl, trace_of_base}) {
     CAPTURE(guard);
-    CHECK(found_without(guard, with_history, 1) != "");
+    CHECK(found_without(guard, with_history, 1).has_value());
   }
 }
 Plan with_busy_history(std::uint64_t seed) {
@@ -187,7 +189,7 @@ Plan with_busy_history(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if the history does not note a larger step, a promise is broken") {
-  CHECK(found_without(core::Guard::step_in_ledger, with_busy_history, 1) != "");
+  CHECK(found_without(core::Guard::step_in_ledger, with_busy_history, 1).has_value());
 }
 
 // While a host is forgotten, keys that it holds are deleted, and the deletes are purged.
@@ -198,10 +200,10 @@ Plan with_returning_host(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if a node that is behind sends old records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_gives_none, with_returning_host, 1) != "");
+  CHECK(found_without(core::Guard::behind_gives_none, with_returning_host, 1).has_value());
 }
 TEST_CASE("if a node that is behind keeps all its records, a promise is broken") {
-  CHECK(found_without(core::Guard::behind_lets_go, with_returning_host, 1) != "");
+  CHECK(found_without(core::Guard::behind_lets_go, with_returning_host, 1).has_value());
 }
 
 Plan with_long_window(std::uint64_t seed) {
@@ -211,14 +213,14 @@ Plan with_long_window(std::uint64_t seed) {
 }
 TEST_CASE("if the horizon ignores the tombstone window, a promise is broken") {
   CHECK(found_without(core::Guard::tombstone_window, with_long_window, 1) ==
-        "no horizon enters the window");
+        Invariant::no_horizon_enters_window);
 }
 
 Plan with_stranger(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::stranger, 6s, 3s, {0}}});
 }
 TEST_CASE("if a stranger may greet as a member, a promise is broken") {
-  CHECK(found_without(core::Guard::other_key_refused, with_stranger, 1) != "");
+  CHECK(found_without(core::Guard::other_key_refused, with_stranger, 1).has_value());
 }
 
 // Meanwhile a member takes a new id, because its disk was copied.
@@ -226,10 +228,10 @@ Plan with_expelled(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::expel, 6s, 22s, {2}}, {FaultKind::clone, 12s, 10s, {0, 3}}});
 }
 TEST_CASE("if a forgotten member gets a link, a promise is broken") {
-  CHECK(found_without(core::Guard::forgotten_refused, with_expelled, 1) != "");
+  CHECK(found_without(core::Guard::forgotten_refused, with_expelled, 1).has_value());
 }
 TEST_CASE("if a node with a new id does not keep its roster, a promise is broken") {
-  CHECK(found_without(core::Guard::entry_keeps_roster, with_expelled, 1) != "");
+  CHECK(found_without(core::Guard::entry_keeps_roster, with_expelled, 1).has_value());
 }
 
 // An expelled host takes a new id at a member that has not heard of the expulsion. It is kept apart
@@ -243,7 +245,7 @@ Plan with_unheard_expulsion(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::unvouched_members, with_unheard_expulsion, 8) != "");
+  CHECK(found_without(core::Guard::unvouched_members, with_unheard_expulsion, 8).has_value());
 }
 
 // The two copies never meet, so only other members can notice them. Without the guard, one of them
@@ -268,12 +270,12 @@ Plan with_copies_alone(std::uint64_t seed) {
                           {FaultKind::clone, 8s, 10s, {2, 3}}});
 }
 TEST_CASE("if a node takes a copy of its disk for itself, a promise is broken") {
-  CHECK(found_without(core::Guard::own_key_is_copy, with_copies_alone, 1) != "");
+  CHECK(found_without(core::Guard::own_key_is_copy, with_copies_alone, 1).has_value());
 }
 
 Plan with_restart(std::uint64_t seed) { return quiet_but(seed, {{FaultKind::kill, 8s, 2s, {2}}}); }
 TEST_CASE("if each new process of a member counts as a copy, a promise is broken") {
-  CHECK(found_without(core::Guard::only_overlap_is_copy, with_restart, 1) != "");
+  CHECK(found_without(core::Guard::only_overlap_is_copy, with_restart, 1).has_value());
 }
 
 constexpr std::int64_t hour_ms = 3'600'000;

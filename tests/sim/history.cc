@@ -24,11 +24,6 @@ std::size_t length_of(std::uint64_t write) {
 
 }
 
-Violations with_excuse(Violations violations, Excuse excuse) {
-  for (auto& violation : violations) violation.excuse = excuse;
-  return violations;
-}
-
 std::string stamp_text(const core::Stamp& stamp) {
   return std::format("{}.{}@{}", stamp.hlc.ms(), stamp.hlc.logical(), core::to_text(stamp.origin));
 }

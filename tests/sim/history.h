@@ -14,23 +14,9 @@
 #include "node/api/local_api.h"
 #include "ports/store.h"
 #include "sim/exemptions.h"
+#include "sim/violation.h"
 
 namespace starling::sim {
-
-struct Violation {
-  std::string invariant;  // A short, stable name.
-  std::string detail;
-  Excuse excuse{};  // None: the run fails.
-  // The record, for the checks whose exemptions depend on the whole run (world_excuses.cc).
-  core::Bytes key{};
-  core::Stamp stamp{};
-  core::Stamp other{};  // The write that has replaced or amended it.
-
-  // That of its exemption, or else of its invariant.
-  std::string name() const { return excuse ? std::string{terms_of(*excuse).name} : invariant; }
-};
-using Violations = std::vector<Violation>;
-Violations with_excuse(Violations violations, Excuse excuse);
 
 std::string stamp_text(const core::Stamp& stamp);
 // The key of the user; for an element also its kind and the begin of its name.

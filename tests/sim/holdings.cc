@@ -135,8 +135,8 @@ void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
   const auto revived = revived_.find({base, version.generation});
   if (!is_deleted && revived != revived_.end() && version.head.stamp.hlc > revived->second)
     excuse = Exemption::outlives_purged_delete;
-  add(is_deleted ? "nothing dead comes back" : "nothing expired comes back", id, change.key,
-      version.rank, {}, excuse);
+  add(is_deleted ? Invariant::nothing_dead_comes_back : Invariant::nothing_expired_comes_back, id,
+      change.key, version.rank, {}, excuse);
 }
 
 bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
@@ -184,16 +184,16 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
       return;
     }
     if (!is_swept && !was_dropped(id, removal)) {
-      return add("no purge above completeness", id, key, rank);
+      return add(Invariant::no_purge_above_completeness, id, key, rank);
     }
   }
   const bool is_revived = has_revived_stub(removal, changes, node.newest);
   if (!is_swept && !is_put_aside && !is_revived && !may_discard(id, removal)) {
     const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);
     if (has_value(head, now) && !is_damaged) {
-      add(always::no_live_record_dropped, id, key, rank);
+      add(Invariant::no_live_record_dropped, id, key, rank);
     } else if (!was_known_elsewhere(id, removal)) {
-      add("only known records are removed", id, key, rank);
+      add(Invariant::only_known_records_are_removed, id, key, rank);
     }
   }
   node.newest.erase(key);
@@ -280,7 +280,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       if (!excuse && head.tombstone && std::ranges::any_of(survivors_, is_of_key))
         excuse = Exemption::outlives_purged_delete;
     }
-    add("nothing older comes back", id, change.key, rank,
+    add(Invariant::nothing_older_comes_back, id, change.key, rank,
         " is followed by " + rank_text(version.rank), excuse);
   }
   if (const auto former = node.given_up.extract(change.key)) {
@@ -289,7 +289,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       const auto unseen = why == Exemption::purged_before_join
                               ? excuse_if_unseen(node, change.key, head, rank.stamp)
                               : Excuse{};
-      add("nothing older comes back", id, change.key, rank,
+      add(Invariant::nothing_older_comes_back, id, change.key, rank,
           " is followed by " + rank_text(version.rank), unseen.value_or(why));
     }
   }
@@ -305,7 +305,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
 void Holdings::set_horizon(core::NodeId id, core::Hlc horizon, const Joiners& joiners) {
   auto& node = nodes_[id];
   if (horizon < node.horizon) {
-    add("horizons rise", id, std::format("{} after {}", horizon.ms(), node.horizon.ms()));
+    add(Invariant::horizons_rise, id, std::format("{} after {}", horizon.ms(), node.horizon.ms()));
   }
   core::Hlc former = node.horizon;
   for (const auto member : node.roster) {
@@ -367,7 +367,7 @@ void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc forme
         if (node->rotten.contains(key)) excuse = Exemption::corrupt_record;
       }
       if (excuse && !passed_early_.insert(head.made()).second) continue;
-      add("every member holds what a horizon passes", id, key, Rank{head},
+      add(Invariant::members_hold_what_horizon_passes, id, key, Rank{head},
           std::format(" is missing on {} at {}", core::to_text(member), horizon.ms()), excuse);
       if (!excuse) return;
     }
@@ -644,11 +644,11 @@ core::Hlc Holdings::horizon_of(core::NodeId id) const {
   return found == nodes_.end() ? core::Hlc{} : found->second.horizon;
 }
 
-void Holdings::add(const char* invariant, core::NodeId id, const std::string& detail) {
+void Holdings::add(Invariant invariant, core::NodeId id, const std::string& detail) {
   violations_.push_back({invariant, core::to_text(id) + ": " + detail});
 }
 
-void Holdings::add(const char* invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
+void Holdings::add(Invariant invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
                    const std::string& more, Excuse excuse) {
   violations_.push_back({invariant, core::to_text(id) + ": " + text_of(key, rank) + more, excuse,
                          key, rank.stamp, rank.amended});

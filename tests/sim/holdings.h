@@ -169,8 +169,8 @@ class Holdings {
   // A delete or TTL among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
                       const Version& version);
-  void add(const char* invariant, core::NodeId id, const std::string& detail);
-  void add(const char* invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
+  void add(Invariant invariant, core::NodeId id, const std::string& detail);
+  void add(Invariant invariant, core::NodeId id, const core::Bytes& key, const Rank& rank,
            const std::string& more = {}, Excuse excuse = {});
 
   std::map<core::NodeId, Node> nodes_;

@@ -66,8 +66,8 @@ struct Pair {
   Holdings::Image image_of(core::NodeId node) const {
     return holdings.image_of(node, batches.at(node));
   }
-  std::string broken() const {
-    return holdings.violations().empty() ? "" : holdings.violations().front().name();
+  Finding broken() const {
+    return holdings.violations().empty() ? Finding{} : holdings.violations().front().finding();
   }
 };
 
@@ -102,7 +102,7 @@ TEST_CASE("a delete that both members hold may be purged below horizon and compl
     pair.set(node, Meta::horizon, 5);
     pair.remove(node, tombstone_at(at(2)));
   }
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == Finding{});
   CHECK(pair.holdings.is_safe(key, at(2)));
 }
 
@@ -112,7 +112,7 @@ TEST_CASE("a horizon must not pass a record that a member lacks or has not synce
   SUBCASE("lacks") {}
   SUBCASE("might lose") { pair.hold(node_b, tombstone_at(at(2)), false); }
   pair.set(node_a, Meta::horizon, 5);
-  CHECK(pair.broken() == "every member holds what a horizon passes");
+  CHECK(pair.broken() == Invariant::members_hold_what_horizon_passes);
 }
 
 TEST_CASE("a horizon need not wait for a host that the same batch admits above it") {
@@ -127,7 +127,8 @@ TEST_CASE("a horizon need not wait for a host that the same batch admits above i
     batch.meta.emplace_back(Meta::horizon, core::little_endian(core::Hlc::from_ms(5).value));
     batch.meta.emplace_back(Meta::roster, roster.encode());
     pair.write(node_a, batch);
-    CHECK(pair.broken() == (since_ms < 5 ? "every member holds what a horizon passes" : ""));
+    CHECK(pair.broken() ==
+          (since_ms < 5 ? Invariant::members_hold_what_horizon_passes : Finding{}));
   }
 }
 
@@ -135,14 +136,14 @@ TEST_CASE("a record above the horizon may be unknown to other members") {
   Pair pair;
   pair.hold(node_a, tombstone_at(at(6)));
   pair.set(node_a, Meta::horizon, 5);
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == Finding{});
 }
 
 TEST_CASE("a horizon must not go back") {
   Pair pair;
   pair.set(node_a, Meta::horizon, 5);
   pair.set(node_a, Meta::horizon, 4);
-  CHECK(pair.broken() == "horizons rise");
+  CHECK(pair.broken() == Invariant::horizons_rise);
 }
 
 TEST_CASE("a horizon that was lost with the power may be set again") {
@@ -152,7 +153,7 @@ TEST_CASE("a horizon that was lost with the power may be set again") {
   pair.write(node_a, batch, false);
   pair.holdings.on_down(node_a, pair.batches[node_a] - 1, true);
   pair.set(node_a, Meta::horizon, 4);
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == Finding{});
 }
 
 TEST_CASE("a node that is behind must keep its tombstones") {
@@ -161,7 +162,7 @@ TEST_CASE("a node that is behind must keep its tombstones") {
   pair.set(node_a, Meta::horizon, 5);
   pair.set(node_a, Meta::completeness, 1);
   pair.remove(node_a, tombstone_at(at(2)));
-  CHECK(pair.broken() == "no purge above completeness");
+  CHECK(pair.broken() == Invariant::no_purge_above_completeness);
 }
 
 TEST_CASE("a node that is behind may drop a tombstone if a current member holds another version") {
@@ -175,28 +176,28 @@ TEST_CASE("a node that is behind may drop a tombstone if a current member holds 
     SUBCASE("put aside") {
       pair.remove(node_a, tombstone_at(at(2)), true);
       pair.hold(node_a, value_at(at(1)));
-      CHECK(pair.broken() == "");
+      CHECK(pair.broken() == Finding{});
     }
     SUBCASE("and no other node knew it") {
       pair.remove(node_a, tombstone_at(at(2)));
-      CHECK(pair.broken() == "only known records are removed");
+      CHECK(pair.broken() == Invariant::only_known_records_are_removed);
     }
   }
   SUBCASE("behind as well") {
     pair.hold(node_b, value_at(at(1)));
     pair.set(node_b, Meta::completeness, 1);
     pair.remove(node_a, tombstone_at(at(2)), true);
-    CHECK(pair.broken() == "no purge above completeness");
+    CHECK(pair.broken() == Invariant::no_purge_above_completeness);
   }
   SUBCASE("the same version") {
     pair.hold(node_b, tombstone_at(at(2)));
     pair.remove(node_a, tombstone_at(at(2)), true);
-    CHECK(pair.broken() == "no purge above completeness");
+    CHECK(pair.broken() == Invariant::no_purge_above_completeness);
   }
   SUBCASE("out of the tree") {
     pair.hold(node_b, tombstone_at(at(1)));
     pair.remove(node_a, tombstone_at(at(2)), true);
-    CHECK(pair.broken() == "no purge above completeness");
+    CHECK(pair.broken() == Invariant::no_purge_above_completeness);
   }
 }
 
@@ -207,7 +208,7 @@ TEST_CASE("a copy of a disk holds only the batches that were written to the disk
   pair.hold(node_a, value_at(at(3)), false);
   pair.holdings.on_put_back(node_a, pair.holdings.image_of(node_a, taken));
   pair.hold(node_a, value_at(at(2)));
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == Finding{});
 }
 
 TEST_CASE("a record that was corrupt when the disk was copied is corrupt in the copy") {
@@ -222,7 +223,7 @@ TEST_CASE("a record that was corrupt when the disk was copied is corrupt in the 
                            testing::make_roster({{node_b, "b", ""}, {heir, "a", ""}}).encode());
   pair.write(node_b, roster);
   pair.set(node_b, Meta::horizon, 5);
-  CHECK(pair.broken() == "corrupt_record");
+  CHECK(pair.broken() == Exemption::corrupt_record);
 }
 
 TEST_CASE("of two hosts under one id, either may acknowledge for the member") {
@@ -234,11 +235,11 @@ TEST_CASE("of two hosts under one id, either may acknowledge for the member") {
   SUBCASE("the other") { pair.hold(twin, tombstone_at(at(2))); }
   SUBCASE("neither") {
     pair.set(node_b, Meta::horizon, 5);
-    CHECK(pair.broken() == "every member holds what a horizon passes");
+    CHECK(pair.broken() == Invariant::members_hold_what_horizon_passes);
     return;
   }
   pair.set(node_b, Meta::horizon, 5);
-  CHECK(pair.broken() == "confirmed_by_copy");
+  CHECK(pair.broken() == Exemption::confirmed_by_copy);
 }
 
 TEST_CASE("a disk that was replaced cannot have acknowledged later records") {
@@ -248,8 +249,8 @@ TEST_CASE("a disk that was replaced cannot have acknowledged later records") {
     pair.holdings.on_put_back(node_a, pair.image_of(node_a));
     if (is_later) pair.hold(node_b, value_at(at(2)));
     pair.set(node_b, Meta::horizon, 5);
-    CHECK(pair.broken() ==
-          (is_later ? "every member holds what a horizon passes" : "confirmed_by_copy"));
+    CHECK(pair.broken() == (is_later ? Finding{Invariant::members_hold_what_horizon_passes}
+                                     : Exemption::confirmed_by_copy));
   }
 }
 
@@ -271,18 +272,18 @@ TEST_CASE("a value may be removed only if it goes on a rescue list") {
   pair.hold(node_a, value_at(at(1)));
   SUBCASE("no other node knew it") {
     pair.remove(node_a, value_at(at(1)));
-    CHECK(pair.broken() == always::no_live_record_dropped);
+    CHECK(pair.broken() == Invariant::no_live_record_dropped);
   }
   SUBCASE("put aside") {
     pair.remove(node_a, value_at(at(1)), true);
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == Finding{});
     CHECK(pair.holdings.is_rescued(key, at(1)));
     CHECK(pair.holdings.is_safe(key, at(1)));
   }
   SUBCASE("another node knew it") {
     pair.hold(node_b, tombstone_at(at(2)));
     pair.remove(node_a, value_at(at(1)));
-    CHECK(pair.broken() == always::no_live_record_dropped);
+    CHECK(pair.broken() == Invariant::no_live_record_dropped);
   }
   SUBCASE("by a node that is behind and low on disk space") {
     bool is_lost = false;
@@ -293,7 +294,8 @@ TEST_CASE("a value may be removed only if it goes on a rescue list") {
     pair.set(node_a, Meta::horizon, 5);
     pair.remove(node_a, value_at(at(1)));
     const auto& found = pair.holdings.violations();
-    CHECK((!found.empty() && found.back().name() == always::no_live_record_dropped) == is_lost);
+    CHECK((!found.empty() && found.back().finding() == Invariant::no_live_record_dropped) ==
+          is_lost);
   }
   SUBCASE("at a start") {
     CHECK(check_kept({{key, value_at(at(1))}}, {}, {}, {}).size() == 1);
@@ -311,12 +313,12 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
   SUBCASE("unless the bytes went bad") {
     pair.holdings.on_rot(node_a, key);
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "corrupt_record");
+    CHECK(pair.broken() == Exemption::corrupt_record);
   }
   SUBCASE("or the disk was put back") {
     pair.holdings.on_put_back(node_a, {});
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == Finding{});
   }
   SUBCASE("or it joins others, who know nothing of the delete") {
     pair.holdings.forget_purged(node_a);
@@ -324,27 +326,27 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
     pair.holdings.on_destroyed(node_b);
     CHECK_FALSE(pair.holdings.is_safe(key, at(2)));
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "purged_before_join");
+    CHECK(pair.broken() == Exemption::purged_before_join);
   }
   SUBCASE("or the newer one was set aside") {
     CHECK(pair.holdings.on_set_aside(node_b, key, Rank{tombstone_at(at(2)).head}));
     CHECK(pair.holdings.is_rescued(key, at(2)));
     pair.hold(node_b, value_at(at(1)));
-    CHECK(pair.broken() == "rescue_list");
+    CHECK(pair.broken() == Exemption::rescue_list);
   }
   SUBCASE("but not if another one was set aside") {
     CHECK_FALSE(pair.holdings.on_set_aside(node_b, key, Rank{tombstone_at(at(1)).head}));
     pair.hold(node_b, value_at(at(1)));
-    CHECK(pair.broken() == "nothing older comes back");
+    CHECK(pair.broken() == Invariant::nothing_older_comes_back);
   }
   SUBCASE("but not if it joins them with the delete") {
     pair.holdings.forget_purged(node_b);
     pair.hold(node_b, value_at(at(1)));
-    CHECK(pair.broken() == "nothing older comes back");
+    CHECK(pair.broken() == Invariant::nothing_older_comes_back);
   }
   SUBCASE("else") {
     pair.hold(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "nothing older comes back");
+    CHECK(pair.broken() == Invariant::nothing_older_comes_back);
   }
 }
 
@@ -355,11 +357,11 @@ TEST_CASE_FIXTURE(Pair, "a delete that a full node has set aside does not count 
   holdings.on_low_disk(node_a);
   hold(node_a, tombstone_at(at(2)));
   set(node_a, Meta::horizon, 5);
-  std::string expected;
+  Finding expected;
   SUBCASE("set aside") { remove(node_a, tombstone_at(at(2)), true); }
   SUBCASE("purged") {
     remove(node_a, tombstone_at(at(2)));
-    expected = "nothing older comes back";
+    expected = Invariant::nothing_older_comes_back;
   }
   hold(node_a, value_at(at(1)));
   CHECK(broken() == expected);
@@ -378,17 +380,17 @@ TEST_CASE_FIXTURE(Pair,
     core::Record field{{.stamp = stamp}};
     core::append_generation(field.value, {generation});
     store(node_a, core::encode_element(key, core::Kind::field, name), field);
-    return holdings.violations().back().name();
+    return holdings.violations().back().finding();
   };
   for (const auto node : {node_a, node_b})
     store(node, core::encode_key_ttl(key, generation), {{.stamp = at(2), .expiry_ms = 3}});
   set(node_a, Meta::completeness, 5);
   set(node_a, Meta::horizon, 5);
   holdings.on_absent(absent);
-  CHECK(store_field("a", at(6)) == "nothing expired comes back");
-  CHECK(store_field("b", at(4, absent)) == "outlives_purged_delete");
-  CHECK(store_field("c", at(7)) == "outlives_purged_delete");
-  CHECK(store_field("d", at(2)) == "nothing expired comes back");
+  CHECK(store_field("a", at(6)) == Invariant::nothing_expired_comes_back);
+  CHECK(store_field("b", at(4, absent)) == Exemption::outlives_purged_delete);
+  CHECK(store_field("c", at(7)) == Exemption::outlives_purged_delete);
+  CHECK(store_field("d", at(2)) == Invariant::nothing_expired_comes_back);
 }
 
 TEST_CASE("an older share may follow a purged one only if its whole sum is taken") {
@@ -407,11 +409,11 @@ TEST_CASE("an older share may follow a purged one only if its whole sum is taken
   pair.set(node_a, Meta::completeness, 5);
   pair.set(node_a, Meta::horizon, 5);
   core::RecordHead older{.stamp = at(1), .kind = taken, .amended = at(6)};
-  std::string expected;
+  Finding expected;
   SUBCASE("taken") {}
   SUBCASE("with a gain") {
     older.kind = core::ChangeKind::increment;
-    expected = "nothing older comes back";
+    expected = Invariant::nothing_older_comes_back;
   }
   hold(node_a, older);
   CHECK(pair.broken() == expected);
@@ -430,10 +432,10 @@ TEST_CASE("an older value may follow a purged delete only if an absent host has 
     pair.hold(node_a, older);
     return pair.broken();
   };
-  CHECK(found(true, 4) == "outlives_purged_delete");
-  CHECK(found(true, 0) == "nothing older comes back");
-  CHECK(found(true, 6) == "nothing older comes back");
-  CHECK(found(false, 4) == "nothing older comes back");
+  CHECK(found(true, 4) == Exemption::outlives_purged_delete);
+  CHECK(found(true, 0) == Invariant::nothing_older_comes_back);
+  CHECK(found(true, 6) == Invariant::nothing_older_comes_back);
+  CHECK(found(false, 4) == Invariant::nothing_older_comes_back);
 }
 
 TEST_CASE("a placeholder may drop the amendment of a field only if that has expired for good") {
@@ -454,9 +456,9 @@ TEST_CASE("a placeholder may drop the amendment of a field only if that has expi
     hold(node_a, {crdt::placeholder_for({.stamp = of_placeholder})});
     return pair.broken();
   };
-  CHECK(found(4, at(2)) == "");
-  CHECK(found(6, at(2)) == "nothing older comes back");
-  CHECK(found(4, at(1)) == "nothing older comes back");
+  CHECK(found(4, at(2)) == Finding{});
+  CHECK(found(6, at(2)) == Invariant::nothing_older_comes_back);
+  CHECK(found(4, at(1)) == Invariant::nothing_older_comes_back);
 }
 
 TEST_CASE("a horizon passes what a joiner had purged in another cluster, and nothing else") {
@@ -465,9 +467,9 @@ TEST_CASE("a horizon passes what a joiner had purged in another cluster, and not
   for (const auto node : {node_a, node_b}) pair.hold(node, tombstone_at(at(2)));
   pair.set(node_a, Meta::completeness, 5);
   pair.set(node_a, Meta::horizon, 5);
-  std::string expected;
+  Finding expected;
   SUBCASE("purged") { pair.remove(node_a, tombstone_at(at(2))); }
-  SUBCASE("still there") { expected = "every member holds what a horizon passes"; }
+  SUBCASE("still there") { expected = Invariant::members_hold_what_horizon_passes; }
   pair.holdings.forget_purged(node_a);
   pair.holdings.on_renewed(node_a, heir);
   ports::Batch batch;
@@ -484,7 +486,7 @@ TEST_CASE("a record lost with the power may return, and does not count as held")
   CHECK_FALSE(pair.holdings.is_safe(key, at(2)));
   pair.holdings.on_down(node_a, pair.batches[node_a] - 1, true);
   pair.hold(node_a, value_at(at(1)));
-  CHECK(pair.broken() == "");
+  CHECK(pair.broken() == Finding{});
 }
 
 TEST_CASE(

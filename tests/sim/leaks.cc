@@ -21,7 +21,8 @@ void Leaks::on_batch(std::size_t host, const ports::Batch& changes, core::Instan
     const auto& [writer, at, is_by_forgotten] = written->second;
     if (writer == host || at <= barred->second) continue;
     violations_.push_back(
-        {always::strangers_read_nothing, std::format("host {} has read {}", host, stamp_text(made)),
+        {Invariant::strangers_read_nothing,
+         std::format("host {} has read {}", host, stamp_text(made)),
          is_by_forgotten ? Exemption::unheard_expulsion
                          : excuse_if(admitted_.contains(host), Exemption::admitted_by_stolen_key)});
   }

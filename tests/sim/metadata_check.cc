@@ -110,7 +110,7 @@ Violations for_each_entry(std::size_t host, const Stored& stored, const auto& fa
                                   ? "it has elements or an order, but no entry"
                                   : fault_of_entry(base, KeyMetadata::decode(found->second.value));
     if (fault.empty()) continue;
-    violations.push_back({"the directory follows the records",
+    violations.push_back({Invariant::directory_follows_records,
                           std::format("host {}, {}: {}", host, text_of_key(base), fault)});
   }
   return violations;
@@ -172,7 +172,7 @@ Violations check_gone(std::size_t host, const Stored& stored, const core::Bytes&
       beginning_with(stored.records, core::begin_of_elements(base)).empty()) {
     return {};
   }
-  return {{"an ended key leaves nothing",
+  return {{Invariant::ended_key_leaves_nothing,
            std::format("host {} has records or metadata of {}", host, text_of_key(base))}};
 }
 

@@ -49,7 +49,7 @@ bool PairBook::Disk::covers(const Version& version) const {
 Violations PairBook::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written,
                                   const std::vector<std::size_t>& others,
                                   const std::vector<std::size_t>& copies) {
-  constexpr auto promise = "two hosts hold a confirmed write";
+  constexpr auto promise = Invariant::two_hosts_hold_confirmed_write;
   auto& disk = disks_[host];
   if (disk.own.empty() || disk.own.back().rank.made().hlc < written) {
     return {{promise, std::format("host {} answers before it has written", host)}};

@@ -150,14 +150,14 @@ Outcome run(Profile profile, std::vector<Fault> faults, core::Guard without = co
   return outcome;
 }
 
-bool has(const Violations& violations, std::string_view name) {
-  return std::ranges::contains(violations, name, &Violation::name);
+bool has(const Violations& violations, Finding finding) {
+  return std::ranges::contains(violations, finding, &Violation::finding);
 }
 
 TEST_CASE("no operator helps an ordinary run") {
   const Fault needs_invitation{FaultKind::forget, 6s, 10s, {1}};
   CHECK(run(Profile::accident, {needs_invitation}).violations.empty());
-  CHECK(has(run(Profile::ordinary, {needs_invitation}).violations, "convergence"));
+  CHECK(has(run(Profile::ordinary, {needs_invitation}).violations, Invariant::convergence));
 }
 
 TEST_CASE("a new id and a rescue list fail an ordinary run") {
@@ -166,8 +166,8 @@ TEST_CASE("a new id and a rescue list fail an ordinary run") {
                                   {FaultKind::clocks_ahead, 9s, 6s, {1}, 72 * 3'600'000}};
   CHECK(run(Profile::accident, faults).violations.empty());
   const auto outcome = run(Profile::ordinary, faults);
-  CHECK(has(outcome.violations, "ids stay"));
-  CHECK(has(outcome.violations, "rescue lists stay empty"));
+  CHECK(has(outcome.violations, Invariant::ids_stay));
+  CHECK(has(outcome.violations, Invariant::rescue_lists_stay_empty));
 }
 
 TEST_CASE("an exemption excuses nothing outside its profiles") {
@@ -177,7 +177,7 @@ TEST_CASE("an exemption excuses nothing outside its profiles") {
   CHECK(allowed.violations.empty());
   CHECK(allowed.tally.of(Exemption::lost_disk) > 0);
   const auto forbidden = run(Profile::ordinary, faults);
-  CHECK(has(forbidden.violations, "lost_disk"));
+  CHECK(has(forbidden.violations, Exemption::lost_disk));
   CHECK(forbidden.tally.of(Exemption::lost_disk) == 0);
 }
 
@@ -311,15 +311,15 @@ TEST_CASE("runs with dead data that once failed keep all promises") {
 TEST_CASE("an overlapping run fails if an outsider gets in") {
   const auto outcome = run(Profile::overlapping, {{FaultKind::stranger, 6s, 3s, {0}}},
                            core::Guard::other_key_refused);
-  CHECK(has(outcome.violations, always::strangers_prove_nothing));
+  CHECK(has(outcome.violations, Invariant::strangers_prove_nothing));
 }
 
 TEST_CASE("an overlapping run fails if the hosts never become equal, but not if they are late") {
   const auto late = run(Profile::overlapping, {{FaultKind::isolation, 6s, 60s, {1}}});
   CHECK(late.violations.empty());
-  CHECK(has(late.counted, "convergence"));
+  CHECK(has(late.counted, Invariant::convergence));
   const auto never = run(Profile::overlapping, {{FaultKind::isolation, 6s, 1h, {1}}});
-  CHECK(has(never.violations, always::hosts_become_equal));
+  CHECK(has(never.violations, Invariant::hosts_become_equal));
 }
 
 }

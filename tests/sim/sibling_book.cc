@@ -199,12 +199,12 @@ Violations SiblingBook::check(const Contents& contents, const std::set<Write>& s
   }
   Violations violations;
   const auto add = [&](const Write& write, const std::string& what, Excuse excuse,
-                       core::Stamp winner = {}) {
+                       core::Stamp winner, Symptom symptom) {
     const auto& [key, stamp] = write;
-    violations.push_back({"rules see what no other write had seen",
+    violations.push_back({Invariant::rules_see_unseen_writes,
                           std::format("{} of {} {}", text_of_key(key), stamp_text(stamp), what),
                           rotten_.contains(write) ? Exemption::corrupt_record : excuse, key, stamp,
-                          winner});
+                          winner, symptom});
   };
   std::map<core::Bytes, std::set<core::Stamp>> seen;  // By any write of the key.
   for (const auto& [write, by_it] : seen_) {
@@ -220,7 +220,7 @@ Violations SiblingBook::check(const Contents& contents, const std::set<Write>& s
             by_other != seen_.end() && by_other->second.contains(write->head.stamp);
         if (!is_seen) continue;
         add({key, write->head.stamp}, "came back beside " + stamp_text(other->head.stamp), {},
-            other->head.stamp);
+            other->head.stamp, Symptom::other);
       }
     }
   }
@@ -230,7 +230,7 @@ Violations SiblingBook::check(const Contents& contents, const std::set<Write>& s
                             ? Exemption::rescue_list
                             : excuse_if(lost_.contains(write), Exemption::lost_disk);
     add(write, "is lost, and nobody had seen it", excuse,
-        journaled_.contains(write) ? journaled_.at(write) : core::Stamp{});
+        journaled_.contains(write) ? journaled_.at(write) : core::Stamp{}, Symptom::lost_unseen);
   }
   return violations;
 }

@@ -103,8 +103,10 @@ struct Totals {
     if (!outcome.violations.empty()) ++failed;
     if (!outcome.counted.empty()) ++counted;
     std::set<std::string> checks;
-    for (const auto& one : outcome.violations) checks.insert("failed: " + one.invariant);
-    for (const auto& one : outcome.counted) checks.insert("counted: " + one.invariant);
+    for (const auto& one : outcome.violations)
+      checks.insert(std::format("failed: {}", name_of(one.invariant)));
+    for (const auto& one : outcome.counted)
+      checks.insert(std::format("counted: {}", name_of(one.invariant)));
     for (const auto& check : checks) ++runs_by_check[check];
     tally += outcome.tally;
   }

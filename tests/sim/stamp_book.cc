@@ -44,8 +44,9 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
       continue;
     }
     if (head.made() <= newest_[host]) {
-      violations_.push_back({"stamps rise", stamp_text(head.made()) + " was issued after " +
-                                                stamp_text(newest_[host])});
+      violations_.push_back(
+          {Invariant::stamps_rise,
+           stamp_text(head.made()) + " was issued after " + stamp_text(newest_[host])});
     }
     newest = std::max(newest, head.made());
     first_.try_emplace(host, head.made());
@@ -65,9 +66,9 @@ void StampBook::on_seen_elsewhere(const Issued& issued) {
   const auto host = vanished->second;
   vanished_.erase(vanished);
   if (const auto first = first_.find(host); first != first_.end() && first->second < issued.stamp) {
-    violations_.push_back({"stamps rise", stamp_text(first->second) + " was issued after " +
-                                              stamp_text(issued.stamp) +
-                                              ", which other hosts had seen"});
+    violations_.push_back(
+        {Invariant::stamps_rise, stamp_text(first->second) + " was issued after " +
+                                     stamp_text(issued.stamp) + ", which other hosts had seen"});
   }
   newest_[host] = std::max(newest_[host], issued.stamp);
 }
@@ -75,7 +76,7 @@ void StampBook::on_seen_elsewhere(const Issued& issued) {
 void StampBook::check_content(const core::Stamp& stamp, const core::Bytes& content) {
   const auto [known, is_new] = known_.try_emplace(stamp, content);
   if (!is_new && known->second != content) {
-    violations_.push_back({"stamps unique", stamp_text(stamp) + " stands for two records",
+    violations_.push_back({Invariant::stamps_unique, stamp_text(stamp) + " stands for two records",
                            excuse_if(shared_.contains(stamp.origin), Exemption::stamp_of_copies)});
   }
 }
@@ -85,7 +86,8 @@ void StampBook::on_rumour(std::size_t host, const core::Stamp& stamp, std::uint6
     return issued.stamp == stamp && issued.batch > batches;
   };
   if (std::ranges::none_of(unsynced_[host], may_be_lost)) return;
-  violations_.push_back({"rumours are durable", stamp_text(stamp) + " was sent before its sync"});
+  violations_.push_back(
+      {Invariant::rumours_are_durable, stamp_text(stamp) + " was sent before its sync"});
 }
 
 void StampBook::on_synced(std::size_t host, std::uint64_t batches) {

@@ -179,9 +179,9 @@ void TypeBook::acknowledged(std::size_t host, node::Ack level) {
     entry->is_durable = level == node::Ack::durable;
     if (!entry->has_run || entry->has_met_batch || entry->act == Act::expire) continue;
     violations_.push_back(
-        {"no write lost", std::format("a command on {} was acknowledged by host {}, "
-                                      "and never written",
-                                      text_of_key(entry->key), host)});
+        {Invariant::no_write_lost, std::format("a command on {} was acknowledged by host {}, "
+                                               "and never written",
+                                               text_of_key(entry->key), host)});
   }
 }
 
@@ -208,9 +208,9 @@ void TypeBook::on_read(std::size_t host, const core::Bytes& key, const KeyView& 
     if (found != unknown.end() && entry.item.type == view.type) found->second &= ~entry.amount;
   }
   if (KeyView{view.type, unknown}.all() == 0) return;
-  violations_.push_back(
-      {"reads genuine", std::format("host {} reads a value of {} that is no sum of its writes",
-                                    host, text_of_key(key))});
+  violations_.push_back({Invariant::reads_genuine,
+                         std::format("host {} reads a value of {} that is no sum of its writes",
+                                     host, text_of_key(key))});
 }
 
 // ---- hosts --------------------------------------------------------------------------------------
@@ -270,7 +270,7 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     const bool is_dropped = behind_[host] && head.stamp > found->second.stamps[host][found->first];
     if (is_dropped && found->second.staying[host].erase(place) > 0) {
       violations_.push_back(
-          {"a replacement leaves no gap", text_of_key(place), Exemption::gap_after_join});
+          {Invariant::replacement_leaves_no_gap, text_of_key(place), Exemption::gap_after_join});
     }
     for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
   }
@@ -308,7 +308,7 @@ void TypeBook::check_staying(std::size_t host, Key& key) {
     if (stamps[write.place] > stamps[write.key]) {
       key.staying[host].insert(write.place);
     } else if (key.staying[host].erase(write.place) > 0) {
-      violations_.push_back({"a replacement leaves no gap",
+      violations_.push_back({Invariant::replacement_leaves_no_gap,
                              std::format("host {} misses {} after {}", host,
                                          text_of_key(write.place), stamp_text(stamps[write.key])),
                              {},
@@ -384,7 +384,7 @@ bool TypeBook::note_dropped_value(Key& key, const testing::Write& change) {
   write->is_stubbed |= crdt::is_stub(change.key, change.after);
   if (!head.tombstone) return false;
   if (!write->is_stubbed && !write->is_voided && !absent_.contains(head.stamp.origin)) {
-    violations_.push_back({"stamps unique", text_of(*write) + " has become a tombstone"});
+    violations_.push_back({Invariant::stamps_unique, text_of(*write) + " has become a tombstone"});
   }
   write->is_voided = true;
   return true;
@@ -436,7 +436,8 @@ void TypeBook::on_conflict(const ports::Kept& conflict) {
   if (!won->replaces_key() || lost->replaces_key()) return;
   by_deletes_.insert(loser);
   if ((won->held & lost->amount) == 0 || !false_ones_.insert(loser).second) return;
-  violations_.push_back({"journals are true", text_of(*lost) + " was seen by the delete of its key",
+  violations_.push_back({Invariant::journals_are_true,
+                         text_of(*lost) + " was seen by the delete of its key",
                          Exemption::false_delete_conflict});
 }
 
@@ -455,7 +456,7 @@ void TypeBook::note_if_withdrawn(const ports::Kept& conflict, const ports::Batch
     key.withdrawals.push_back({change.key, change.after});
     // Its host has read the effect before this batch was handed out.
     std::erase_if(violations_, [&](const Violation& one) {
-      return one.invariant == only_commands_change && one.key == name &&
+      return one.invariant == Invariant::only_commands_change && one.key == name &&
              one.stamp.hlc.ms() >= made_ms;
     });
   }
@@ -529,7 +530,7 @@ void TypeBook::on_down(std::size_t host, std::uint64_t batches_left) {
     entry.stored_by &= ~host_bit(host);
     key.stored[host] &= ~entry.amount;
     if (entry.stored_by != 0) continue;
-    violations_.push_back({"no write lost", "a command on " + text_of_key(entry.key),
+    violations_.push_back({Invariant::no_write_lost, "a command on " + text_of_key(entry.key),
                            excuse_if(!entry.is_durable, Exemption::power_loss)});
     entry.has_run = false;
     entry.stamp.reset();

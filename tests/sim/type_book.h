@@ -225,7 +225,6 @@ class TypeBook {
   };
   class Ttls;
   class Judge;
-  static constexpr auto only_commands_change = "a key changes only by commands and TTLs";
 
   // ---- type_laws.cc
   Violations apply(const Key& key, std::uint64_t now_ms,

@@ -506,7 +506,7 @@ void TypeBook::check_effect(const Key& key, const Entry& command) {
   if (command.after == expected) return;
   auto excuse = excuse_if(key.has_two_types(), Exemption::hidden_type);
   if (key.is_corrupt) excuse = Exemption::corrupt_record;
-  violations_.push_back({"a command acts as in Redis",
+  violations_.push_back({Invariant::command_acts_as_in_redis,
                          std::format("{} turns {} into {}", text_of(command), command.before.text(),
                                      command.after.text()),
                          excuse, command.place});
@@ -521,7 +521,7 @@ void TypeBook::check_unchanged(const Key& key, const KeyView& view, std::uint64_
   };
   if (std::ranges::any_of(key.entries, ends_between)) return;
   const auto& name = key.entries.front().key;
-  violations_.push_back({only_commands_change,
+  violations_.push_back({Invariant::only_commands_change,
                          std::format("{} was {}, and is {} at {}", text_of_key(name),
                                      key.whole_view->first.text(), view.text(), now_ms),
                          {},
@@ -568,48 +568,52 @@ Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
 
   for (const auto& write : key.entries) {
     if (write.amount == 0) continue;
-    const auto add = [&](std::string_view what) {
-      violations.push_back(
-          {write.act == Act::add ? "every increment counts once" : "order of stamps",
-           std::format("{} {}", text_of(write), what),
-           {},
-           write.place,
-           write.made,
-           judge.end_of(write)});
+    const auto add = [&](Symptom symptom, std::string_view what) {
+      violations.push_back({write.act == Act::add ? Invariant::every_increment_counts_once
+                                                  : Invariant::order_of_stamps,
+                            std::format("{} {}", text_of(write), what),
+                            {},
+                            write.place,
+                            write.made,
+                            judge.end_of(write),
+                            symptom});
     };
-    if (write.act == Act::add && judge.is_collected_twice(write)) add("was collected twice");
+    if (write.act == Act::add && judge.is_collected_twice(write))
+      add(Symptom::other, "was collected twice");
     const bool has_type = view.type == write.item.type;
     if (!has_type && view.type != Type::none && judge.may_hide()) continue;
     const bool counts = Judge::counts_in(view, write);
     const auto why_not = judge.must_not_count(write);
-    if (!counts && judge.must_count(write)) add("is lost");
+    if (!counts && judge.must_count(write)) add(Symptom::lost, "is lost");
     if (counts && write.has_run && !why_not.empty()) ended[write.item.name] = &write;
     if (counts && why_not.empty()) unexplained.erase(write.item.name);
     if (counts && !why_not.empty() && view.type != Type::set)
-      add(std::format("{}, and counts", why_not));
+      add(Symptom::still_counts, std::format("{}, and counts", why_not));
   }
   if (violations.empty() && !unexplained.empty()) {
     const auto& member = unexplained.begin()->first;
     if (const auto* write = ended[member]) {
       violations.push_back(
-          {"order of stamps",
+          {Invariant::order_of_stamps,
            std::format("{} {}, and counts", text_of(*write), judge.must_not_count(*write)),
            {},
            write->place,
            write->made,
-           judge.end_of(*write)});
+           judge.end_of(*write),
+           Symptom::still_counts});
     } else {
       violations.push_back(
-          {"order of stamps",
+          {Invariant::order_of_stamps,
            std::format("{} has {:.1}, which no command has written", text_of_key(name), member)});
     }
   }
   const auto check_end = [&](const Item& scope, std::uint64_t end_ms) {
     if (!violations.empty() || judge.may_end_at(view, scope, end_ms)) return;
-    violations.push_back({end_ms == no_end ? "no key becomes immortal" : "the later TTL holds",
-                          std::format("{} {:.1} is {}", text_of_key(name), scope.name, view.text()),
-                          {},
-                          name});
+    violations.push_back(
+        {end_ms == no_end ? Invariant::no_key_becomes_immortal : Invariant::later_ttl_holds,
+         std::format("{} {:.1} is {}", text_of_key(name), scope.name, view.text()),
+         {},
+         name});
   };
   if (view.type != Type::none) check_end({}, view.end_ms);
   for (const auto& [field, value] : view.values) {
@@ -631,7 +635,7 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
   for (const auto& write : key.entries) {
     if (write.amount == 0 || !write.stamp || write.is_journaled) continue;
     if (!Judge::counts_in(view, write) && judge.was_late(write)) {
-      violations.push_back({"no loser in silence",
+      violations.push_back({Invariant::no_loser_in_silence,
                             text_of(write) + " was made after the end of its TTL",
                             {},
                             write.place,
@@ -640,15 +644,17 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
     }
     if (write.act != Act::put) continue;
     if (!write.replaces_key() && judge.has_lost_unseen(write)) {
-      violations.push_back({"no loser in silence",
-                            text_of(write) + " lost to a delete of its key" +
-                                (Judge::counts_in(view, write) ? ", and counts" : ""),
-                            {},
-                            write.place,
-                            *write.stamp,
-                            judge.end_of(write)});
+      const bool counts = Judge::counts_in(view, write);
+      violations.push_back(
+          {Invariant::no_loser_in_silence,
+           text_of(write) + " lost to a delete of its key" + (counts ? ", and counts" : ""),
+           {},
+           write.place,
+           *write.stamp,
+           judge.end_of(write),
+           counts ? Symptom::still_counts : Symptom::other});
     } else if (view.type != write.item.type && view.type != Type::none && judge.must_count(write)) {
-      violations.push_back({"no loser in silence",
+      violations.push_back({Invariant::no_loser_in_silence,
                             text_of(write) + " is hidden by another type",
                             {},
                             write.place,

@@ -254,7 +254,7 @@ KeyView TypedClients::view_of(std::size_t host, node::RecordAccess& records,
   }
   if (!is_sound && !records.has_cache_misses()) {
     violations_.push_back(
-        {"the directory follows the records",
+        {Invariant::directory_follows_records,
          std::format(
              "host {} at {} ms: {} has the size {} and lists {}, or finds or sorts other elements",
              host, records.now_ms(), text_of_key(key), size, view.values.size())});
@@ -298,7 +298,8 @@ void TypedClients::on_host_down(std::size_t host, std::uint64_t batches_left) {
 Violations TypedClients::violations() const {
   auto all = violations_;
   for (const auto& [host, level] : waiting_) {
-    all.push_back({"answers", std::format("a call on typed keys got no reply from host {}", host)});
+    all.push_back({Invariant::calls_are_answered,
+                   std::format("a call on typed keys got no reply from host {}", host)});
   }
   return all;
 }

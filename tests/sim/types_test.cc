@@ -24,8 +24,8 @@ core::Stamp stamp_of(std::uint64_t ms, std::size_t host = 0) {
   return {core::Hlc::from_ms(ms), {0x10000 + host}};
 }
 
-std::string first_of(const Violations& violations) {
-  return violations.empty() ? "" : violations.front().name();
+Finding first_of(const Violations& violations) {
+  return violations.empty() ? Finding{} : violations.front().finding();
 }
 
 // Each command is stored on its host, synced and acknowledged.
@@ -65,7 +65,7 @@ struct Story {
     book.on_batch(host, ms, batch, {});
     book.on_synced(host, ms);
   }
-  std::string judge(const KeyView& view) const { return first_of(book.check(base, view, 100'000)); }
+  Finding judge(const KeyView& view) const { return first_of(book.check(base, view, 100'000)); }
 };
 
 KeyView hash(Writes value, std::uint64_t end_ms = no_end) {
@@ -74,7 +74,7 @@ KeyView hash(Writes value, std::uint64_t end_ms = no_end) {
 KeyView counter(Writes value, std::uint64_t end_ms = no_end) {
   return {Type::string, {{"", value}}, end_ms};
 }
-constexpr auto miscounted = "every increment counts once";
+constexpr auto miscounted = Invariant::every_increment_counts_once;
 constexpr std::uint64_t far_ms = 200'000;
 
 }
@@ -83,16 +83,16 @@ TEST_CASE("a field must have its last value, and a delete of its key ends it") {
   Story story;
   story.run(0, {base, Act::put, field, 1});
   story.run(1, {base, Act::put, field, 2});
-  CHECK(story.judge(hash(2)) == "");
-  CHECK(story.judge(hash(1)) == "order of stamps");
-  CHECK(story.judge({}) == "order of stamps");
+  CHECK(story.judge(hash(2)) == Finding{});
+  CHECK(story.judge(hash(1)) == Invariant::order_of_stamps);
+  CHECK(story.judge({}) == Invariant::order_of_stamps);
   story.run(0, {base, Act::erase});
-  CHECK(story.judge({}) == "");
-  CHECK(story.judge(hash(2)) == "order of stamps");
+  CHECK(story.judge({}) == Finding{});
+  CHECK(story.judge(hash(2)) == Invariant::order_of_stamps);
   story.book.on_disk_lost(0);
-  CHECK(story.judge(hash(2)) == "lost_disk");
+  CHECK(story.judge(hash(2)) == Exemption::lost_disk);
   story.run(0, {base, Act::erase});
-  CHECK(story.judge(hash(2)) == "order of stamps");
+  CHECK(story.judge(hash(2)) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("a write may be lost only while each copy is corrupt or on a lost disk") {
@@ -100,19 +100,19 @@ TEST_CASE("a write may be lost only while each copy is corrupt or on a lost disk
   const auto write = story.run(0, {base, Act::put, field, 1});
   story.store(1, write);
   story.book.on_rot(1, write.key, write.record);
-  CHECK(story.judge({}) == "order of stamps");
+  CHECK(story.judge({}) == Invariant::order_of_stamps);
   story.book.on_disk_lost(0);
-  CHECK(story.judge({}) == "lost_disk");
+  CHECK(story.judge({}) == Exemption::lost_disk);
   story.store(1, write);
-  CHECK(story.judge({}) == "order of stamps");
+  CHECK(story.judge({}) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("a removed member must not come back") {
   Story story;
   story.run(0, {base, Act::put, {Type::set, "m"}, 1});
-  CHECK(story.judge({Type::set, {{"m", 0}}}) == "");
+  CHECK(story.judge({Type::set, {{"m", 0}}}) == Finding{});
   story.run(1, {base, Act::erase, {Type::set, "m"}});
-  CHECK(story.judge({Type::set, {{"m", 0}}}) == "order of stamps");
+  CHECK(story.judge({Type::set, {{"m", 0}}}) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("a TTL of a key or field must end what its host has read, and no later creation") {
@@ -120,11 +120,11 @@ TEST_CASE("a TTL of a key or field must end what its host has read, and no later
     Story story;
     story.run(0, {base, Act::put, field, 1});
     story.run(0, {base, Act::expire, scope}, hash(1), 5);
-    CHECK(story.judge({}) == "");
-    CHECK(story.judge(hash(1)) == "order of stamps");
+    CHECK(story.judge({}) == Finding{});
+    CHECK(story.judge(hash(1)) == Invariant::order_of_stamps);
     story.ms = 5;
     story.run(0, {base, Act::put, field, 2});
-    CHECK(story.judge({}) == "order of stamps");
+    CHECK(story.judge({}) == Invariant::order_of_stamps);
   }
 }
 
@@ -134,10 +134,10 @@ TEST_CASE("a write beside an unseen delete must keep the TTL of its key") {
   story.run(0, {base, Act::expire}, hash(1), far_ms);
   story.run(0, {base, Act::erase}, hash(1, far_ms));
   story.run(1, {base, Act::put, field, 2}, hash(1));
-  CHECK(story.judge(hash(2, far_ms)) == "");
-  CHECK(story.judge(hash(2)) == "no key becomes immortal");
+  CHECK(story.judge(hash(2, far_ms)) == Finding{});
+  CHECK(story.judge(hash(2)) == Invariant::no_key_becomes_immortal);
   story.run(1, {base, Act::expire}, hash(2), far_ms - 1);
-  CHECK(story.judge(hash(2, far_ms)) == "the later TTL holds");
+  CHECK(story.judge(hash(2, far_ms)) == Invariant::later_ttl_holds);
 }
 
 TEST_CASE("a host that has missed an extension ends only its own data") {
@@ -148,12 +148,12 @@ TEST_CASE("a host that has missed an extension ends only its own data") {
   story.ms = 3'000;
   story.run(1, {base, Act::add, {}, 2});
   story.run(1, {base, Act::expire}, counter(2), 5'000);
-  CHECK(story.judge(counter(1, far_ms)) == "");
+  CHECK(story.judge(counter(1, far_ms)) == Finding{});
   CHECK(story.judge({}) == miscounted);
   CHECK(story.judge(counter(1 + 2, far_ms)) == miscounted);
   // This write must last as long as its host reports.
   story.run(1, {base, Act::add, {}, 4}, counter(1 + 2, far_ms));
-  CHECK(story.judge(counter(1 + 4, far_ms)) == "");
+  CHECK(story.judge(counter(1 + 4, far_ms)) == Finding{});
   CHECK(story.judge(counter(1, far_ms)) == miscounted);
 }
 
@@ -172,10 +172,10 @@ TEST_CASE("only a host that is returning may extend the TTL of a purged field in
     story.run(1, {base, Act::expire}, hash(1), far_ms);
     return story.judge({});
   };
-  CHECK(found(true, true, true) == "field_stays_expired");
-  CHECK(found(false, true, true) == "order of stamps");
-  CHECK(found(true, false, true) == "order of stamps");
-  CHECK(found(true, true, false) == "order of stamps");
+  CHECK(found(true, true, true) == Exemption::field_stays_expired);
+  CHECK(found(false, true, true) == Invariant::order_of_stamps);
+  CHECK(found(true, false, true) == Invariant::order_of_stamps);
+  CHECK(found(true, true, false) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("an offline write may outlive only a purged element whose writer had not seen it") {
@@ -193,10 +193,10 @@ TEST_CASE("an offline write may outlive only a purged element whose writer had n
     story.book.note_unsent([&](const core::Stamp& one) { return is_unsent && one == stamp_of(1); });
     return story.judge(hash(1));
   };
-  CHECK(found(true, true, false) == "outlives_purged_delete");
-  CHECK(found(false, true, false) == "order of stamps");
-  CHECK(found(true, false, false) == "order of stamps");
-  CHECK(found(true, true, true) == "order of stamps");
+  CHECK(found(true, true, false) == Exemption::outlives_purged_delete);
+  CHECK(found(false, true, false) == Invariant::order_of_stamps);
+  CHECK(found(true, false, false) == Invariant::order_of_stamps);
+  CHECK(found(true, true, true) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("an increment may lose the TTL of its value only if that TTL is listed as unsent") {
@@ -210,10 +210,10 @@ TEST_CASE("an increment may lose the TTL of its value only if that TTL is listed
     story.book.note_unsent([&](const core::Stamp&) { return is_absent; });
     return story.judge(counter(read));
   };
-  CHECK(found(true, true, 2) == "counter_ttl_listed");
+  CHECK(found(true, true, 2) == Exemption::counter_ttl_listed);
   CHECK(found(false, true, 2) == miscounted);
   CHECK(found(true, false, 2) == miscounted);
-  CHECK(found(true, true, 1 + 2) == "order of stamps");
+  CHECK(found(true, true, 1 + 2) == Invariant::order_of_stamps);
 }
 
 TEST_CASE("a TTL that overtakes the delete of a value is unknown until that delete arrives") {
@@ -229,7 +229,7 @@ TEST_CASE("a TTL that overtakes the delete of a value is unknown until that dele
   SUBCASE("neither host has the delete") { CHECK(expire_and_add(1 + 2, 1 + 2) == miscounted); }
   SUBCASE("only the host that sets the TTL has it") {
     story.store(0, erase);
-    CHECK(expire_and_add(2, 1 + 2) == "");
+    CHECK(expire_and_add(2, 1 + 2) == Finding{});
   }
   SUBCASE("both have it") {
     story.store(0, erase);
@@ -247,7 +247,7 @@ TEST_CASE("a write after an end that its host had not heard of must be in a jour
   ports::Batch batch;
   batch.removals = {{late.key, late.record.head}};
   story.book.on_batch(1, 20, batch, {});
-  CHECK(first_of(story.book.check_journals(base, {}, 100)) == "no loser in silence");
+  CHECK(first_of(story.book.check_journals(base, {}, 100)) == Invariant::no_loser_in_silence);
   batch.conflicts = {{late.key, late.record, ttl.record}};
   story.book.on_batch(0, 20, batch, {});
   CHECK(story.book.check_journals(base, {}, 100).empty());
@@ -267,9 +267,9 @@ TEST_CASE("a TTL that an absent host has kept to itself makes no write late") {
     story.book.note_unsent([&](const core::Stamp& one) { return is_absent && one == stamp_of(2); });
     return first_of(story.book.check_journals(base, {}, 100));
   };
-  CHECK(found(true, false) == "");
-  CHECK(found(true, true) == "no loser in silence");
-  CHECK(found(false, false) == "no loser in silence");
+  CHECK(found(true, false) == Finding{});
+  CHECK(found(true, true) == Invariant::no_loser_in_silence);
+  CHECK(found(false, false) == Invariant::no_loser_in_silence);
 }
 
 TEST_CASE("reads are judged during a run") {
@@ -278,24 +278,24 @@ TEST_CASE("reads are judged during a run") {
   story.run(0, {base, Act::put, field, 1, true});
   story.book.on_read(1, base, {}, 5);
   REQUIRE(story.book.violations().empty());
-  std::string expected;
+  Finding expected;
   SUBCASE("a host has all commands") {
     story.book.on_read(0, base, {}, 5);
-    expected = "order of stamps";
+    expected = Invariant::order_of_stamps;
   }
   SUBCASE("two such reads differ") {
     story.book.on_read(0, base, hash(1), 5);
     story.book.on_read(0, base, {}, 6);
-    expected = "a key changes only by commands and TTLs";
+    expected = Invariant::only_commands_change;
   }
   SUBCASE("a new key has an old TTL") {
     story.book.begin(1, {{base, Act::put, field, 2}});
     story.book.ran(1, std::array{CommandResult{.has_run = true, .after = hash(2, far_ms)}});
-    expected = "a command acts as in Redis";
+    expected = Invariant::command_acts_as_in_redis;
   }
   SUBCASE("a replacement comes before its elements") {
     story.store(0, story.run(1, {base, Act::erase}));
-    expected = "a replacement leaves no gap";
+    expected = Invariant::replacement_leaves_no_gap;
   }
   CHECK(first_of(story.book.violations()) == expected);
 }
@@ -305,13 +305,13 @@ TEST_CASE("an increment counts until a GETSET has seen it, and is collected once
   story.run(0, {base, Act::add, {}, 1});
   story.run(1, {base, Act::add, {}, 2});
   story.run(0, {base, Act::put, {}, 4}, counter(1));
-  CHECK(story.judge(counter(2 + 4)) == "");
+  CHECK(story.judge(counter(2 + 4)) == Finding{});
   CHECK(story.judge(counter(4)) == miscounted);
   CHECK(story.judge(counter(1 + 2 + 4)) == miscounted);
   story.run(0, {base, Act::put, {}, 8}, counter(1 + 4));
   CHECK(story.judge(counter(2 + 8)) == miscounted);
   story.book.on_read(0, base, counter(16), 0);
-  CHECK(first_of(story.book.violations()) == "reads genuine");
+  CHECK(first_of(story.book.violations()) == Invariant::reads_genuine);
 }
 
 TEST_CASE("an acknowledged command must have been stored") {
@@ -319,7 +319,7 @@ TEST_CASE("an acknowledged command must have been stored") {
   book.begin(0, {{base, Act::put, field, 1}});
   book.ran(0, std::array{CommandResult{.has_run = true, .after = hash(1)}});
   book.acknowledged(0, node::Ack::fast);
-  CHECK(first_of(book.violations()) == "no write lost");
+  CHECK(first_of(book.violations()) == Invariant::no_write_lost);
 }
 
 TEST_CASE("a field that loses to a delete or to another type must be in a journal") {
@@ -339,12 +339,13 @@ TEST_CASE("a field that loses to a delete or to another type must be in a journa
     view = {Type::set, {{"m", 0}}};
   }
   CHECK(first_of(story.book.check_journals(base, view, 100)) ==
-        (is_seen ? "" : "no loser in silence"));
+        (is_seen ? Finding{} : Invariant::no_loser_in_silence));
   ports::Batch batch;
   batch.conflicts = {{loser.key, loser.record, winner.record}};
   story.book.on_batch(0, 9, batch, {});
   CHECK(story.book.check_journals(base, view, 100).empty());
-  CHECK(first_of(story.book.violations()) == (is_seen ? "false_delete_conflict" : ""));
+  CHECK(first_of(story.book.violations()) ==
+        (is_seen ? Exemption::false_delete_conflict : Finding{}));
 }
 
 TEST_CASE(
@@ -365,9 +366,9 @@ TEST_CASE(
       holdings.on_batch(node, ++number, batch);
     return first_of(holdings.violations());
   };
-  CHECK(violation_after(6, {}) == "");
-  CHECK(violation_after(4, {}) == always::no_live_record_dropped);
-  CHECK(violation_after(6, write) == "nothing dead comes back");
+  CHECK(violation_after(6, {}) == Finding{});
+  CHECK(violation_after(4, {}) == Invariant::no_live_record_dropped);
+  CHECK(violation_after(6, write) == Invariant::nothing_dead_comes_back);
 }
 
 TEST_CASE("the key metadata and the order of scores must be what the records say") {
@@ -387,7 +388,7 @@ TEST_CASE("the key metadata and the order of scores must be what the records say
                 {{place(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};
   REQUIRE(check_metadata(0, stored).empty());
   REQUIRE(check_swept(0, stored).empty());
-  CHECK(first_of(check_gone(0, stored, base)) == "an ended key leaves nothing");
+  CHECK(first_of(check_gone(0, stored, base)) == Invariant::ended_key_leaves_nothing);
   SUBCASE("no entry") { stored.derived.erase(core::metadata_key(base)); }
   SUBCASE("a wrong count") {
     stored.records[crdt::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);

@@ -98,7 +98,7 @@ void Witnesses::compare(const Look& look, const Versions& received, core::Cut ho
     keys_compared += !is_new;
     const auto& [other, theirs] = first->second;
     if (own == theirs) continue;
-    broken_.push_back({"equal records give equal anchors",
+    broken_.push_back({Invariant::equal_records_give_equal_anchors,
                        "host " + std::to_string(look.host) + " anchors " + *core::decode_key(key) +
                            " at " + std::to_string(hour.second) + " as {" + own + "}, host " +
                            std::to_string(other) + " as {" + theirs + "}"});
@@ -128,9 +128,9 @@ void Witnesses::find_roots(const Look& look) {
         anchors::make_evidence(source_of(look, tables), tables, request, short_hour_seconds);
     roots_found += evidence.has_value();
     if (evidence) continue;
-    broken_.push_back({"a signed root is found again", "host " + std::to_string(look.host) +
-                                                           " at " + std::to_string(hour.second) +
-                                                           ": " + evidence.error().detail});
+    broken_.push_back({Invariant::signed_root_is_found_again,
+                       "host " + std::to_string(look.host) + " at " + std::to_string(hour.second) +
+                           ": " + evidence.error().detail});
   }
 }
 

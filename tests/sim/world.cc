@@ -27,8 +27,9 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 
 // Of a violation that was not excused.
 std::string violation_text(const Violation& violation) {
-  auto text = violation.invariant + ": " + violation.detail;
-  if (violation.excuse) text += std::format(" (this plan does not allow {})", violation.name());
+  auto text = std::format("{}: {}", name_of(violation.invariant), violation.detail);
+  if (violation.excuse)
+    text += std::format(" (this plan does not allow {})", terms_of(*violation.excuse).name);
   return text;
 }
 
@@ -185,14 +186,14 @@ void World::run_calm() {
   timeline_.run_until(began_ + plan_.fault_period);
   // There may be a stranger: it must not stop any write.
   if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
-    add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
+    add({{Invariant::no_call_is_refused_without_fault, std::format("{} were", all - refused)}});
   }
   const auto busy = statuses();
   for (std::size_t i = 0; i < busy.size(); ++i) {
     add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
   }
   if (outcome_.stats.ids_changed > 0) {
-    add({{"ids stay", "a host has taken a new id without a fault"}});
+    add({{Invariant::ids_stay, "a host has taken a new id without a fault"}});
   }
 }
 
@@ -228,7 +229,7 @@ void World::start(std::size_t host) {
   if (hosts_[host]->id() != former) {
     ++outcome_.stats.ids_changed;
     if (plan_.profile == Profile::ordinary) {
-      add({{"ids stay", std::format("host {} took a new id without an accident", host),
+      add({{Invariant::ids_stay, std::format("host {} took a new id without an accident", host),
             excuse_for_new_id(host, former)}});
     }
     on_renewed(host, former, former_book);
@@ -570,7 +571,7 @@ void World::keep_rules() {
       // Metered links are compared rarely, so the difference that a delete can leave lasts longer.
       const bool may_differ = act.correction == Correction::exchange && plan_.knobs.lans > 1 &&
                               plan_.knobs.typed_think_time != core::Duration{};
-      add({{"no correction without a fault", act.before,
+      add({{Invariant::no_correction_without_fault, act.before,
             excuse_if(may_differ, Exemption::repair_after_delete)}});
     }
   }
@@ -608,12 +609,12 @@ void World::read_rotten() {
 void World::add(const Violations& violations) {
   for (auto violation : violations) {
     // Without a fault no entry of a journal may be false.
-    const bool is_strict = plan_.is_calm && violation.invariant == "journals are true";
+    const bool is_strict = plan_.is_calm && violation.invariant == Invariant::journals_are_true;
     if (is_strict) violation.excuse.reset();
     if (violation.excuse && allows(*violation.excuse)) {
       if (has_story_)
-        tell(std::format("excused ({}) {}: {}", violation.name(), violation.invariant,
-                         violation.detail));
+        tell(std::format("excused ({}) {}: {}", terms_of(*violation.excuse).name,
+                         name_of(violation.invariant), violation.detail));
       outcome_.tally.add(*violation.excuse);
     } else {
       tell("VIOLATED " + violation_text(violation));
@@ -1009,7 +1010,7 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     const auto* const refused = std::get_if<node::Refused>(&reply);
     const bool may_be_alone = plan_.knobs.pairs.is_on && !plan_.knobs.pairs.answers_alone;
     if (refused != nullptr && !(may_be_alone && refused->why == node::Refusal::alone)) {
-      add({{"a host works without the network",
+      add({{Invariant::host_works_without_network,
             std::format("host {} refuses a call (replica::Refusal {})", host,
                         std::to_underlying(refused->why)),
             excuse_for_refusal(host, refused->why)}});
@@ -1032,14 +1033,14 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
 
 void World::on_notice(std::size_t host, const core::Notice& notice) {
   if (notice.topic == "miscount") {
-    add({{"the directory follows the records", std::format("host {}: {}", host, notice.text)}});
+    add({{Invariant::directory_follows_records, std::format("host {}: {}", host, notice.text)}});
   }
   if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
   if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
     separate_.insert(host);
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
-    add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text),
+    add({{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
           notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
   if (!is_thief(host)) look_for_intruder(notice.text);

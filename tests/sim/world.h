@@ -260,7 +260,7 @@ class World final : private Receiver, private Surroundings {
   // world_steady.cc
   void run_steady();
   // Runs until `what_is_missing` finds nothing. After `limit` the invariant is violated.
-  bool await(const char* invariant, core::Duration limit,
+  bool await(Invariant invariant, core::Duration limit,
              const std::function<std::optional<std::string>()>& what_is_missing,
              Excuse excuse = {});
   std::optional<std::string> what_is_unsettled();

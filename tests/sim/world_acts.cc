@@ -147,7 +147,7 @@ void World::start_copy(const Fault& fault, std::size_t host) {
   at(host).fail_host_check();
   start(host);
   if (at(host).id() == copied_id)
-    add({{"a copy on another host takes a new id", std::format("but not host {}", host)}});
+    add({{Invariant::copy_takes_new_id, std::format("but not host {}", host)}});
 }
 
 void World::begin_second_site(const Fault& fault) {

@@ -81,14 +81,15 @@ void World::pester(const Fault& fault) {
   const auto verdict = hosts_[victim]->judge_stranger(hosts_[claimed]->id(), attacks_.next());
   const bool is_believed =
       verdict.act != node::Verdict::Reaction::refuse || verdict.reason == node::LinkRefusal::copied;
-  if (is_believed) add({{always::strangers_prove_nothing, std::format("but to host {}", victim)}});
+  if (is_believed)
+    add({{Invariant::strangers_prove_nothing, std::format("but to host {}", victim)}});
   hosts_[victim]->deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
   auto bytes = recorded_[attacks_.below(recorded_.size())];
   if (attacks_.chance(1, 2)) return on_datagram(victim, attacks_.below(plan_.hosts), bytes);
   bytes[attacks_.below(bytes.size())] ^= static_cast<char>(1 + attacks_.below(255));
   const auto heard = hosts_[victim]->unpack(bytes);
   if (!heard || *heard)
-    add({{always::forgeries_are_noticed, std::format("not by host {}", victim)}});
+    add({{Invariant::forgeries_are_noticed, std::format("not by host {}", victim)}});
 }
 
 // ---- a stolen key -------------------------------------------------------------------------------
@@ -166,21 +167,21 @@ void World::note_who_knows() {
 // `host` has accepted the hello of `peer`.
 void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
   if (is_barred(host, peer)) {
-    add({{always::expelled_keys_get_no_link,
+    add({{Invariant::expelled_keys_get_no_link,
           std::format("but host {} accepts host {}", host, peer)}});
   }
   if (!expelled_.contains(peer)) return;
   if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
-  add({{always::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
+  add({{Invariant::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
 }
 
 // `host` has judged the hello of `peer`, which is another host.
 void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict) {
   if (verdict.act == node::Verdict::Reaction::hang_up) {
-    add({{"a copy of the own disk is noticed", std::format("but not by host {}", host)}});
+    add({{Invariant::own_copy_is_noticed, std::format("but not by host {}", host)}});
   }
   if (verdict.reason == node::LinkRefusal::copied && !copied_.contains(at(peer).id())) {
-    add({{"a restart is no copy", std::format("but host {} refuses host {}", host, peer)}});
+    add({{Invariant::restart_is_no_copy, std::format("but host {} refuses host {}", host, peer)}});
   }
 }
 
@@ -190,7 +191,7 @@ void World::check_still_forgotten(std::size_t host, const membership::Roster& be
     const auto id = hosts_[outsider]->id();
     if (!before.membership_history().is_forgotten(id)) continue;
     if (hosts_[host]->judge_stranger(id, 0).reason == node::LinkRefusal::forgotten) continue;
-    add({{"forgotten members stay known", std::format("but not on host {}", host)}});
+    add({{Invariant::forgotten_members_stay_known, std::format("but not on host {}", host)}});
   }
 }
 

@@ -123,15 +123,16 @@ std::optional<core::Duration> World::await_equal() {
     const auto taken = timeline_.time() - healed;
     if (await_withdrawals()) return taken;
   }
-  add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
-                                   what_differs().value_or("just now"))}});
+  add({{Invariant::convergence,
+        std::format("not equal {} s after healing: {}", seconds_of(equal_within),
+                    what_differs().value_or("just now"))}});
   if (plan_.profile == Profile::overlapping) {
     for (int i = 0; i < recoveries_max; ++i) {
       forget_retired();
       recover();
       if (becomes_equal() && await_withdrawals()) return timeline_.time() - healed;
     }
-    add({{always::hosts_become_equal, what_differs().value_or("calls are pending")}});
+    add({{Invariant::hosts_become_equal, what_differs().value_or("calls are pending")}});
   }
   tell_differences();
   return std::nullopt;
@@ -189,14 +190,14 @@ void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
   // TypeBook notices if an increment needed this TTL record.
   if (purged.is_retired()) return;
   if (!purged.is_live(hosts_[host]->node_time().ms())) return;
-  add({{"no record is purged before its end",
+  add({{Invariant::no_purge_before_end,
         std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
 }
 
 void World::check_window(std::size_t host, core::Hlc horizon) {
   const auto window_ms = static_cast<std::uint64_t>(plan_.window_min() / 1ms);
   if (window_ms == 0 || horizon.ms() + window_ms <= latest_time_.ms()) return;
-  add({{"no horizon enters the window",
+  add({{Invariant::no_horizon_enters_window,
         std::format("host {} has {} at {}", host, horizon.ms(), latest_time_.ms())}});
 }
 
@@ -206,7 +207,7 @@ void World::check_node_time(std::size_t host) {
   const auto lead_ms =
       static_cast<std::int64_t>(at(host).node_time().ms()) - at(host).true_date().ms;
   if (lead_ms <= wall_lead_ms_max_ + leases_ms) return;
-  add({{"only a wall clock creates a lead",
+  add({{Invariant::only_wall_clock_creates_lead,
         std::format("host {} is {} ms ahead, and no clock was more than {} ms", host, lead_ms,
                     wall_lead_ms_max_)}});
 }
@@ -226,7 +227,8 @@ void World::check_quiet() {
   }
   for (const auto& status : statuses()) add(check_rest(status));
   if (!is_equal_soon()) {
-    add({{"quiet", "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
+    add({{Invariant::quiet,
+          "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
     if (plan_.profile == Profile::overlapping) await_equal();
   }
 }
@@ -263,7 +265,8 @@ void World::check_final_roots() {
   const auto checked = outcome_.stats.root_checks;
   const auto timeout = timeline_.time() + equal_within;
   for (look_at_roots(); outcome_.stats.root_checks == checked; look_at_roots()) {
-    if (timeline_.time() > timeout) return add({{"root is the sum", "no root could be checked"}});
+    if (timeline_.time() > timeout)
+      return add({{Invariant::root_is_sum, "no root could be checked"}});
     timeline_.run_until(next_look_);
   }
 }
@@ -295,7 +298,7 @@ World::TypedSnapshots World::read_typed_keys() {
     timeline_.run_until(timeline_.time() + 100ms);
   }
   if (typed_.snapshots().size() < members_)
-    add({{"answers", "a read of all typed keys got no reply"}});
+    add({{Invariant::calls_are_answered, "a read of all typed keys got no reply"}});
   return typed_.take_snapshots();
 }
 
@@ -355,20 +358,20 @@ void World::tell_typed_stories() {
 // The alarms of one process, before it ends.
 void World::check_counters(std::size_t host) {
   const auto counters = hosts_[host]->status(node::Node::Members::none)->counters;
-  const auto report = [&](const char* invariant, std::uint64_t count, const char* what,
+  const auto report = [&](Invariant invariant, std::uint64_t count, const char* what,
                           Excuse excuse) {
     if (count > 0) add({{invariant, std::format("host {} {}: {}", host, what, count), excuse}});
   };
-  report("stamps unique", counters.same_stamp_conflicts, "met two records under one stamp",
+  report(Invariant::stamps_unique, counters.same_stamp_conflicts, "met two records under one stamp",
          excuse_if(std::ranges::contains(stamps_.violations(), Excuse{Exemption::stamp_of_copies},
                                          &Violation::excuse),
                    Exemption::stamp_of_copies));
-  report("no record below the horizon is lost", counters.lost_below_horizon, "gained records",
+  report(Invariant::nothing_lost_below_horizon, counters.lost_below_horizon, "gained records",
          excuse_for_gain(counters.lost_below_horizon));
   if (std::ranges::none_of(plan_.faults, &Fault::is_accident))
-    report("no warning without a cause", counters.counter_rollbacks,
+    report(Invariant::no_warning_without_cause, counters.counter_rollbacks,
            "reported rollbacks of counters", {});
-  report("protocol", counters.protocol_errors, "met messages that made no sense", {});
+  report(Invariant::protocol, counters.protocol_errors, "met messages that made no sense", {});
 }
 
 void World::check_writes() {
@@ -413,20 +416,21 @@ void World::audit() {
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
   outcome_.stats.set_aside = set_aside.size();
   if (!unexplained.empty() && !allows(Exemption::rescue_list)) {
-    add({{"rescue lists stay empty",
+    add({{Invariant::rescue_lists_stay_empty,
           std::format("{} records were set aside", unexplained.size())}});
   } else if (!unexplained.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
     const bool are_from_before_join = std::ranges::all_of(
         unexplained, [this](const auto& one) { return is_outside(one.second); });
-    add({{"no write lost", "a rescue list has records, but no member, disk or clock has changed",
+    add({{Invariant::no_write_lost,
+          "a rescue list has records, but no member, disk or clock has changed",
           excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});
   }
   const bool were_all_ahead = plan_.faults.size() == 1 &&
                               plan_.faults.front().kind == FaultKind::clocks_ahead &&
                               plan_.faults.front().hosts.size() == plan_.hosts;
   if (were_all_ahead && outcome_.stats.ids_changed > 0) {
-    add({{"clocks that were ahead together set nothing aside", "but a host has taken a new id"}});
+    add({{Invariant::common_lead_sets_nothing_aside, "but a host has taken a new id"}});
   }
 }
 

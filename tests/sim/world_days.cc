@@ -95,7 +95,7 @@ void World::store_default(std::size_t host) {
   call.keys = {setting_key};
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     if (records.get(setting_key) != nullptr) return {};
-    add({{"a new host finds the settings", std::format("but host {} stores a default", host)}});
+    add({{Invariant::new_host_finds_settings, std::format("but host {} stores a default", host)}});
     timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
     return {};
   };

@@ -123,7 +123,7 @@ void World::free_disk_space() {
     while (std::ranges::any_of(hosts_, has_full_disk) && timeline_.time() < timeout)
       delete_large_values();
     if (std::ranges::any_of(hosts_, has_full_disk))
-      add({{"deletes make room", "but a disk is still full"}});
+      add({{Invariant::deletes_make_room, "but a disk is still full"}});
   }
   for (const auto& host : hosts_) host->set_disk_size({});
 }
@@ -171,7 +171,7 @@ void World::await_recovery() {
     was_low |= std::ranges::any_of(hosts_, has_low_disk);
     if (was_low) limit = full_disk_recovers_within;
     if (timeline_.time() >= healed + limit) {
-      add({{was_low ? "full disks recover unaided" : "hosts recover unaided",
+      add({{was_low ? Invariant::full_disks_recover_unaided : Invariant::hosts_recover_unaided,
             std::format("not within {:.0f} s: {}", seconds_of(limit),
                         what_differs().value_or("a disk is full"))}});
       break;
@@ -222,7 +222,7 @@ void World::check_rescue_list_after_absence(std::size_t host) {
     } else if (was_seen && is_absent(made.origin)) {
       excuse = Exemption::interrupted_transfer;
     }
-    add({{"no write waits on a rescue list",
+    add({{Invariant::no_write_waits_on_rescue_list,
           std::format("host {} lists {} of {}", host, text_of_key(listed.key),
                       rank_text(Rank{head})),
           excuse}});
@@ -245,7 +245,7 @@ bool World::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& 
 
 // Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
 Excuse World::excuse_after_absence(const Violation& violation) {
-  const auto& [invariant, detail, excuse, key, stamp, other] = violation;
+  const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
   if (key.empty() || holdings_.absent().empty()) return {};
   if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
     return Exemption::offline_change_listed;
@@ -257,13 +257,14 @@ Excuse World::excuse_after_absence(const Violation& violation) {
   const auto explains = [&](const auto& entry) {
     const auto& [place, survivor] = entry;
     if (core::key_for_users(place) != core::key_for_users(key)) return false;
-    if (invariant == "no delete undone" || invariant == "no write lost" ||
-        invariant == "reads rise")
+    if (invariant == Invariant::no_delete_undone || invariant == Invariant::no_write_lost ||
+        invariant == Invariant::reads_rise)
       return place == key && stamp <= survivor.purged;
     // The collection has lost its TTL, or has got an older one.
-    if (invariant == "no key becomes immortal" || invariant == "the later TTL holds") return true;
-    if (detail.ends_with(" is lost")) return core::is_ttl_record(place);
-    if (!detail.ends_with(", and counts")) return false;
+    if (invariant == Invariant::no_key_becomes_immortal || invariant == Invariant::later_ttl_holds)
+      return true;
+    if (symptom == Symptom::lost) return core::is_ttl_record(place);
+    if (symptom != Symptom::still_counts) return false;
     // A set does not show which write of a member counts.
     if (place == key && core::is_element(key) &&
         core::split_element(key).kind == core::Kind::member)

@@ -152,8 +152,9 @@ bool World::has_joined_after(core::NodeId id, const core::Stamp& stamp) const {
 }
 
 Excuse World::excuse_in_hindsight(const Violation& violation) {
-  const auto& [invariant, detail, excuse, key, stamp, other] = violation;
-  if (invariant == "no loser in silence" || invariant == "rules see what no other write had seen") {
+  const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
+  if (invariant == Invariant::no_loser_in_silence ||
+      invariant == Invariant::rules_see_unseen_writes) {
     if (is_forked(stamp) || is_forked(other)) return Exemption::conflict_of_copies;
     // Without a journal entry, the book of siblings does not know the winner.
     const auto is_later_by_copy = [&](const Write& write) {
@@ -170,17 +171,17 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
               (is_outside(stamp) || !last_history_.contains(other.origin) || is_outside(other) ||
                is_outside(siblings_.source_of_mark({key, other}, stamp)) ||
                has_joined_after(other.origin, stamp)) &&
-              detail.contains("is lost"),
+              symptom == Symptom::lost_unseen,
           Exemption::outside_under_rule);
   }
-  if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
+  if (invariant == Invariant::nothing_expired_comes_back && typed_.book().has_stray_write(key)) {
     return Exemption::write_before_catching_up;
   }
-  if (invariant == "the later TTL holds") {  // Only a purged TTL record is a reason.
+  if (invariant == Invariant::later_ttl_holds) {  // Only a purged TTL record is a reason.
     return holdings_.why_forgotten(key, {stability::MembershipInterval::still, {}});
   }
   // A write to a typed key counts again, because the command that ended it was not passed on.
-  if (detail.ends_with(", and counts")) {
+  if (symptom == Symptom::still_counts) {
     if (const auto why = holdings_.why_forgotten(key, stamp)) return why;
   }
   return {};

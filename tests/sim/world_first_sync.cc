@@ -27,7 +27,7 @@ void World::check_first_sync_at_start(std::size_t host) {
     return fault.kind == FaultKind::put_back || fault.kind == FaultKind::clone;
   });
   if (!first_syncs_.contains(host) && have_synced_.contains(id) && !has_images)
-    add({{"a host loads only once", std::format("host {} loads again", host)}});
+    add({{Invariant::host_loads_only_once, std::format("host {} loads again", host)}});
   begin_first_sync(host);
 }
 
@@ -47,7 +47,7 @@ void World::check_end_of_first_sync(std::size_t host) {
     detail += std::format(", without {} of host {}", text_of_key(*key), member);
   }
   // It may have caught up with a stolen copy of a member.
-  add({{"a ready host has the data", detail,
+  add({{Invariant::ready_host_has_data, detail,
         excuse_if(!thieves_.empty() && !copied_.empty(), Exemption::confirmed_by_copy)}});
 }
 

@@ -149,7 +149,7 @@ void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node:
   if (!has_records || !is_forger(peer) || !network_.has_link(host, peer)) return;
   if (is_thief(peer)) ++outcome_.stats.sent_to_accomplice;
   if (!is_barred(host, peer)) return;
-  add({{always::expelled_keys_get_no_data,
+  add({{Invariant::expelled_keys_get_no_data,
         std::format("but host {} sends records to host {}", host, peer)}});
 }
 

@@ -15,7 +15,6 @@ namespace {
 using namespace std::chrono_literals;
 using history::Query;
 
-constexpr auto exact_cut = "a kept cut is exact";
 constexpr std::size_t cuts_per_look = 3;
 constexpr std::size_t draws_max = 40;  // To find a cut that the node accepts.
 
@@ -96,7 +95,8 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
   std::map<core::Bytes, KeyAnswer> answers;
   do {
     const auto page = history::read_page(store, query, node).value();
-    if (page.is_refused) return add({{exact_cut, std::format("host {} refuses one", host)}});
+    if (page.is_refused)
+      return add({{Invariant::kept_cut_is_exact, std::format("host {} refuses one", host)}});
     for (const auto& part : page.keys) answers[part.key].add(part);
     query.cursor = page.cursor;
   } while (!query.cursor.empty());
@@ -119,7 +119,7 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       continue;
     }
     const auto excuse = excuse_if(!is_whole && is_part, Exemption::past_not_kept);
-    add({{exact_cut,
+    add({{Invariant::kept_cut_is_exact,
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
                       up_to.ms(), view_text(key, view), view_text(key, wanted)),
           excuse}});

@@ -32,7 +32,7 @@ bool is_equal_to_all(const node::Status& status, core::Cut cut) {
 
 }
 
-bool World::await(const char* invariant, core::Duration limit,
+bool World::await(Invariant invariant, core::Duration limit,
                   const std::function<std::optional<std::string>()>& what_is_missing,
                   Excuse excuse) {
   auto timeout = timeline_.time() + limit;
@@ -48,7 +48,7 @@ bool World::await(const char* invariant, core::Duration limit,
     }
     timeline_.run_until(timeline_.time() + 1s);
   }
-  tell(std::format("under steady writes: {}", invariant));
+  tell(std::format("under steady writes: {}", name_of(invariant)));
   return is_in_time;
 }
 
@@ -116,10 +116,11 @@ void World::check_lag(std::size_t& first_write) {
       if (!is_proven && made.hlc > old) continue;
       const auto age = std::chrono::milliseconds{status->hlc.ms() - made.hlc.ms()};
       is_healthy_ = false;
-      return add({{is_proven ? "equal hosts hold each other's writes" : "replicas stay close",
-                   std::format("host {} lacks {} of {} after {} ms", host->index(),
-                               text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
-                   is_proven ? Excuse{} : excuse_for_saturation()}});
+      return add(
+          {{is_proven ? Invariant::equal_hosts_hold_all_writes : Invariant::replicas_stay_close,
+            std::format("host {} lacks {} of {} after {} ms", host->index(),
+                        text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
+            is_proven ? Excuse{} : excuse_for_saturation()}});
     }
   }
   first_write = first_open;
@@ -163,17 +164,18 @@ void World::check_deprived(std::size_t host) {
     const auto second = second_rounds.find(status.name);
     if (second == second_rounds.end() || (members_ > 2 && !is_equal_to_all(status, second->second)))
       continue;
-    add({{"a missing record shows", status.name + " says equal"}});
+    add({{Invariant::missing_record_shows, status.name + " says equal"}});
   }
-  if (holders_ && !is_large()) add({{"a missing record shows", "WAIT has counted all members"}});
-  await("a missing record shows", 2 * proven_within, [this]() -> std::optional<std::string> {
+  if (holders_ && !is_large())
+    add({{Invariant::missing_record_shows, "WAIT has counted all members"}});
+  await(Invariant::missing_record_shows, 2 * proven_within, [this]() -> std::optional<std::string> {
     if (is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
     return comparison_ ? "diff does not list it. " + comparison_->failure : "diff does not end";
   });
   comparison_.reset();
   deprived_.reset();
   await(
-      "WAIT returns", proven_within + 4 * longest_sending_,
+      Invariant::wait_returns, proven_within + 4 * longest_sending_,
       [this]() -> std::optional<std::string> {
         if (holders_) return std::nullopt;
         return "no answer";
@@ -197,11 +199,11 @@ void World::run_steady() {
   if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
   bool goes_on =
-      await("hosts settle", settled_within + 4 * longest_sending_,
+      await(Invariant::hosts_settle, settled_within + 4 * longest_sending_,
             [this] { return what_is_unsettled(); }) &&
       await(
-          "hosts catch up", settled_within, [&, cut = now_cut()] { return what_is_unproven(cut); },
-          excuse_for_saturation());
+          Invariant::hosts_catch_up, settled_within,
+          [&, cut = now_cut()] { return what_is_unproven(cut); }, excuse_for_saturation());
   if (goes_on) {
     first_write = clients_.history().writes().size();
     is_healthy_ = true;
@@ -213,7 +215,7 @@ void World::run_steady() {
     const auto window = plan_.knobs.keep_deletes;
     const auto deleted = window < purged_within ? core::end_of(cut) : core::Hlc{};
     goes_on = await(
-        "check succeeds", proven_within + 4 * longest_sending_,
+        Invariant::check_succeeds, proven_within + 4 * longest_sending_,
         [&] {
           watch();
           return what_is_unproven(cut);
@@ -227,7 +229,7 @@ void World::run_steady() {
       }
       return std::nullopt;
     };
-    await("deletes are purged",
+    await(Invariant::deletes_are_purged,
           began + window + purge_delay_if_metered() + purged_within * (is_large() ? 2 : 1) -
               timeline_.time(),
           what_is_unpurged, excuse_for_saturation());

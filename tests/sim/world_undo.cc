@@ -151,7 +151,8 @@ bool World::await_undo(Undo& undo) {
   const auto timeout = timeline_.time() + undo_ends_within;
   while (!undo.running.empty() && timeline_.time() < timeout)
     timeline_.run_until(timeline_.time() + 100ms);
-  if (!undo.running.empty()) add({{"an undo ends", "a page is not answered: " + undo.refusal}});
+  if (!undo.running.empty())
+    add({{Invariant::undo_ends, "a page is not answered: " + undo.refusal}});
   return undo.running.empty() && await_equal().has_value();
 }
 
@@ -234,7 +235,7 @@ void World::count_not_kept(const Undo& undo) {
   if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys, undo.outcomes.size());
   for (const auto& [key, outcomes] : undo.outcomes) {
     if (!outcomes.contains(history::Outcome::not_kept)) continue;
-    add({{"an undo restores every key", text_of_key(key), Exemption::undo_not_kept}});
+    add({{Invariant::undo_restores_every_key, text_of_key(key), Exemption::undo_not_kept}});
     if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys_not_kept, 1);
   }
 }
@@ -260,7 +261,7 @@ void World::judge_undo(Undo& undo) {
       fault = fault_of_undo(undone, before[key], view);
     }
     if (fault.empty()) continue;
-    add({{is_first ? "an undo follows its rule" : "an undo can be repeated",
+    add({{is_first ? Invariant::undo_follows_its_rule : Invariant::undo_can_be_repeated,
           std::format("{} was {}, and is {}: {}", text_of_key(key), view_text(key, before[key]),
                       view_text(key, view), fault)}});
     for (const auto host : undo.used) tell_versions(host, key, undo.received.at(host).of(key));
