@@ -2,13 +2,20 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
+#include <cstdint>
 #include <format>
-#include <ranges>
+#include <memory>
+#include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
+#include "core/key.h"
+#include "core/limits.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
+#include "sim/agreement.h"
+#include "sim/metadata_check.h"
 #include "support/writes.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
@@ -25,51 +32,10 @@ constexpr core::Duration nodes_look_after = 500ms;  // At the addresses of their
 
 std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uint64_t>(act); }
 
-// Of a violation that was not excused.
-std::string violation_text(const Violation& violation) {
-  auto text = std::format("{}: {}", name_of(violation.invariant), violation.detail);
-  if (violation.excuse)
-    text += std::format(" (this plan does not allow {})", terms_of(*violation.excuse).name);
-  return text;
-}
-
-}
-
-std::string Outcome::text() const {
-  auto text = std::format(
-      "  {} writes acknowledged, {} calls refused; {} records\n"
-      "  equal {:.1f} s after healing; {} sessions repaired {} records, {} failed; {} by rumour\n"
-      "  {} conflicts; {} commands on typed keys, {} elements\n"
-      "  {} crashes, {} records declined as too early, {} rotten found; {} roots checked\n"
-      "  {} moves of a horizon, {} records purged, {} corrections\n"
-      "  {} datagrams, {} frames; trace {}\n",
-      stats.acknowledged, stats.refused, stats.records, seconds_of(stats.equal_after),
-      stats.sessions_repaired, stats.records_repaired, stats.sessions_failed,
-      stats.records_by_rumour, stats.conflicts, stats.typed_commands, stats.elements, stats.crashes,
-      stats.future_records, stats.corrupt_found, stats.root_checks, stats.horizon_moves,
-      stats.purged, stats.corrections, stats.datagrams, stats.frames, core::to_hex(trace));
-  if (plan.steady) {
-    text += std::format("  {} versions skipped, {} proofs without equal roots\n",
-                        stats.versions_skipped, stats.coverage_proofs);
-  }
-  if (stats.recovered_after > 0s)
-    text += std::format("  the recovery took {:.0f} s before that\n",
-                        seconds_of(stats.recovered_after));
-  if (plan.knobs.pairs.is_on) {
-    text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
-  }
-  if (stats.forged_rosters > 0) {
-    text += std::format("  {} forged rosters, {} frames with records for the accomplice\n",
-                        stats.forged_rosters, stats.sent_to_accomplice);
-  }
-  for (const auto& one : counted) text += std::format("  counted {}\n", violation_text(one));
-  for (const auto& one : violations) text += std::format("  VIOLATED {}\n", violation_text(one));
-  return text;
 }
 
 World::World(Plan plan, bool story)
     : plan_{std::move(plan)},
-      has_story_{story},
       began_{timeline_.time()},
       prng_{core::Prng{plan_.seed}.fork("world")},
       network_{timeline_, *this, plan_.knobs, plan_.hosts + plan_.spares + plan_.thieves,
@@ -82,7 +48,8 @@ World::World(Plan plan, bool story)
       next_batch_(plan_.hosts + plan_.spares, 1),
       roster_members_(plan_.hosts + plan_.spares),
       members_{plan_.hosts},
-      attacks_{prng_.fork("attacks")} {
+      attacks_{prng_.fork("attacks")},
+      logbook_{plan_, timeline_, incidents_, story} {
   for (std::size_t i = 0; i < links_.size(); ++i) {
     const auto skew = static_cast<std::uint64_t>(plan_.knobs.skew_ms);
     HostOptions options;
@@ -122,7 +89,7 @@ Outcome World::run() {
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
   if (!may_change_ids() && !plan_.has(FaultKind::closure)) typed_.book().expect_no_accidents();
   if (plan_.is_within_window()) typed_.book().expect_long_window();
-  typed_.book().prefer([this](Exemption exemption) { return allows(exemption); });
+  typed_.book().prefer([this](Exemption exemption) { return logbook_.allows(exemption); });
   typed_.start();
   look_at_directories();
   keep_rules();
@@ -147,12 +114,12 @@ Outcome World::run() {
     remove_leaving_host();
     equal_after = await_equal();
   }
-  outcome_.stats.equal_after = equal_after.value_or(0s);
-  const bool are_equal = outcome_.stats.equal_after > 0s;
+  logbook_.stats().equal_after = equal_after.value_or(0s);
+  const bool are_equal = logbook_.stats().equal_after > 0s;
   TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
     ask_for_past(past_.below(hosts_.size()));
-    if (!may_change_ids()) add(check_shares(contents_of(0)));
+    if (!may_change_ids()) logbook_.add(check_shares(contents_of(0)));
     early = read_typed_keys();
     check_quiet();
     check_purges();
@@ -168,8 +135,8 @@ Outcome World::run() {
   count();
   is_audited_ = true;
   if (are_equal && plan_.knobs.history.is_on) check_undo();
-  separate_unpromised();
-  return std::move(outcome_);
+  logbook_.separate_unpromised();
+  return std::move(logbook_.outcome());
 }
 
 // Once the hosts have joined, a cluster without faults refuses and repairs nothing.
@@ -186,23 +153,24 @@ void World::run_calm() {
   timeline_.run_until(began_ + plan_.fault_period);
   // There may be a stranger: it must not stop any write.
   if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
-    add({{Invariant::no_call_is_refused_without_fault, std::format("{} were", all - refused)}});
+    logbook_.add(
+        {{Invariant::no_call_is_refused_without_fault, std::format("{} were", all - refused)}});
   }
   const auto busy = statuses();
   for (std::size_t i = 0; i < busy.size(); ++i) {
-    add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
+    logbook_.add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
   }
-  if (outcome_.stats.ids_changed > 0) {
-    add({{Invariant::ids_stay, "a host has taken a new id without a fault"}});
+  if (logbook_.stats().ids_changed > 0) {
+    logbook_.add({{Invariant::ids_stay, "a host has taken a new id without a fault"}});
   }
 }
 
 // ---- faults -------------------------------------------------------------------------------------
 
 void World::start(std::size_t host) {
-  if (hosts_[host]->is_up() || closed_.contains(host)) return;
+  if (hosts_[host]->is_up() || incidents_.closed.contains(host)) return;
   const bool needs_invitation = hosts_[host]->is_blank() && !founders_.contains(host);
-  if (needs_invitation && (expelled_.contains(host) || !invite(host))) {
+  if (needs_invitation && (incidents_.expelled.contains(host) || !invite(host))) {
     return timeline_.after(invite_again_after, [this, host] { start(host); });
   }
   const auto former = hosts_[host]->id();
@@ -225,11 +193,12 @@ void World::start(std::size_t host) {
   conflicts_.on_start(host, contents);
   typed_.book().on_start(host, contents);
   next_batch_[host] = hosts_[host]->batches_written() + 1;
-  tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
+  logbook_.tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
-    ++outcome_.stats.ids_changed;
+    ++logbook_.stats().ids_changed;
     if (plan_.profile == Profile::ordinary) {
-      add({{Invariant::ids_stay, std::format("host {} took a new id without an accident", host),
+      logbook_.add(
+          {{Invariant::ids_stay, std::format("host {} took a new id without an accident", host),
             excuse_for_new_id(host, former)}});
     }
     on_renewed(host, former, former_book);
@@ -245,13 +214,13 @@ void World::start(std::size_t host) {
   std::erase_if(known, [&](auto id) { return roster.membership_history().find(id) == nullptr; });
   const auto forgotten = std::erase_if(known, [&](auto id) { return !roster.contains(id); });
   const auto members = std::min(known.size(), hosts_[host]->status()->roster_members);
-  add(check_roster(host, roster_members_[host].size() - forgotten, members));
+  logbook_.add(check_roster(host, roster_members_[host].size() - forgotten, members));
 }
 
 // A host whose clock was far ahead sets records aside before its node starts.
 void World::note_set_aside(std::size_t host, const Contents& before) {
   const auto held = contents_of(host);
-  add(check_kept(before, held, at(host).set_aside(), at(host).node_time()));
+  logbook_.add(check_kept(before, held, at(host).set_aside(), at(host).node_time()));
   for (const auto& [key, record, winner, found, bytes, mark] : hosts_[host]->rescued().records) {
     typed_.book().on_set_aside(host, key, record);
     if (held.contains(key)) continue;
@@ -262,14 +231,14 @@ void World::note_set_aside(std::size_t host, const Contents& before) {
 
 void World::stop(std::size_t host) {
   if (!hosts_[host]->is_up()) return;
-  stopping_.insert(host);
+  incidents_.stopping.insert(host);
   order(host, node::LocalAdmin::Act::stop);
 }
 
 void World::take_down(std::size_t host, FaultKind how) {
   if (!hosts_[host]->is_up()) return;
-  ++outcome_.stats.crashes;
-  stopping_.erase(host);
+  ++logbook_.stats().crashes;
+  incidents_.stopping.erase(host);
   doomed_.erase(host);
   if (!is_audited_) check_counters(host);
   check_node_time(host);
@@ -286,7 +255,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   } else {
     hosts_[host]->kill();
   }
-  tell(std::format("host {}: {}, {} batches gone", host, name_of(how), lost));
+  logbook_.tell(std::format("host {}: {}, {} batches gone", host, name_of(how), lost));
   const auto left = hosts_[host]->batches_written();
   holdings_.on_down(book_of(host), left, has_lost_power);
   stamps_.on_down(host, hosts_[host]->id(), left, has_lost_power);
@@ -300,7 +269,7 @@ void World::take_down(std::size_t host, FaultKind how) {
 }
 
 void World::begin(const Fault& fault) {
-  tell(std::string{"begins: "} + name_of(fault.kind));
+  logbook_.tell(std::string{"begins: "} + name_of(fault.kind));
   if (is_act(fault.kind)) return begin_act(fault);
   if (is_attack(fault.kind)) return begin_attack(fault);
   const auto host = fault.hosts.front();
@@ -385,7 +354,7 @@ void World::postpone(const Fault& fault) {
 }
 
 void World::end(const Fault& fault) {
-  tell(std::string{"ends: "} + name_of(fault.kind));
+  logbook_.tell(std::string{"ends: "} + name_of(fault.kind));
   if (is_act(fault.kind)) return end_act(fault);
   if (is_attack(fault.kind)) return end_attack(fault);
   const auto host = fault.hosts.front();
@@ -411,7 +380,7 @@ void World::end(const Fault& fault) {
       }
       return;
     case FaultKind::stop:
-      if (stopping_.contains(host))
+      if (incidents_.stopping.contains(host))
         take_down(host, FaultKind::kill);  // The graceful stop took too long.
       return start(host);
     case FaultKind::stuck_link:
@@ -466,7 +435,7 @@ void World::set_ahead(const Fault& fault) {
     };
     step(fault.step_ms);
     timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, step, &fault] {
-      tell(std::format("host {}: its clock is set right", host));
+      logbook_.tell(std::format("host {}: its clock is set right", host));
       step(-fault.step_ms);
     });
   }
@@ -514,7 +483,7 @@ bool World::rot(std::size_t host) {
     const auto chosen = wants_fresh ? candidates.size() - 1 : prng_.below(candidates.size());
     const auto& key = candidates[chosen].second;
     if (!hosts_[host]->rot(key)) continue;
-    rotten_.emplace_back(host, key);
+    incidents_.rotten.emplace_back(host, key);
     holdings_.on_rot(book_of(host), key);
     siblings_.on_rot(host, key);
     typed_.book().on_rot(host, key, ours.at(key));
@@ -528,11 +497,12 @@ bool World::rot(std::size_t host) {
 // is invited again, so in an ordinary run the operator waits until all hosts see each other.
 void World::change_keys() {
   if (timeline_.time() >= began_ + plan_.fault_period) return;
-  const auto host = outcome_.stats.keys_changed % hosts_.size();
-  const bool is_due = closed_.empty() || !clients_.are_resting();  // Long rests must stay cheap.
+  const auto host = logbook_.stats().keys_changed % hosts_.size();
+  const bool is_due =
+      incidents_.closed.empty() || !clients_.are_resting();  // Long rests must stay cheap.
   if (is_due && is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
     hosts_[host]->change_key(operator_id, ++orders_);
-    ++outcome_.stats.keys_changed;
+    ++logbook_.stats().keys_changed;
   }
   timeline_.after(keys_last, [this] { change_keys(); });
 }
@@ -564,29 +534,29 @@ void World::keep_rules() {
     policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
     const auto acts = corrector.on_time(facts, timeline_.time());
     for (const auto& act : acts.value()) {
-      ++outcome_.stats.corrections;
-      tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
-                       act.before));
+      ++logbook_.stats().corrections;
+      logbook_.tell(std::format("host {} corrects: {}, because of {}", host,
+                                policy::name_of(act.correction), act.before));
       if (!plan_.is_calm || has_skipped_time_) continue;
       // Metered links are compared rarely, so the difference that a delete can leave lasts longer.
       const bool may_differ = act.correction == Correction::exchange && plan_.knobs.lans > 1 &&
                               plan_.knobs.typed_think_time != core::Duration{};
-      add({{Invariant::no_correction_without_fault, act.before,
-            excuse_if(may_differ, Exemption::repair_after_delete)}});
+      logbook_.add({{Invariant::no_correction_without_fault, act.before,
+                     excuse_if(may_differ, Exemption::repair_after_delete)}});
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });
 }
 
 void World::heal() {
-  tell("all faults have ended");
+  logbook_.tell("all faults have ended");
   network_.heal();
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!hosts_[i]->has_lived()) {  // A spare host, or one that still waits for its invitation.
       hosts_[i]->calm_down();
       continue;
     }
-    if (stopping_.contains(i)) take_down(i, FaultKind::kill);
+    if (incidents_.stopping.contains(i)) take_down(i, FaultKind::kill);
     start(i);
     hosts_[i]->calm_down();
     order(i, node::LocalAdmin::Act::thaw);
@@ -600,49 +570,17 @@ void World::heal() {
 // Corruption is found by a read. Reads the corrupted keys again when the index is complete.
 void World::read_rotten() {
   timeline_.after(3s, [this] {
-    for (const auto& [host, key] : rotten_) clients_.read(host, key);
+    for (const auto& [host, key] : incidents_.rotten) clients_.read(host, key);
   });
-}
-
-// ---- telling -----------------------------------------------------------------------------------
-
-void World::add(const Violations& violations) {
-  for (auto violation : violations) {
-    // Without a fault no entry of a journal may be false.
-    const bool is_strict = plan_.is_calm && violation.invariant == Invariant::journals_are_true;
-    if (is_strict) violation.excuse.reset();
-    if (violation.excuse && allows(*violation.excuse)) {
-      if (has_story_)
-        tell(std::format("excused ({}) {}: {}", terms_of(*violation.excuse).name,
-                         name_of(violation.invariant), violation.detail));
-      outcome_.tally.add(*violation.excuse);
-    } else {
-      tell("VIOLATED " + violation_text(violation));
-      outcome_.violations.push_back(std::move(violation));
-    }
-  }
-}
-
-void World::separate_unpromised() {
-  for (auto& violation : std::exchange(outcome_.violations, {})) {
-    const bool fails = is_promised(violation.invariant, plan_.profile);
-    (fails ? outcome_.violations : outcome_.counted).push_back(std::move(violation));
-  }
 }
 
 void World::add_in_hindsight(Violations violations) {
   for (auto& violation : violations) {
     if (!violation.excuse) violation.excuse = excuse_in_hindsight(violation);
-    if (violation.excuse && allows(*violation.excuse)) continue;
+    if (violation.excuse && logbook_.allows(*violation.excuse)) continue;
     if (const auto excuse = excuse_after_absence(violation)) violation.excuse = excuse;
   }
-  add(violations);
-}
-
-void World::tell(const std::string& text) const {
-  if (!has_story_) return;
-  std::fputs(std::format("{:9.3f} s  {}\n", seconds_of(timeline_.time() - began_), text).c_str(),
-             stdout);
+  logbook_.add(violations);
 }
 
 Contents World::contents_of(std::size_t host) {
@@ -671,7 +609,7 @@ Stored World::stored_on(std::size_t host) {
                   [&](const auto& one) { return core::key_for_users(one.first) == key; });
     std::erase_if(stored.derived,
                   [&](const auto& one) { return core::base_of_derived(one.first) == key; });
-    outcome_.tally.add(Exemption::corrupt_record, faults - check_metadata(host, stored).size());
+    logbook_.tally().add(Exemption::corrupt_record, faults - check_metadata(host, stored).size());
   }
   return stored;
 }
@@ -682,7 +620,7 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
   const auto to = host_of_address_.find(effect.to);
   if (to == host_of_address_.end()) return;  // A host had this address before.
   auto bytes = at(host).pack(effect);
-  if (!bytes) return add(check_wire("a datagram does not fit", bytes.error().detail));
+  if (!bytes) return logbook_.add(check_wire("a datagram does not fit", bytes.error().detail));
   if (!*bytes) return;
   record_datagram(**bytes);
   network_.send_datagram(host, to->second, **std::move(bytes));
@@ -711,17 +649,17 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
     const auto status = at(host).status(node::Node::Members::none);
     // A host that has just found a corrupt record is behind, but may still send what was requested
     // before. And any host may send the version that is corrupt elsewhere.
-    const bool is_rotten = std::ranges::any_of(rotten_, [&](const auto& one) {
+    const bool is_rotten = std::ranges::any_of(incidents_.rotten, [&](const auto& one) {
       return one.first == host ||
              std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
     });
-    add(with_excuse(check_gives(*status, given, holdings_.absent()),
-                    excuse_if(is_rotten, Exemption::corrupt_record)));
+    logbook_.add(with_excuse(check_gives(*status, given, holdings_.absent()),
+                             excuse_if(is_rotten, Exemption::corrupt_record)));
     if (plan_.is_calm && !has_repaired_values_) {
       has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
         if (may_differ_by_delete(host, one, frame.hlc)) return true;
-        tell(std::format("host {} repairs {} of {} without a fault", host, text_of_key(one.key),
-                         rank_text(Rank{one.record.head})));
+        logbook_.tell(std::format("host {} repairs {} of {} without a fault", host,
+                                  text_of_key(one.key), rank_text(Rank{one.record.head})));
         return false;
       });
     }
@@ -733,7 +671,7 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
     }
   }
   if (rumours != nullptr && bytes != wire::encode_link_frame(frame)) {
-    add(check_wire("a shared rumour", "it was encoded for another receiver"));
+    logbook_.add(check_wire("a shared rumour", "it was encoded for another receiver"));
   }
   const auto link = links_[host].find(peer);
   if (link == links_[host].end()) return;
@@ -747,7 +685,7 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
 void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
   auto datagram = at(to).unpack(bytes);
-  if (!datagram) return add(check_wire("a datagram", datagram.error().detail));
+  if (!datagram) return logbook_.add(check_wire("a datagram", datagram.error().detail));
   if (!*datagram) return;
   at(to).deliver(node::DatagramReceived{at(from).place(), **std::move(datagram)});
 }
@@ -755,7 +693,7 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
 void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
   auto frame = at(to).decode(bytes);
-  if (!frame) return add(check_wire("a frame", frame.error().detail));
+  if (!frame) return logbook_.add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   forge(to, from, *frame);
   siblings_.on_received(to, given_records(*frame));
@@ -825,8 +763,8 @@ void World::on_refused(std::size_t host, std::size_t peer, node::LinkRefusal rea
 
 void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
   const auto heard = hear_hello(host, peer);
-  if (!heard) return add(check_wire("a hello", heard.error().detail));
-  tell(std::format("host {}: link to {} is up", host, peer));
+  if (!heard) return logbook_.add(check_wire("a hello", heard.error().detail));
+  logbook_.tell(std::format("host {}: link to {} is up", host, peer));
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
   const auto dialled = has_dialled ? at(peer).place() : membership::Address{};
   at(host).deliver(node::DialAnswered{dialled, heard->node});
@@ -860,7 +798,7 @@ void World::open_channel(std::size_t host, std::size_t peer, std::uint64_t conne
 void World::on_link_down(std::size_t host, std::size_t peer, const std::string& reason) {
   const auto id = linked_as(host, peer);
   if (!id) return;
-  tell(std::format("host {}: link to {} is down: {}", host, peer, reason));
+  logbook_.tell(std::format("host {}: link to {} is down: {}", host, peer, reason));
   links_[host].erase(id);
   at(host).on_link_closed(id);
   at(host).deliver(node::LinkDown{id, reason});
@@ -869,14 +807,14 @@ void World::on_link_down(std::size_t host, std::size_t peer, const std::string& 
 void World::on_link_paused(std::size_t host, std::size_t peer) {
   const auto id = linked_as(host, peer);
   if (!id) return;
-  tell(std::format("host {}: link to {} is silent", host, peer));
+  logbook_.tell(std::format("host {}: link to {} is silent", host, peer));
   at(host).deliver(node::LinkDown{id, "silence", true});
 }
 
 void World::on_link_resumed(std::size_t host, std::size_t peer) {
   const auto id = linked_as(host, peer);
   if (!id) return;
-  tell(std::format("host {}: link to {} goes on", host, peer));
+  logbook_.tell(std::format("host {}: link to {} goes on", host, peer));
   node::LinkUp up{id, at(peer).address(), "n" + std::to_string(peer)};
   up.met_at = at(peer).place();
   up.keys = proven_keys_[{host, peer}].keys;
@@ -961,7 +899,7 @@ void World::move(const std::vector<std::size_t>& hosts, bool swap) {
     hosts_[host]->move(is_new ? std::format("host-{}:{}", host, ++addresses_had_[host])
                               : places[i]);
     host_of_address_[hosts_[host]->place()] = host;
-    tell(std::format("host {} has the address {}", host, hosts_[host]->place()));
+    logbook_.tell(std::format("host {} has the address {}", host, hosts_[host]->place()));
     for (std::size_t other = 0; other < links_.size(); ++other) {
       if (other != host && dials(other, hosts_[host]->place())) network_.dial(other, host);
     }
@@ -989,7 +927,7 @@ void World::on_metered(std::size_t host, node::SetMetered effect) {
 }
 
 void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
-  tell(std::format("host {} drops its link: {}", host, reason));
+  logbook_.tell(std::format("host {} drops its link: {}", host, reason));
   const auto link = links_[host].find(peer);
   if (link != links_[host].end()) network_.drop_link(host, link->second, reason);
 }
@@ -1010,10 +948,10 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     const auto* const refused = std::get_if<node::Refused>(&reply);
     const bool may_be_alone = plan_.knobs.pairs.is_on && !plan_.knobs.pairs.answers_alone;
     if (refused != nullptr && !(may_be_alone && refused->why == node::Refusal::alone)) {
-      add({{Invariant::host_works_without_network,
-            std::format("host {} refuses a call (replica::Refusal {})", host,
-                        std::to_underlying(refused->why)),
-            excuse_for_refusal(host, refused->why)}});
+      logbook_.add({{Invariant::host_works_without_network,
+                     std::format("host {} refuses a call (replica::Refusal {})", host,
+                                 std::to_underlying(refused->why)),
+                     excuse_for_refusal(host, refused->why)}});
     }
     if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
     return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());
@@ -1024,36 +962,39 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
   }
   if (const auto* holders = std::get_if<node::Holders>(&reply)) holders_ = *holders;
   // Not within the host's own turn: it must not be taken down while it runs.
-  if (stopping_.contains(host) && ticket == ticket_of(node::LocalAdmin::Act::stop)) {
+  if (incidents_.stopping.contains(host) && ticket == ticket_of(node::LocalAdmin::Act::stop)) {
     timeline_.after(0s, [this, host] {
-      if (stopping_.contains(host)) take_down(host, FaultKind::stop);
+      if (incidents_.stopping.contains(host)) take_down(host, FaultKind::stop);
     });
   }
 }
 
 void World::on_notice(std::size_t host, const core::Notice& notice) {
   if (notice.topic == "miscount") {
-    add({{Invariant::directory_follows_records, std::format("host {}: {}", host, notice.text)}});
+    logbook_.add(
+        {{Invariant::directory_follows_records, std::format("host {}: {}", host, notice.text)}});
   }
   if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
   if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
     separate_.insert(host);
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
-    add({{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
+    logbook_.add(
+        {{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
           notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
   if (!is_thief(host)) look_for_intruder(notice.text);
-  if (has_story_) tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
+  if (logbook_.has_story())
+    logbook_.tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }
 
 // Prints changes of horizon, completeness and roster.
 void World::log_standing(std::size_t host, const ports::Batch& changes) const {
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta == ports::Meta::horizon || meta == ports::Meta::completeness) {
-      tell(std::format("host {}: {} {}", host,
-                       meta == ports::Meta::horizon ? "horizon" : "complete up to",
-                       core::Hlc{node::decode_meta_number(bytes)}.ms()));
+      logbook_.tell(std::format("host {}: {} {}", host,
+                                meta == ports::Meta::horizon ? "horizon" : "complete up to",
+                                core::Hlc{node::decode_meta_number(bytes)}.ms()));
     }
     const auto roster = membership::Roster::decode(meta == ports::Meta::roster ? bytes : "");
     if (!roster) continue;
@@ -1070,15 +1011,16 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
         members +=
             std::format("(received {}, newest {})", interval.received.ms(), interval.newest.ms());
     }
-    tell(std::format("host {}: roster:{}", host, members));
+    logbook_.tell(std::format("host {}: roster:{}", host, members));
   }
 }
 
 void World::log_records(std::size_t host, const ports::Batch& changes) {
   const auto log = [&](std::string_view verb, const core::Bytes& key,
                        const core::RecordHead& head) {
-    tell(std::format("host {} {} {} of {}, {}", host, verb, text_of_key(key), rank_text(Rank{head}),
-                     head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
+    logbook_.tell(
+        std::format("host {} {} {} of {}, {}", host, verb, text_of_key(key), rank_text(Rank{head}),
+                    head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
   };
   for (const auto& [key, head] : changes.removals) log("removes", key, head);
   for (const auto& one : testing::writes_of(changes))
@@ -1088,7 +1030,7 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  const bool is_forgotten = retired_.contains(at(host).id());
+  const bool is_forgotten = incidents_.retired.contains(at(host).id());
   if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) {
@@ -1105,15 +1047,15 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   latest_time_ = std::max(latest_time_, now);
   note_removals(everything);
   if (at(host).node().disk().is_low_on_space()) holdings_.on_low_disk(book_of(host));
-  add(check_stubs(host, everything, now));
+  logbook_.add(check_stubs(host, everything, now));
   siblings_.on_batch(host, everything);
   for (const auto& change : everything.records.writes()) {
     if (core::space_of(change.key) == core::siblings)
       holdings_.on_sibling(core::key_for_users(change.key));
   }
   auto changes = without_siblings(everything);
-  if (has_story_) log_standing(host, changes);
-  if (has_story_) log_records(host, changes);
+  if (logbook_.has_story()) log_standing(host, changes);
+  if (logbook_.has_story()) log_records(host, changes);
   const auto horizon = holdings_.horizon_of(book_of(host));
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
@@ -1132,11 +1074,11 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   // Accidents take records from a disk, or let two hosts write under one id. And until a returning
   // host has a horizon under its new id, the books do not know which records it may have purged.
   const bool is_entering =
-      returned_.contains(host) && holdings_.horizon_of(book_of(host)) == core::Hlc{};
+      incidents_.returned.contains(host) && holdings_.horizon_of(book_of(host)) == core::Hlc{};
   if (plan_.profile == Profile::ordinary && !is_entering)
-    add(bounds_.on_batch(book_of(host), changes, clients_.history(), holdings_));
-  outcome_.stats.purged += changes.removals.size();
-  outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
+    logbook_.add(bounds_.on_batch(book_of(host), changes, clients_.history(), holdings_));
+  logbook_.stats().purged += changes.removals.size();
+  logbook_.stats().horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
   conflicts_.on_batch(host, without_ruled_keys(std::move(changes)), now, horizon);
 }
@@ -1158,14 +1100,16 @@ void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
   // Until a clone is noticed, it and its original are one member, with the site of either. The
   // write must still be on two disks.
   std::vector<std::size_t> copies;
-  const auto has_copied_id = [this](std::size_t one) { return copied_.contains(at(one).id()); };
+  const auto has_copied_id = [this](std::size_t one) {
+    return incidents_.copied.contains(at(one).id());
+  };
   for (const auto& fault : plan_.faults) {
     if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;
     if (std::ranges::any_of(fault.hosts, has_copied_id) && std::ranges::any_of(fault.hosts, counts))
       copies.insert(copies.end(), fault.hosts.begin(), fault.hosts.end());
   }
-  ++outcome_.stats.confirmed_by_pair;
-  add(pairs_.on_confirmed(host, ack, written, others, copies));
+  ++logbook_.stats().confirmed_by_pair;
+  logbook_.add(pairs_.on_confirmed(host, ack, written, others, copies));
 }
 
 void World::on_synced(std::size_t host) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <format>
+#include <string>
 
 #include "sim/world.h"
 
@@ -32,7 +33,7 @@ void World::begin_act(const Fault& fault) {
       retire(hosts_[host]->id());
       hosts_[host]->put_image(nullptr);
       forget_past(host);
-      twins_.erase(host);
+      incidents_.twins.erase(host);
       settle_twins();
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
     case FaultKind::clone:
@@ -99,7 +100,7 @@ void World::put_image(const Fault& fault) {
   const auto former = hosts_[host]->id();
   auto image = images_.extract(&fault);
   excuse_lost_disk(host, image.mapped().held.versions);
-  twins_.erase(host);
+  incidents_.twins.erase(host);
   hosts_[host]->put_image(&image.mapped().data);
   const auto id = hosts_[host]->id();
   if (is_held_by_another(host)) {
@@ -124,8 +125,9 @@ void World::forget_past(std::size_t host) {
 // Starts a second host with a copy of the disk while the first one runs.
 void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) {
   // Corrupt records are copied, too.
-  for (std::size_t i = 0; i < rotten_.size(); ++i) {
-    if (rotten_[i].first == host) rotten_.emplace_back(twin, rotten_[i].second);
+  for (std::size_t i = 0; i < incidents_.rotten.size(); ++i) {
+    if (incidents_.rotten[i].first == host)
+      incidents_.rotten.emplace_back(twin, incidents_.rotten[i].second);
   }
   const auto image = hosts_[host]->image();
   hosts_[twin]->put_image(&image);
@@ -147,7 +149,7 @@ void World::start_copy(const Fault& fault, std::size_t host) {
   at(host).fail_host_check();
   start(host);
   if (at(host).id() == copied_id)
-    add({{Invariant::copy_takes_new_id, std::format("but not host {}", host)}});
+    logbook_.add({{Invariant::copy_takes_new_id, std::format("but not host {}", host)}});
 }
 
 void World::begin_second_site(const Fault& fault) {
@@ -174,8 +176,8 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
 
 // The disk of `twin` has the id of another host.
 void World::begin_sharing(const Fault& fault, std::size_t twin) {
-  twins_.insert(twin);
-  if (!fault.is_noticed || at(twin).is_blank()) copied_.insert(hosts_[twin]->id());
+  incidents_.twins.insert(twin);
+  if (!fault.is_noticed || at(twin).is_blank()) incidents_.copied.insert(hosts_[twin]->id());
 }
 
 bool World::is_held_by_another(std::size_t host) const {
@@ -186,7 +188,7 @@ bool World::is_held_by_another(std::size_t host) const {
 
 core::NodeId World::book_of(std::size_t host) const {
   const auto id = hosts_[host]->id();
-  return twins_.contains(host) ? core::NodeId{core::mix(id.value + host)} : id;
+  return incidents_.twins.contains(host) ? core::NodeId{core::mix(id.value + host)} : id;
 }
 
 bool World::is_held(core::NodeId id) const {
@@ -194,7 +196,7 @@ bool World::is_held(core::NodeId id) const {
 }
 
 void World::on_restart_process(std::size_t host, const std::string& reason) {
-  tell(std::format("host {} restarts: {}", host, reason));
+  logbook_.tell(std::format("host {} restarts: {}", host, reason));
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
     if (!at(host).is_up()) return;
@@ -213,7 +215,7 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
   excuse_purged(former_book);
   separate_.erase(host);
-  twins_.erase(host);
+  incidents_.twins.erase(host);
   // A host whose clock was far ahead goes on below the stamps that it has set aside.
   if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {
     stamps_.on_new_disk(host);
@@ -223,7 +225,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
   settle_twins();
   // The members have already removed that id, so the operator has nothing to do.
   if (is_absent(former)) {
-    returned_.insert(host);
+    incidents_.returned.insert(host);
     typed_.book().on_return(host);
     return;
   }
@@ -234,7 +236,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
 
 // Ends the special treatment of a shared id when only one host still uses it.
 void World::settle_twins() {
-  std::erase_if(twins_, [this](std::size_t twin) {
+  std::erase_if(incidents_.twins, [this](std::size_t twin) {
     if (is_held_by_another(twin)) return false;
     holdings_.on_twin_left_alone(book_of(twin));
     return true;

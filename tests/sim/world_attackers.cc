@@ -35,7 +35,7 @@ void World::begin_attack(const Fault& fault) {
       return pester(fault);
     case FaultKind::expel:
       step_clock(host, fault.step_ms);
-      expelled_.insert(host);
+      incidents_.expelled.insert(host);
       if (fault.forgery) begin_forgery(fault);
       outsiders_.push_back({host, hosts_[host]->id(), {}});
       retire(hosts_[host]->id());
@@ -59,7 +59,7 @@ void World::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::thief) return take_down_thief(outsider);
   if (fault.forgery) end_forgery();
   step_clock(outsider, -fault.step_ms);
-  expelled_.erase(outsider);  // From now on the operator lets it in again.
+  incidents_.expelled.erase(outsider);  // From now on the operator lets it in again.
 }
 
 // ---- a host without invitation ------------------------------------------------------------------
@@ -82,14 +82,14 @@ void World::pester(const Fault& fault) {
   const bool is_believed =
       verdict.act != node::Verdict::Reaction::refuse || verdict.reason == node::LinkRefusal::copied;
   if (is_believed)
-    add({{Invariant::strangers_prove_nothing, std::format("but to host {}", victim)}});
+    logbook_.add({{Invariant::strangers_prove_nothing, std::format("but to host {}", victim)}});
   hosts_[victim]->deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
   auto bytes = recorded_[attacks_.below(recorded_.size())];
   if (attacks_.chance(1, 2)) return on_datagram(victim, attacks_.below(plan_.hosts), bytes);
   bytes[attacks_.below(bytes.size())] ^= static_cast<char>(1 + attacks_.below(255));
   const auto heard = hosts_[victim]->unpack(bytes);
   if (!heard || *heard)
-    add({{Invariant::forgeries_are_noticed, std::format("not by host {}", victim)}});
+    logbook_.add({{Invariant::forgeries_are_noticed, std::format("not by host {}", victim)}});
 }
 
 // ---- a stolen key -------------------------------------------------------------------------------
@@ -113,11 +113,11 @@ void World::start_thief(std::size_t thief) {
   if (std::ranges::none_of(outsiders_, [&](const auto& each) { return each.host == thief; })) {
     return;  // The attack has ended.
   }
-  tell(std::format("host {} starts with a stolen key", thief));
+  logbook_.tell(std::format("host {} starts with a stolen key", thief));
   for (const auto& each : outsiders_) {
     if (each.host != thief) continue;
     holdings_.on_impersonated(each.id, false);
-    copied_.insert(each.id);
+    incidents_.copied.insert(each.id);
   }
   network_.host_up(thief);
   at(thief).start();
@@ -167,31 +167,34 @@ void World::note_who_knows() {
 // `host` has accepted the hello of `peer`.
 void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
   if (is_barred(host, peer)) {
-    add({{Invariant::expelled_keys_get_no_link,
-          std::format("but host {} accepts host {}", host, peer)}});
+    logbook_.add({{Invariant::expelled_keys_get_no_link,
+                   std::format("but host {} accepts host {}", host, peer)}});
   }
-  if (!expelled_.contains(peer)) return;
+  if (!incidents_.expelled.contains(peer)) return;
   if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
-  add({{Invariant::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
+  logbook_.add(
+      {{Invariant::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
 }
 
 // `host` has judged the hello of `peer`, which is another host.
 void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict) {
   if (verdict.act == node::Verdict::Reaction::hang_up) {
-    add({{Invariant::own_copy_is_noticed, std::format("but not by host {}", host)}});
+    logbook_.add({{Invariant::own_copy_is_noticed, std::format("but not by host {}", host)}});
   }
-  if (verdict.reason == node::LinkRefusal::copied && !copied_.contains(at(peer).id())) {
-    add({{Invariant::restart_is_no_copy, std::format("but host {} refuses host {}", host, peer)}});
+  if (verdict.reason == node::LinkRefusal::copied && !incidents_.copied.contains(at(peer).id())) {
+    logbook_.add(
+        {{Invariant::restart_is_no_copy, std::format("but host {} refuses host {}", host, peer)}});
   }
 }
 
 // `host` has started. `before`: the roster that its disk had, perhaps under another id.
 void World::check_still_forgotten(std::size_t host, const membership::Roster& before) {
-  for (const auto outsider : expelled_) {
+  for (const auto outsider : incidents_.expelled) {
     const auto id = hosts_[outsider]->id();
     if (!before.membership_history().is_forgotten(id)) continue;
     if (hosts_[host]->judge_stranger(id, 0).reason == node::LinkRefusal::forgotten) continue;
-    add({{Invariant::forgotten_members_stay_known, std::format("but not on host {}", host)}});
+    logbook_.add(
+        {{Invariant::forgotten_members_stay_known, std::format("but not on host {}", host)}});
   }
 }
 

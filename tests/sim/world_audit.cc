@@ -2,12 +2,23 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <format>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
 
+#include "core/context.h"
+#include "core/key.h"
 #include "core/limits.h"
 #include "gossip/limits.h"
 #include "node/limits.h"
 #include "replica/limits.h"
+#include "sim/agreement.h"
+#include "sim/metadata_check.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -86,9 +97,9 @@ bool World::becomes_equal() {
   auto timeout = timeline_.time() + equal_within;
   const auto timeout_max = timeout + equal_within;
   while (timeline_.time() < std::min(timeout, timeout_max)) {
-    const auto commands = outcome_.stats.clock_commands;
+    const auto commands = logbook_.stats().clock_commands;
     timeline_.run_until(timeline_.time() + 100ms);
-    if (outcome_.stats.clock_commands != commands) timeout = timeline_.time() + equal_within;
+    if (logbook_.stats().clock_commands != commands) timeout = timeline_.time() + equal_within;
     look_at_roots();
     // A call that waits for the disk may still write.
     if (is_equal() &&
@@ -112,7 +123,7 @@ bool World::await_withdrawals() {
   while (timeline_.time() < timeout && std::ranges::any_of(hosts_, is_pending))
     timeline_.run_until(timeline_.time() + 2s);
   for (const auto& host : hosts_) {
-    if (host->is_up()) add(check_withdrawn(host->index(), stored_on(host->index())));
+    if (host->is_up()) logbook_.add(check_withdrawn(host->index(), stored_on(host->index())));
   }
   return becomes_equal();
 }
@@ -123,16 +134,16 @@ std::optional<core::Duration> World::await_equal() {
     const auto taken = timeline_.time() - healed;
     if (await_withdrawals()) return taken;
   }
-  add({{Invariant::convergence,
-        std::format("not equal {} s after healing: {}", seconds_of(equal_within),
-                    what_differs().value_or("just now"))}});
+  logbook_.add({{Invariant::convergence,
+                 std::format("not equal {} s after healing: {}", seconds_of(equal_within),
+                             what_differs().value_or("just now"))}});
   if (plan_.profile == Profile::overlapping) {
     for (int i = 0; i < recoveries_max; ++i) {
       forget_retired();
       recover();
       if (becomes_equal() && await_withdrawals()) return timeline_.time() - healed;
     }
-    add({{Invariant::hosts_become_equal, what_differs().value_or("calls are pending")}});
+    logbook_.add({{Invariant::hosts_become_equal, what_differs().value_or("calls are pending")}});
   }
   tell_differences();
   return std::nullopt;
@@ -145,7 +156,7 @@ void World::tell_differences() {
       members += std::format(" {}:{}{}", member.name, membership::name_of(member.state),
                              member.is_linked ? "+" : "-");
     }
-    tell(std::format(
+    logbook_.tell(std::format(
         "{}: cut {}, horizon {}, {} up to {}, root {} of {}, roster {} of {:x}, lead {} ms, "
         "settling {}, {} sessions, {} calls waiting;{}",
         status.name, status.cut.second, status.horizon.ms(),
@@ -159,8 +170,8 @@ void World::tell_differences() {
     const auto theirs = contents_of(next);
     for (const auto& [key, record] : contents_of(i)) {
       if (theirs.empty() || (theirs.contains(key) && theirs.at(key).head == record.head)) continue;
-      tell(std::format("host {} has {} of {}, unlike host {}", i, text_of_key(key),
-                       rank_text(Rank{record.head}), next));
+      logbook_.tell(std::format("host {} has {} of {}, unlike host {}", i, text_of_key(key),
+                                rank_text(Rank{record.head}), next));
     }
   }
 }
@@ -173,16 +184,17 @@ void World::look_at_roots() {
     const auto status = hosts_[i]->status();
     if (!status || !status->root || !hosts_[i]->is_in_step()) continue;
     View view{i, status->cut, status->horizon, *status->root, contents_of(i)};
-    if (rotten_.empty() || hosts_[i]->everything().corrupt.empty()) {
+    if (incidents_.rotten.empty() || hosts_[i]->everything().corrupt.empty()) {
       views[hosts_[i]->cluster()].push_back(std::move(view));
     } else {  // Its root still includes corrupt records that were never read.
-      add(with_excuse(check_roots(hosts_[i]->digest_key(), {view}), Exemption::corrupt_record));
+      logbook_.add(
+          with_excuse(check_roots(hosts_[i]->digest_key(), {view}), Exemption::corrupt_record));
     }
   }
   for (const auto& [cluster, theirs] : views) {
-    outcome_.stats.root_checks +=
+    logbook_.stats().root_checks +=
         static_cast<std::uint64_t>(std::ranges::count_if(theirs, is_settled));
-    add(check_roots(hosts_[theirs.front().host]->digest_key(), theirs));
+    logbook_.add(check_roots(hosts_[theirs.front().host]->digest_key(), theirs));
   }
 }
 
@@ -190,15 +202,15 @@ void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
   // TypeBook notices if an increment needed this TTL record.
   if (purged.is_retired()) return;
   if (!purged.is_live(hosts_[host]->node_time().ms())) return;
-  add({{Invariant::no_purge_before_end,
-        std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
+  logbook_.add({{Invariant::no_purge_before_end,
+                 std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
 }
 
 void World::check_window(std::size_t host, core::Hlc horizon) {
   const auto window_ms = static_cast<std::uint64_t>(plan_.window_min() / 1ms);
   if (window_ms == 0 || horizon.ms() + window_ms <= latest_time_.ms()) return;
-  add({{Invariant::no_horizon_enters_window,
-        std::format("host {} has {} at {}", host, horizon.ms(), latest_time_.ms())}});
+  logbook_.add({{Invariant::no_horizon_enters_window,
+                 std::format("host {} has {} at {}", host, horizon.ms(), latest_time_.ms())}});
 }
 
 // Nodes that follow each other must not push each other ahead. Only restarts may add their leases.
@@ -207,9 +219,9 @@ void World::check_node_time(std::size_t host) {
   const auto lead_ms =
       static_cast<std::int64_t>(at(host).node_time().ms()) - at(host).true_date().ms;
   if (lead_ms <= wall_lead_ms_max_ + leases_ms) return;
-  add({{Invariant::only_wall_clock_creates_lead,
-        std::format("host {} is {} ms ahead, and no clock was more than {} ms", host, lead_ms,
-                    wall_lead_ms_max_)}});
+  logbook_.add({{Invariant::only_wall_clock_creates_lead,
+                 std::format("host {} is {} ms ahead, and no clock was more than {} ms", host,
+                             lead_ms, wall_lead_ms_max_)}});
 }
 
 void World::check_quiet() {
@@ -219,16 +231,16 @@ void World::check_quiet() {
   const auto before = statuses();
   timeline_.run_until(timeline_.time() + quiet_for);
   const auto after = statuses();
-  for (std::size_t i = 0; i < after.size(); ++i) add(check_no_repair(before[i], after[i]));
+  for (std::size_t i = 0; i < after.size(); ++i) logbook_.add(check_no_repair(before[i], after[i]));
   // A node writes small notes about itself now and then, so it may not be at rest at this moment.
   const auto rests = [](const node::Status& status) { return check_rest(status).empty(); };
   for (int i = 0; i < 10 && !std::ranges::all_of(statuses(), rests); ++i) {
     timeline_.run_until(timeline_.time() + 170ms);
   }
-  for (const auto& status : statuses()) add(check_rest(status));
+  for (const auto& status : statuses()) logbook_.add(check_rest(status));
   if (!is_equal_soon()) {
-    add({{Invariant::quiet,
-          "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
+    logbook_.add({{Invariant::quiet,
+                   "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
     if (plan_.profile == Profile::overlapping) await_equal();
   }
 }
@@ -254,19 +266,20 @@ void World::check_purges() {
     }
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    add(check_purged(i, contents_of(i), horizon));
-    if (const auto status = hosts_[i]->status()) add(check_counts(*status, contents_of(i)));
+    logbook_.add(check_purged(i, contents_of(i), horizon));
+    if (const auto status = hosts_[i]->status())
+      logbook_.add(check_counts(*status, contents_of(i)));
   }
   check_final_roots();
 }
 
 // Hosts tell no roots for a moment while the horizon moves.
 void World::check_final_roots() {
-  const auto checked = outcome_.stats.root_checks;
+  const auto checked = logbook_.stats().root_checks;
   const auto timeout = timeline_.time() + equal_within;
-  for (look_at_roots(); outcome_.stats.root_checks == checked; look_at_roots()) {
+  for (look_at_roots(); logbook_.stats().root_checks == checked; look_at_roots()) {
     if (timeline_.time() > timeout)
-      return add({{Invariant::root_is_sum, "no root could be checked"}});
+      return logbook_.add({{Invariant::root_is_sum, "no root could be checked"}});
     timeline_.run_until(next_look_);
   }
 }
@@ -278,15 +291,16 @@ void World::check_comparison() {
   hosts_[0]->deliver(node::LocalCompare{hosts_[0]->reply_to(operator_id, ++orders_),
                                         core::to_text(hosts_[peer]->id())});
   for (int i = 0; i < 25 && !comparison_; ++i) timeline_.run_until(timeline_.time() + 3s);
-  add(sim::check_comparison(comparison_));
+  logbook_.add(sim::check_comparison(comparison_));
 }
 
 void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
   if (timeline_.time() > began_ + plan_.fault_period) return;
   const auto host = directories_seen_++ % hosts_.size();
-  const bool is_long_rest = clients_.are_resting() && !closed_.empty();
-  if (!is_long_rest || directories_seen_ % 11 == 0) add(check_metadata(host, stored_on(host)));
+  const bool is_long_rest = clients_.are_resting() && !incidents_.closed.empty();
+  if (!is_long_rest || directories_seen_ % 11 == 0)
+    logbook_.add(check_metadata(host, stored_on(host)));
   timeline_.after(directories_seen_every, [this] { look_at_directories(); });
 }
 
@@ -298,7 +312,7 @@ World::TypedSnapshots World::read_typed_keys() {
     timeline_.run_until(timeline_.time() + 100ms);
   }
   if (typed_.snapshots().size() < members_)
-    add({{Invariant::calls_are_answered, "a read of all typed keys got no reply"}});
+    logbook_.add({{Invariant::calls_are_answered, "a read of all typed keys got no reply"}});
   return typed_.take_snapshots();
 }
 
@@ -327,7 +341,7 @@ void World::check_types(const TypedSnapshots& early) {
     }
   }
   for (const auto& [host, snapshot] : last) {
-    add(check_metadata(host, stored_on(host)));
+    logbook_.add(check_metadata(host, stored_on(host)));
     const auto passed = std::min(purgeable_until(), holdings_.horizon_of(book_of(host)));
     const auto leftovers = [&] {
       const auto stored = stored_on(host);
@@ -341,7 +355,7 @@ void World::check_types(const TypedSnapshots& early) {
     // The horizon may have moved a moment ago. A purge can take two passes, a second apart.
     for (int i = 0; i < 20 && !leftovers().empty(); ++i)
       timeline_.run_until(timeline_.time() + 170ms);
-    add(leftovers());
+    logbook_.add(leftovers());
   }
 }
 
@@ -350,8 +364,8 @@ void World::tell_typed_stories() {
     const auto names_it = [&](const Violation& one) {
       return one.detail.contains(text_of_key(key));
     };
-    if (std::ranges::any_of(outcome_.violations, names_it))
-      tell("commands:" + typed_.book().story_of(key));
+    if (std::ranges::any_of(logbook_.violations(), names_it))
+      logbook_.tell("commands:" + typed_.book().story_of(key));
   }
 }
 
@@ -360,7 +374,8 @@ void World::check_counters(std::size_t host) {
   const auto counters = hosts_[host]->status(node::Node::Members::none)->counters;
   const auto report = [&](Invariant invariant, std::uint64_t count, const char* what,
                           Excuse excuse) {
-    if (count > 0) add({{invariant, std::format("host {} {}: {}", host, what, count), excuse}});
+    if (count > 0)
+      logbook_.add({{invariant, std::format("host {} {}: {}", host, what, count), excuse}});
   };
   report(Invariant::stamps_unique, counters.same_stamp_conflicts, "met two records under one stamp",
          excuse_if(std::ranges::contains(stamps_.violations(), Excuse{Exemption::stamp_of_copies},
@@ -385,27 +400,27 @@ void World::check_writes() {
     auto safe = holdings_.rescued();
     add_siblings(safe, held);
     auto found = check_promises(clients_.history(), without_typed_keys(without_siblings(held)),
-                                horizon, safe, retired_);
+                                horizon, safe, incidents_.retired);
     std::erase_if(found, [&](const auto& one) { return !reported.insert(one.detail).second; });
     add_in_hindsight(std::move(found));
   }
 }
 
 void World::audit() {
-  add(check_answers(clients_.history()));
-  add(stamps_.violations());
+  logbook_.add(check_answers(clients_.history()));
+  logbook_.add(stamps_.violations());
   add_in_hindsight(holdings_.violations());
   add_in_hindsight(clients_.reads().violations());
-  add(leaks_.violations());
-  add(typed_.violations());
-  add(typed_.book().violations());
+  logbook_.add(leaks_.violations());
+  logbook_.add(typed_.violations());
+  logbook_.add(typed_.book().violations());
   add_in_hindsight(conflicts_.violations());
   auto set_aside = set_aside_;
   auto unexplained = set_aside_;
   for (auto& host : hosts_) {
     set_aside.merge(host->set_aside());
     // Beyond the window, a returning host lists the records that the members have deleted.
-    if (returned_.contains(host->index()) && !plan_.is_within_window()) {
+    if (incidents_.returned.contains(host->index()) && !plan_.is_within_window()) {
       if (!may_change_ids()) check_rescue_list_after_absence(host->index());
     } else {
       unexplained.merge(host->set_aside());
@@ -414,28 +429,28 @@ void World::audit() {
     check_node_time(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
-  outcome_.stats.set_aside = set_aside.size();
-  if (!unexplained.empty() && !allows(Exemption::rescue_list)) {
-    add({{Invariant::rescue_lists_stay_empty,
-          std::format("{} records were set aside", unexplained.size())}});
+  logbook_.stats().set_aside = set_aside.size();
+  if (!unexplained.empty() && !logbook_.allows(Exemption::rescue_list)) {
+    logbook_.add({{Invariant::rescue_lists_stay_empty,
+                   std::format("{} records were set aside", unexplained.size())}});
   } else if (!unexplained.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
     const bool are_from_before_join = std::ranges::all_of(
         unexplained, [this](const auto& one) { return is_outside(one.second); });
-    add({{Invariant::no_write_lost,
-          "a rescue list has records, but no member, disk or clock has changed",
-          excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});
+    logbook_.add({{Invariant::no_write_lost,
+                   "a rescue list has records, but no member, disk or clock has changed",
+                   excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});
   }
   const bool were_all_ahead = plan_.faults.size() == 1 &&
                               plan_.faults.front().kind == FaultKind::clocks_ahead &&
                               plan_.faults.front().hosts.size() == plan_.hosts;
-  if (were_all_ahead && outcome_.stats.ids_changed > 0) {
-    add({{Invariant::common_lead_sets_nothing_aside, "but a host has taken a new id"}});
+  if (were_all_ahead && logbook_.stats().ids_changed > 0) {
+    logbook_.add({{Invariant::common_lead_sets_nothing_aside, "but a host has taken a new id"}});
   }
 }
 
 void World::count() {
-  auto& stats = outcome_.stats;
+  auto& stats = logbook_.stats();
   const auto contents = contents_of(0);
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
@@ -461,7 +476,7 @@ void World::count() {
   stats.refused = clients_.refused();
   stats.may_be_lost = static_cast<std::uint64_t>(std::ranges::count(
       clients_.history().writes(), Excuse{Exemption::power_loss}, &Write::excuse));
-  auto& tally = outcome_.tally;
+  auto& tally = logbook_.tally();
   tally.add(Basis::hosts, members_);
   tally.add(Basis::calls, clients_.calls() + stats.typed_commands + typed_.refused());
   tally.add(Basis::writes, stats.acknowledged + stats.typed_commands);
@@ -474,8 +489,8 @@ void World::count() {
             stats.conflicts + conflicts_.journaled(true) + typed_.book().journaled_by_deletes());
   stats.datagrams = network_.datagrams();
   stats.frames = network_.frames();
-  outcome_.trace = trace_.hash();
-  outcome_.plan = plan_;
+  logbook_.outcome().trace = trace_.hash();
+  logbook_.outcome().plan = plan_;
 }
 
 }

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <format>
+#include <utility>
 
 #include "core/key.h"
+#include "core/limits.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -38,7 +41,7 @@ void World::begin_suspend(const Fault& fault) {
 void World::skip(core::Duration time) {
   if (time == 0s) return;
   has_skipped_time_ = true;
-  tell(std::format("{:.0f} s pass", seconds_of(time)));
+  logbook_.tell(std::format("{:.0f} s pass", seconds_of(time)));
   for (std::size_t host = 0; host < links_.size(); ++host) {
     at(host).skip(time);
     note_wall_lead(host);
@@ -95,7 +98,8 @@ void World::store_default(std::size_t host) {
   call.keys = {setting_key};
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     if (records.get(setting_key) != nullptr) return {};
-    add({{Invariant::new_host_finds_settings, std::format("but host {} stores a default", host)}});
+    logbook_.add(
+        {{Invariant::new_host_finds_settings, std::format("but host {} stores a default", host)}});
     timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
     return {};
   };

@@ -3,8 +3,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <format>
-#include <ranges>
+#include <memory>
+#include <set>
+#include <utility>
 
 #include "core/context.h"
 #include "core/key.h"
@@ -45,14 +48,14 @@ std::uint64_t space_for_conflict(const core::Record& winner, const core::Record&
 
 void World::begin_closure(const Fault& fault) {
   for (const auto host : fault.hosts) {
-    closed_.insert(host);
-    were_closed_.insert(host);
+    incidents_.closed.insert(host);
+    incidents_.were_closed.insert(host);
     timeline_.after(fault.hands_over ? shutdown_within : 0s,
                     [this, host] { take_down(host, FaultKind::power_loss); });
     if (!fault.hands_over || !at(host).is_up()) continue;
     clients_.stop_on(host);
     typed_.stop_on(host);
-    stopping_.insert(host);
+    incidents_.stopping.insert(host);
     // Not within the host's own turn.
     const auto then_stop = [this, host](const node::LocalReply&) {
       timeline_.after(0s, [this, host] { stop(host); });
@@ -63,7 +66,7 @@ void World::begin_closure(const Fault& fault) {
 
 void World::end_closure(const Fault& fault) {
   for (const auto host : fault.hosts) {
-    closed_.erase(host);
+    incidents_.closed.erase(host);
     start(host);
   }
 }
@@ -83,8 +86,8 @@ void World::note_removals(const ports::Batch& changes) {
 
 // Nights and partitions alone are no reason to remove a member.
 Excuse World::excuse_for_new_id(std::size_t host, core::NodeId former) const {
-  const bool has_reason =
-      were_closed_.contains(host) || plan_.knobs.forget_after != 0s || plan_.may_run_out_of_space();
+  const bool has_reason = incidents_.were_closed.contains(host) || plan_.knobs.forget_after != 0s ||
+                          plan_.may_run_out_of_space();
   return excuse_if(is_absent(former) && has_reason, Exemption::absent_host_returns);
 }
 
@@ -123,7 +126,7 @@ void World::free_disk_space() {
     while (std::ranges::any_of(hosts_, has_full_disk) && timeline_.time() < timeout)
       delete_large_values();
     if (std::ranges::any_of(hosts_, has_full_disk))
-      add({{Invariant::deletes_make_room, "but a disk is still full"}});
+      logbook_.add({{Invariant::deletes_make_room, "but a disk is still full"}});
   }
   for (const auto& host : hosts_) host->set_disk_size({});
 }
@@ -171,7 +174,8 @@ void World::await_recovery() {
     was_low |= std::ranges::any_of(hosts_, has_low_disk);
     if (was_low) limit = full_disk_recovers_within;
     if (timeline_.time() >= healed + limit) {
-      add({{was_low ? Invariant::full_disks_recover_unaided : Invariant::hosts_recover_unaided,
+      logbook_.add(
+          {{was_low ? Invariant::full_disks_recover_unaided : Invariant::hosts_recover_unaided,
             std::format("not within {:.0f} s: {}", seconds_of(limit),
                         what_differs().value_or("a disk is full"))}});
       break;
@@ -180,7 +184,7 @@ void World::await_recovery() {
     // The loser of a conflict may have stayed as a sibling.
     make_live_data_fit();
   }
-  outcome_.stats.recovered_after = timeline_.time() - began;
+  logbook_.stats().recovered_after = timeline_.time() - began;
   // The undo at the end of the run brings deleted values back.
   if (plan_.may_run_out_of_space()) {
     for (const auto& host : hosts_) host->set_disk_size({});
@@ -203,14 +207,14 @@ void World::check_rescue_list_after_absence(std::size_t host) {
   }
   for (const auto& listed : at(host).rescued().records) {
     if (listed.mark != ports::Mark::unsent) continue;
-    ++outcome_.stats.listed_as_unsent;
+    ++logbook_.stats().listed_as_unsent;
     const auto& head = listed.record.head;
     const auto& made = head.made();
     const bool is_change =
         head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
     // A second removal has interrupted the transfer of its first return.
     const bool was_pushed_before =
-        returned_.count(host) > 1 && holdings_.was_stored_by_member(made);
+        incidents_.returned.count(host) > 1 && holdings_.was_stored_by_member(made);
     const bool was_seen =
         !is_absent(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
     Excuse excuse;
@@ -222,10 +226,10 @@ void World::check_rescue_list_after_absence(std::size_t host) {
     } else if (was_seen && is_absent(made.origin)) {
       excuse = Exemption::interrupted_transfer;
     }
-    add({{Invariant::no_write_waits_on_rescue_list,
-          std::format("host {} lists {} of {}", host, text_of_key(listed.key),
-                      rank_text(Rank{head})),
-          excuse}});
+    logbook_.add({{Invariant::no_write_waits_on_rescue_list,
+                   std::format("host {} lists {} of {}", host, text_of_key(listed.key),
+                               rank_text(Rank{head})),
+                   excuse}});
   }
 }
 
@@ -238,7 +242,7 @@ bool World::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& 
     if (listed.mark != ports::Mark::unsent || !listed.key.starts_with(key)) return false;
     return made >= write && holdings_.has_reached_members(made);
   };
-  return std::ranges::any_of(returned_, [&](std::size_t host) {
+  return std::ranges::any_of(incidents_.returned, [&](std::size_t host) {
     return std::ranges::any_of(at(host).rescued().records, stands_for_it);
   });
 }

@@ -1,22 +1,12 @@
 // Recognises the exemptions that depend on what has happened to disks and members (exemptions.h).
 
 #include <algorithm>
+#include <cstdint>
 
-#include "core/key.h"
 #include "sim/world.h"
 #include "stability/limits.h"
 
 namespace starling::sim {
-
-bool World::allows(Exemption exemption) const {
-  if (plan_.is_within_window() && !applies_within_window(exemption)) return false;
-  if (terms_of(exemption).is_allowed_in(plan_.profile)) return true;
-  // A host that was removed as absent joins with its data, so the limits of a join apply to it.
-  constexpr Exemption limits_of_join[] = {
-      Exemption::write_before_catching_up, Exemption::gap_after_join, Exemption::extended_ttl,
-      Exemption::outside_under_rule, Exemption::deleted_meanwhile};
-  return !returned_.empty() && std::ranges::contains(limits_of_join, exemption);
-}
 
 // ---- when it happens ----------------------------------------------------------------------------
 
@@ -92,7 +82,7 @@ bool World::may_change_ids() const {
 
 // No fault of the network or of a clock is a reason, unless it has delayed the value of a counter.
 Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
-  const bool is_returning = is_absent(hosts_[host]->id()) || returned_.contains(host);
+  const bool is_returning = is_absent(hosts_[host]->id()) || incidents_.returned.contains(host);
   const auto refused_if = [](bool has_cause) {
     return excuse_if(has_cause, Exemption::refused_call);
   };
@@ -116,9 +106,9 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case forgotten:  // It has handed over, and waits for its new id.
       return refused_if(is_returning);
     case not_running:
-      return refused_if(stopping_.contains(host));
+      return refused_if(incidents_.stopping.contains(host));
     case corrupt:
-      return refused_if(!rotten_.empty());
+      return refused_if(!incidents_.rotten.empty());
     case value_in_transit:
       return excuse_if(typed_.book().was_missing_value(host), Exemption::value_in_transit);
     case disk_full:
@@ -133,7 +123,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
 
 // A current node has received this many records from below its horizon.
 Excuse World::excuse_for_gain(std::uint64_t records) const {
-  return excuse_if(records <= rotten_.size(), Exemption::corrupt_record);
+  return excuse_if(records <= incidents_.rotten.size(), Exemption::corrupt_record);
 }
 
 // ---- in the end ---------------------------------------------------------------------------------

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 #include <ranges>
+#include <utility>
 
 #include "sim/world.h"
 
@@ -27,7 +28,7 @@ void World::check_first_sync_at_start(std::size_t host) {
     return fault.kind == FaultKind::put_back || fault.kind == FaultKind::clone;
   });
   if (!first_syncs_.contains(host) && have_synced_.contains(id) && !has_images)
-    add({{Invariant::host_loads_only_once, std::format("host {} loads again", host)}});
+    logbook_.add({{Invariant::host_loads_only_once, std::format("host {} loads again", host)}});
   begin_first_sync(host);
 }
 
@@ -36,7 +37,7 @@ void World::check_end_of_first_sync(std::size_t host) {
   const auto sync = std::move(first_syncs_.extract(host).mapped());
   have_synced_.insert(sync.id);
   // Only a read finds a corrupt record, and this host has refused reads until now.
-  if (std::ranges::contains(std::views::keys(rotten_), host)) read_rotten();
+  if (std::ranges::contains(std::views::keys(incidents_.rotten), host)) read_rotten();
   for (auto& other : std::views::values(first_syncs_))
     other.held_by[host] = holdings_.durable_of(book_of(host));
   if (sync.is_adopted) return;
@@ -47,8 +48,9 @@ void World::check_end_of_first_sync(std::size_t host) {
     detail += std::format(", without {} of host {}", text_of_key(*key), member);
   }
   // It may have caught up with a stolen copy of a member.
-  add({{Invariant::ready_host_has_data, detail,
-        excuse_if(!thieves_.empty() && !copied_.empty(), Exemption::confirmed_by_copy)}});
+  logbook_.add(
+      {{Invariant::ready_host_has_data, detail,
+        excuse_if(!thieves_.empty() && !incidents_.copied.empty(), Exemption::confirmed_by_copy)}});
 }
 
 }

@@ -4,9 +4,9 @@
 //   members ──╳── deceived member ──── expelled host
 //      └─────────────────┴──────────── accomplice, with a key of the expelled host
 
-#include <algorithm>
 #include <chrono>
 #include <format>
+#include <utility>
 
 #include "identity/node_key.h"
 #include "sim/world.h"
@@ -35,7 +35,8 @@ void World::begin_forgery(const Fault& fault) {
 void World::cut_off_deceived(bool is_cut_off) {
   const auto deceived = attack_->fault->forgery->deceived;
   attack_->is_cut_off = is_cut_off;
-  tell(std::format("host {} is {}", deceived, is_cut_off ? "cut off" : "no longer cut off"));
+  logbook_.tell(
+      std::format("host {} is {}", deceived, is_cut_off ? "cut off" : "no longer cut off"));
   for (std::size_t other = 0; other < hosts_.size(); ++other) {
     if (other == deceived || other == attack_->fault->hosts.front()) continue;
     for (const auto& [from, to] : {std::pair{deceived, other}, std::pair{other, deceived}})
@@ -57,7 +58,7 @@ bool World::is_forger(std::size_t host) const {
 void World::start_forging() {
   const auto host = attack_->fault->hosts.front();
   if (!is_forger(host)) return;
-  tell(std::format("host {} begins to forge", host));
+  logbook_.tell(std::format("host {} begins to forge", host));
   const auto links = links_[host];
   for (const auto& [id, peer] : links) network_.drop_link(host, peer, "a modified daemon");
   admit_accomplice();
@@ -82,8 +83,8 @@ void World::admit_accomplice() {
     return timeline_.after(accomplice_tries_every, [this] { admit_accomplice(); });
 
   accomplice.start();
-  tell(std::format("host {} joins through {} as {}", accomplice.index(), inviter.index(),
-                   core::to_text(accomplice.id())));
+  logbook_.tell(std::format("host {} joins through {} as {}", accomplice.index(), inviter.index(),
+                            core::to_text(accomplice.id())));
   attack_->forger.plant(accomplice.key());
   expulsions_.add_key(accomplice.key());
   holdings_.on_accomplice(accomplice.id());
@@ -118,7 +119,7 @@ void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {
   forger.rewrite(*introduction, at(from).roster(), at(to).id());
   for (const auto& key : forger.keys()) expulsions_.add_key(key);
   attack_->deceived.insert(to);
-  ++outcome_.stats.forged_rosters;
+  ++logbook_.stats().forged_rosters;
 }
 
 // ---- checks -------------------------------------------------------------------------------------
@@ -131,7 +132,7 @@ void World::check_for_forged_keys(std::size_t host, const membership::Roster& ro
     if (!expulsions_.has_expulsion()) timeline_.after(0s, [this] { start_forging(); });
     expulsions_.on_expelled(expulsion, roster);
   }
-  add(expulsions_.check_roster(host, roster));
+  logbook_.add(expulsions_.check_roster(host, roster));
 }
 
 // Whether `peer` is the expelled host or its accomplice, and `host` has stored an expulsion that
@@ -147,10 +148,10 @@ void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node:
   const bool has_records =
       std::holds_alternative<gossip::Rumours>(frame.body) || !given_records(frame).empty();
   if (!has_records || !is_forger(peer) || !network_.has_link(host, peer)) return;
-  if (is_thief(peer)) ++outcome_.stats.sent_to_accomplice;
+  if (is_thief(peer)) ++logbook_.stats().sent_to_accomplice;
   if (!is_barred(host, peer)) return;
-  add({{Invariant::expelled_keys_get_no_data,
-        std::format("but host {} sends records to host {}", host, peer)}});
+  logbook_.add({{Invariant::expelled_keys_get_no_data,
+                 std::format("but host {} sends records to host {}", host, peer)}});
 }
 
 }

@@ -6,10 +6,14 @@
 #include <deque>
 #include <format>
 #include <map>
+#include <optional>
 #include <ranges>
 #include <set>
+#include <string>
 #include <tuple>
+#include <utility>
 
+#include "sim/agreement.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -41,11 +45,12 @@ std::optional<std::size_t> World::home() const {
   std::tuple<bool, bool, bool, std::ptrdiff_t, std::size_t> most;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
-    if (!status || !status->is_running() || expelled_.contains(i) || !can_invite(i)) continue;
+    if (!status || !status->is_running() || incidents_.expelled.contains(i) || !can_invite(i))
+      continue;
     const auto links = std::ranges::count_if(status->members, [](const auto& member) {
       return member.is_linked && member.is_in_roster;
     });
-    const std::tuple size{!retired_.contains(status->id), !status->is_joiner,
+    const std::tuple size{!incidents_.retired.contains(status->id), !status->is_joiner,
                           status->horizon != core::Hlc{}, links, status->roster_members};
     if (best && size <= most) continue;
     best = i;
@@ -72,8 +77,9 @@ void World::unite_clocks() {
     for (const auto& member : status->members) {
       if (!member.clock_gap || member.clock_gap->ms < 0 || member.clock_gap->ends_by_itself())
         continue;
-      ++outcome_.stats.clock_commands;
-      tell(std::format("host {} is told to follow the clock of {}", host->index(), member.name));
+      ++logbook_.stats().clock_commands;
+      logbook_.tell(
+          std::format("host {} is told to follow the clock of {}", host->index(), member.name));
       host->deliver(
           node::LocalFollowClock{host->reply_to(operator_id, ++orders_), core::to_text(member.id)});
     }
@@ -126,13 +132,14 @@ void World::follow_advice() {
     }
   }
   for (const auto host : refused) {
-    if (host == *through || is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
+    if (host == *through || is_thief(host) || incidents_.expelled.contains(host) || !is_ready(host))
+      continue;
     // Not by its id alone, which the host may share with a member. Nor by the link alone, which can
     // be silent for minutes before it ends.
     const bool is_linked =
         (linked_as(*through, host) && sees(*through, host)) || is_distant_member(host, *through);
     if (is_linked || !network_.is_path_open(host, *through)) continue;
-    tell(std::format("host {} is told to join through {}", host, *through));
+    logbook_.tell(std::format("host {} is told to join through {}", host, *through));
     join_again(host, *through);
   }
 }
@@ -197,13 +204,13 @@ void World::invite_missing() {
       const auto goes_out = network_.can_dial(i, *through);
       const auto& from = *hosts_[goes_out ? i : *through];
       const auto& to = *hosts_[goes_out ? *through : i];
-      tell(std::format("host {} is told where {} is now", from.index(), to.index()));
+      logbook_.tell(std::format("host {} is told where {} is now", from.index(), to.index()));
       at(from.index())
           .deliver(node::LocalMeet{at(from.index()).reply_to(operator_id, ++orders_), to.place()});
       continue;
     }
     is_done = false;
-    tell(std::format("host {} is missing, and told to join through {}", i, *through));
+    logbook_.tell(std::format("host {} is missing, and told to join through {}", i, *through));
     join_again(i, *through);
   }
   if (!is_done) timeline_.after(meet_again_after, [this] { invite_missing(); });
@@ -232,10 +239,10 @@ void World::unite_rosters(std::size_t through) {
     return !is_current || since_at(one) <= since_at(other);
   };
   for (const auto host : separate_) {
-    if (is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
+    if (is_thief(host) || incidents_.expelled.contains(host) || !is_ready(host)) continue;
     if ((lists(host, through) && lists(through, host)) || !network_.is_path_open(host, through))
       continue;
-    tell(std::format("host {} is separate, and told to join through {}", host, through));
+    logbook_.tell(std::format("host {} is separate, and told to join through {}", host, through));
     join_again(host, through);
   }
 }
@@ -262,7 +269,7 @@ void World::prepare_removal() {
 
 void World::remove_leaving_host() {
   const auto host = *std::exchange(leaving_, std::nullopt);
-  tell(std::format("host {} leaves", host));
+  logbook_.tell(std::format("host {} leaves", host));
   --members_;
   const auto remove = [this, host] {
     take_down(host, FaultKind::stop);
@@ -285,20 +292,21 @@ void World::forget_retired() {
   };
   bool is_done = true;
   const auto is_expelled = [&](core::NodeId id) {
-    return std::ranges::any_of(expelled_, [&](std::size_t i) { return hosts_[i]->id() == id; });
+    return std::ranges::any_of(incidents_.expelled,
+                               [&](std::size_t i) { return hosts_[i]->id() == id; });
   };
   // False: the plan has wanted to forget each host, and no other one was up to do it.
   const bool has_member = std::ranges::any_of(hosts_, [this](const auto& host) {
-    return !host->is_up() ? host->has_lived() : !retired_.contains(host->id());
+    return !host->is_up() ? host->has_lived() : !incidents_.retired.contains(host->id());
   });
-  for (const auto id : retired_) {
+  for (const auto id : incidents_.retired) {
     // Skip an id that a running host still uses.
     if (is_held(id) && !is_away(id) && !is_expelled(id)) continue;
     for (std::size_t i = 0; i < hosts_.size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
       if (is_out_of_reach(i)) continue;
-      if (retired_.contains(hosts_[i]->id()) && (has_member || !is_away(id))) continue;
+      if (incidents_.retired.contains(hosts_[i]->id()) && (has_member || !is_away(id))) continue;
       hosts_[i]->deliver(node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_),
                                            core::to_text(id), id != departed_});
       break;
@@ -337,7 +345,7 @@ void World::adopt_fullest(int looks) {
     if (!fullest || rank_of(i) > rank_of(*fullest)) fullest = i;
   }
   if (!fullest) return;
-  tell(std::format("host {} is declared complete", *fullest));
+  logbook_.tell(std::format("host {} is declared complete", *fullest));
   if (first_syncs_.contains(*fullest)) first_syncs_.at(*fullest).is_adopted = true;
   order(*fullest, node::LocalAdmin::Act::adopt);
 }

@@ -1,9 +1,12 @@
 // Reads past cuts during the whole run.
 
 #include <algorithm>
-#include <chrono>
+#include <cstdint>
 #include <format>
+#include <map>
 #include <ranges>
+#include <set>
+#include <utility>
 
 #include "history/query_check.h"
 #include "sim/past_laws.h"
@@ -12,7 +15,6 @@
 namespace starling::sim {
 namespace {
 
-using namespace std::chrono_literals;
 using history::Query;
 
 constexpr std::size_t cuts_per_look = 3;
@@ -79,12 +81,12 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
         history::check_query(query, node, reach) || !cuts.insert(cut).second)
       continue;
     judge_cut(host, {query, node}, store, hosts_[host]->versions().received(core::end_of(cut)));
-    outcome_.stats.cuts_under_load += node.ledger.step_at(cut) > 1;
-    outcome_.stats.cuts_beyond_seconds += cut < reach.front();
+    logbook_.stats().cuts_under_load += node.ledger.step_at(cut) > 1;
+    logbook_.stats().cuts_beyond_seconds += cut < reach.front();
   }
-  add(witnesses_.look_at({host, store, node, hosts_[host]->versions()}));
-  outcome_.stats.anchored_keys = witnesses_.keys_compared;
-  outcome_.stats.roots_found = witnesses_.roots_found;
+  logbook_.add(witnesses_.look_at({host, store, node, hosts_[host]->versions()}));
+  logbook_.stats().anchored_keys = witnesses_.keys_compared;
+  logbook_.stats().roots_found = witnesses_.roots_found;
 }
 
 void World::judge_cut(std::size_t host, const node::ListPast::Question& question,
@@ -96,15 +98,16 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
   do {
     const auto page = history::read_page(store, query, node).value();
     if (page.is_refused)
-      return add({{Invariant::kept_cut_is_exact, std::format("host {} refuses one", host)}});
+      return logbook_.add(
+          {{Invariant::kept_cut_is_exact, std::format("host {} refuses one", host)}});
     for (const auto& part : page.keys) answers[part.key].add(part);
     query.cursor = page.cursor;
   } while (!query.cursor.empty());
   for (const auto key : versions.keys | std::views::keys) {
     if (query.range.contains(key)) answers.try_emplace(core::Bytes{key});
   }
-  outcome_.tally.add(Basis::cuts, 1);
-  outcome_.tally.add(Basis::past_keys, answers.size());
+  logbook_.tally().add(Basis::cuts, 1);
+  logbook_.tally().add(Basis::past_keys, answers.size());
   for (const auto& [key, answer] : answers) {
     const auto& [view, is_uncertain, is_whole] = answer;
     const auto& places = versions.of(key);
@@ -115,11 +118,12 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
                          (is_uncertain && view.type < wanted.type);
     if (!is_whole && !is_uncertain && is_part &&
         is_missing_only_expired(view, wanted, node.now.ms())) {
-      outcome_.tally.add(Basis::expired_keys, 1);
+      logbook_.tally().add(Basis::expired_keys, 1);
       continue;
     }
     const auto excuse = excuse_if(!is_whole && is_part, Exemption::past_not_kept);
-    add({{Invariant::kept_cut_is_exact,
+    logbook_.add(
+        {{Invariant::kept_cut_is_exact,
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
                       up_to.ms(), view_text(key, view), view_text(key, wanted)),
           excuse}});
@@ -128,7 +132,7 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
 }
 
 void World::tell_versions(std::size_t host, core::BytesView key, const Places& places) {
-  if (!has_story_) return;
+  if (!logbook_.has_story()) return;
   auto text = "versions:" + versions_text(places);
   for (const auto& row : hosts_[host]->rows_of(key)) {
     text += std::format("\n  row: {} of {}, ending {} at {} by {}", text_of_key(row.key),
@@ -143,7 +147,7 @@ void World::tell_versions(std::size_t host, core::BytesView key, const Places& p
         std::format(", gap of {} {}-{}", core::to_text(writer), cuts.first.second, cuts.end.second);
   for (const auto& [cuts, step] : ledger.periods)
     text += std::format(", step {} {}-{}", step, cuts.first.second, cuts.end.second);
-  tell(text);
+  logbook_.tell(text);
 }
 
 }

@@ -3,11 +3,16 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <format>
-#include <ranges>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "core/key.h"
+#include "sim/agreement.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -39,8 +44,8 @@ bool World::await(Invariant invariant, core::Duration limit,
   bool is_in_time = true;
   while (const auto missing = what_is_missing()) {
     if (timeline_.time() >= timeout) {
-      add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *missing),
-            excuse}});
+      logbook_.add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *missing),
+                     excuse}});
       if (!std::exchange(excuse, std::nullopt)) return false;
       is_in_time = false;
       timeout += excused_delay_max;
@@ -48,7 +53,7 @@ bool World::await(Invariant invariant, core::Duration limit,
     }
     timeline_.run_until(timeline_.time() + 1s);
   }
-  tell(std::format("under steady writes: {}", name_of(invariant)));
+  logbook_.tell(std::format("under steady writes: {}", name_of(invariant)));
   return is_in_time;
 }
 
@@ -116,7 +121,7 @@ void World::check_lag(std::size_t& first_write) {
       if (!is_proven && made.hlc > old) continue;
       const auto age = std::chrono::milliseconds{status->hlc.ms() - made.hlc.ms()};
       is_healthy_ = false;
-      return add(
+      return logbook_.add(
           {{is_proven ? Invariant::equal_hosts_hold_all_writes : Invariant::replicas_stay_close,
             std::format("host {} lacks {} of {} after {} ms", host->index(),
                         text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
@@ -164,10 +169,10 @@ void World::check_deprived(std::size_t host) {
     const auto second = second_rounds.find(status.name);
     if (second == second_rounds.end() || (members_ > 2 && !is_equal_to_all(status, second->second)))
       continue;
-    add({{Invariant::missing_record_shows, status.name + " says equal"}});
+    logbook_.add({{Invariant::missing_record_shows, status.name + " says equal"}});
   }
   if (holders_ && !is_large())
-    add({{Invariant::missing_record_shows, "WAIT has counted all members"}});
+    logbook_.add({{Invariant::missing_record_shows, "WAIT has counted all members"}});
   await(Invariant::missing_record_shows, 2 * proven_within, [this]() -> std::optional<std::string> {
     if (is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
     return comparison_ ? "diff does not list it. " + comparison_->failure : "diff does not end";
@@ -237,7 +242,7 @@ void World::run_steady() {
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
   if (plan_.steady->narrow) network_.widen(*plan_.steady->narrow);
-  tell("clients stop writing");
+  logbook_.tell("clients stop writing");
 }
 
 }

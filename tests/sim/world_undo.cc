@@ -2,13 +2,23 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <deque>
 #include <format>
+#include <map>
 #include <ranges>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
 
+#include "core/key.h"
 #include "history/query_check.h"
+#include "sim/metadata_check.h"
 #include "sim/past_laws.h"
 #include "sim/undo_laws.h"
 #include "sim/world.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -152,7 +162,7 @@ bool World::await_undo(Undo& undo) {
   while (!undo.running.empty() && timeline_.time() < timeout)
     timeline_.run_until(timeline_.time() + 100ms);
   if (!undo.running.empty())
-    add({{Invariant::undo_ends, "a page is not answered: " + undo.refusal}});
+    logbook_.add({{Invariant::undo_ends, "a page is not answered: " + undo.refusal}});
   return undo.running.empty() && await_equal().has_value();
 }
 
@@ -172,7 +182,7 @@ void World::begin_undo(Undo& undo) {
   const auto first = undo.hosts.front();
   run_undo(undo, first, {});
   if (undo.hosts.size() > 1 && past_.chance(1, 2)) {
-    ++outcome_.stats.concurrent_undos;
+    ++logbook_.stats().concurrent_undos;
     run_undo(undo, undo.hosts[1], {});
   }
   for (const auto& key : typed_.book().keys() | std::views::filter(is_plain_counter)) {
@@ -180,7 +190,7 @@ void World::begin_undo(Undo& undo) {
   }
   if (plan_.is_calm || !past_.chance(1, 6)) return;
   timeline_.run_until(timeline_.time() + 1ms * past_.below(20));
-  ++outcome_.stats.undos_interrupted;
+  ++logbook_.stats().undos_interrupted;
   undo.was_interrupted = true;
   take_down(first, FaultKind::power_loss);
   start(first);
@@ -194,7 +204,7 @@ void World::check_undo() {
   const auto all = std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, hosts_.size()));
   for (const auto host : past_.sample(all, 3)) ask_for_past(host);
   timeline_.run_until(timeline_.time() + 200ms);
-  if (past_of_.empty() || !outcome_.violations.empty()) return;
+  if (past_of_.empty() || !logbook_.violations().empty()) return;
 
   Undo undo;
   prepare_undo(undo);
@@ -206,7 +216,7 @@ void World::check_undo() {
   auto text = std::format("undo from {} to {} on host {}, by", selection.since.second,
                           selection.until.second, undo.hosts.front());
   for (const auto member : selection.by) text += " " + core::to_text(member);
-  tell(selection.by.empty() ? text + " all" : text);
+  logbook_.tell(selection.by.empty() ? text + " all" : text);
   begin_undo(undo);
   if (!await_undo(undo)) return;
   count_not_kept(undo);
@@ -216,27 +226,28 @@ void World::check_undo() {
   // Another host may know more, and restore items that the first one has left alone.
   for (const auto round : {Undo::Round::on_other_host, Undo::Round::repeated}) {
     if (round == Undo::Round::on_other_host && undo.hosts.size() == 1) continue;
-    tell(std::format("the same undo on host {}", undo.hosts.back()));
+    logbook_.tell(std::format("the same undo on host {}", undo.hosts.back()));
     undo.round = round;
     prepare_undo(undo);
     run_undo(undo, undo.hosts.back(), {});
     if (!await_undo(undo)) return;
     if (!undo.used.empty()) judge_undo(undo);
   }
-  for (const auto host : all) add(check_metadata(host, stored_on(host)));
-  outcome_.tally.add(Basis::undos, 1);
+  for (const auto host : all) logbook_.add(check_metadata(host, stored_on(host)));
+  logbook_.tally().add(Basis::undos, 1);
 }
 
 void World::count_not_kept(const Undo& undo) {
   const bool is_downsampled = std::ranges::any_of(undo.used, [&](std::size_t host) {
     return !past_of_.at(host).first.ledger.has_rows_of(undo.query.selection.since, {});
   });
-  outcome_.tally.add(Basis::undone_keys, undo.outcomes.size());
-  if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys, undo.outcomes.size());
+  logbook_.tally().add(Basis::undone_keys, undo.outcomes.size());
+  if (is_downsampled) logbook_.tally().add(Basis::downsampled_keys, undo.outcomes.size());
   for (const auto& [key, outcomes] : undo.outcomes) {
     if (!outcomes.contains(history::Outcome::not_kept)) continue;
-    add({{Invariant::undo_restores_every_key, text_of_key(key), Exemption::undo_not_kept}});
-    if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys_not_kept, 1);
+    logbook_.add(
+        {{Invariant::undo_restores_every_key, text_of_key(key), Exemption::undo_not_kept}});
+    if (is_downsampled) logbook_.tally().add(Basis::downsampled_keys_not_kept, 1);
   }
 }
 
@@ -261,9 +272,9 @@ void World::judge_undo(Undo& undo) {
       fault = fault_of_undo(undone, before[key], view);
     }
     if (fault.empty()) continue;
-    add({{is_first ? Invariant::undo_follows_its_rule : Invariant::undo_can_be_repeated,
-          std::format("{} was {}, and is {}: {}", text_of_key(key), view_text(key, before[key]),
-                      view_text(key, view), fault)}});
+    logbook_.add({{is_first ? Invariant::undo_follows_its_rule : Invariant::undo_can_be_repeated,
+                   std::format("{} was {}, and is {}: {}", text_of_key(key),
+                               view_text(key, before[key]), view_text(key, view), fault)}});
     for (const auto host : undo.used) tell_versions(host, key, undo.received.at(host).of(key));
   }
 }
