@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdint>
 #include <format>
-#include <memory>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -30,8 +29,6 @@ constexpr core::Duration keys_last = 7s;                // Then the next host ch
 constexpr core::Duration invite_again_after = 500ms;
 constexpr core::Duration nodes_look_after = 500ms;  // At the addresses of their hosts.
 
-std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uint64_t>(act); }
-
 }
 
 World::World(Plan plan, bool story)
@@ -42,41 +39,19 @@ World::World(Plan plan, bool story)
                prng_.fork("network")},
       clients_{timeline_, plan_, prng_.fork("clients"), callbacks_of_clients()},
       typed_{timeline_, plan_, prng_.fork("typed clients"), callbacks_of_clients()},
-      links_(plan_.hosts + plan_.spares + plan_.thieves),
-      dials_(links_.size()),
-      addresses_had_(links_.size(), 1),
       next_batch_(plan_.hosts + plan_.spares, 1),
       roster_members_(plan_.hosts + plan_.spares),
-      members_{plan_.hosts},
       attacks_{prng_.fork("attacks")},
       logbook_{plan_, timeline_, incidents_, story} {
-  for (std::size_t i = 0; i < links_.size(); ++i) {
-    const auto skew = static_cast<std::uint64_t>(plan_.knobs.skew_ms);
-    HostOptions options;
-    options.index = i;
-    static_cast<void>(prng_.below(plan_.hosts - 1));  // So that known seeds keep their runs.
-    options.skew_ms = static_cast<std::int64_t>(prng_.below(2 * skew + 1)) - plan_.knobs.skew_ms;
-    options.is_behind_nat = plan_.behind_nat.contains(i);
-    if (plan_.knobs.pairs.has_sites) options.site = i % 2 == 0 ? "east" : "west";
-    Surroundings& around = *this;
-    auto& hosts = i < plan_.hosts + plan_.spares ? hosts_ : thieves_;
-    hosts.push_back(std::make_unique<Host>(options, plan_.knobs, timeline_, around,
-                                           prng_.fork("host" + std::to_string(i))));
-    host_of_address_[at(i).place()] = i;
-  }
-  for (const auto& [host, bytes] : plan_.small_disks) at(host).set_disk_size(bytes);
-  for (const auto& [from, to] : plan_.shut) {
-    network_.shut(from, to);
-    if (!plan_.shut.contains({to, from})) continue;
-    apart_.insert({"n" + std::to_string(from), "n" + std::to_string(to)});
-  }
+  cluster_.create_hosts(*this, prng_);
 }
 
 Clients::Callbacks World::callbacks_of_clients() {
-  return {[this](std::size_t host, node::Event event) { hosts_[host]->deliver(std::move(event)); },
-          [this](std::size_t host, node::ClientId client, std::uint64_t ticket) {
-            return hosts_[host]->reply_to(client, ticket);
-          }};
+  return {
+      [this](std::size_t host, node::Event event) { cluster_.at(host).deliver(std::move(event)); },
+      [this](std::size_t host, node::ClientId client, std::uint64_t ticket) {
+        return cluster_.at(host).reply_to(client, ticket);
+      }};
 }
 
 Outcome World::run() {
@@ -118,14 +93,14 @@ Outcome World::run() {
   const bool are_equal = logbook_.stats().equal_after > 0s;
   TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
-    ask_for_past(past_.below(hosts_.size()));
-    if (!may_change_ids()) logbook_.add(check_shares(contents_of(0)));
+    ask_for_past(past_.below(cluster_.hosts().size()));
+    if (!may_change_ids()) logbook_.add(check_shares(cluster_.contents_of(0)));
     early = read_typed_keys();
     check_quiet();
     check_purges();
     check_comparison();
   }
-  last_history_ = hosts_[0]->roster().membership_history();
+  last_history_ = cluster_.at(0).roster().membership_history();
   if (are_equal) {
     check_types(early);
     check_writes();
@@ -145,9 +120,10 @@ void World::run_calm() {
   // The first key rotation can cut the links of a first sync, which then gets its time again.
   // Among several new hosts, repairs start over whenever one of their two hosts becomes current.
   const bool may_start_over = plan_.changes_keys || plan_.hosts > 2;
-  if (is_large() || (may_start_over && !std::ranges::all_of(statuses(), &node::Status::is_ready)))
+  if (cluster_.is_large() ||
+      (may_start_over && !std::ranges::all_of(cluster_.statuses(), &node::Status::is_ready)))
     timeline_.run_until(began_ + std::min(plan_.fault_period, keys_last + plan_.settled_after()));
-  const auto settled = statuses();
+  const auto settled = cluster_.statuses();
   const auto refused = clients_.refused() + typed_.refused();
   has_repaired_values_ = false;
   timeline_.run_until(began_ + plan_.fault_period);
@@ -156,7 +132,7 @@ void World::run_calm() {
     logbook_.add(
         {{Invariant::no_call_is_refused_without_fault, std::format("{} were", all - refused)}});
   }
-  const auto busy = statuses();
+  const auto busy = cluster_.statuses();
   for (std::size_t i = 0; i < busy.size(); ++i) {
     logbook_.add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
   }
@@ -168,33 +144,33 @@ void World::run_calm() {
 // ---- faults -------------------------------------------------------------------------------------
 
 void World::start(std::size_t host) {
-  if (hosts_[host]->is_up() || incidents_.closed.contains(host)) return;
-  const bool needs_invitation = hosts_[host]->is_blank() && !founders_.contains(host);
+  if (cluster_.at(host).is_up() || incidents_.closed.contains(host)) return;
+  const bool needs_invitation = cluster_.at(host).is_blank() && !founders_.contains(host);
   if (needs_invitation && (incidents_.expelled.contains(host) || !invite(host))) {
     return timeline_.after(invite_again_after, [this, host] { start(host); });
   }
-  const auto former = hosts_[host]->id();
-  const auto former_book = book_of(host);
-  const auto former_roster = hosts_[host]->roster();
-  const auto former_contents = contents_of(host);
+  const auto former = cluster_.at(host).id();
+  const auto former_book = cluster_.book_of(host);
+  const auto former_roster = cluster_.at(host).roster();
+  const auto former_contents = cluster_.contents_of(host);
   network_.host_up(host);
-  hosts_[host]->start();
+  cluster_.at(host).start();
   check_still_forgotten(host, former_roster);
-  check_for_forged_keys(host, hosts_[host]->roster());
+  check_for_forged_keys(host, cluster_.at(host).roster());
   // The rules are fixed, so no change of a document outdates them.
-  hosts_[host]->deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
-  if (!points_.empty()) hosts_[host]->deliver(node::HistoryRules{points_, {}});
-  const auto contents = contents_of(host);
+  cluster_.at(host).deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
+  if (!points_.empty()) cluster_.at(host).deliver(node::HistoryRules{points_, {}});
+  const auto contents = cluster_.contents_of(host);
   siblings_.on_start(host, contents);
   if (plan_.knobs.pairs.is_on) {
-    pairs_.on_start(host, at(host).batches_written(), at(host).everything());
-    pairs_.on_synced(host, at(host).batches_synced());
+    pairs_.on_start(host, cluster_.at(host).batches_written(), cluster_.at(host).everything());
+    pairs_.on_synced(host, cluster_.at(host).batches_synced());
   }
   conflicts_.on_start(host, contents);
   typed_.book().on_start(host, contents);
-  next_batch_[host] = hosts_[host]->batches_written() + 1;
-  logbook_.tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
-  if (hosts_[host]->id() != former) {
+  next_batch_[host] = cluster_.at(host).batches_written() + 1;
+  logbook_.tell(std::format("host {} starts as {}", host, core::to_text(cluster_.at(host).id())));
+  if (cluster_.at(host).id() != former) {
     ++logbook_.stats().ids_changed;
     if (plan_.profile == Profile::ordinary) {
       logbook_.add(
@@ -205,45 +181,47 @@ void World::start(std::size_t host) {
   }
   note_set_aside(host, former_contents);
   check_first_sync_at_start(host);
-  typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
+  typed_.book().set_behind(host, holdings_.is_behind(cluster_.book_of(host)));
   clients_.on_host_up(host);
   typed_.on_host_up(host);
   note_who_knows();
-  const auto roster = hosts_[host]->roster();
+  const auto roster = cluster_.at(host).roster();
   auto known = roster_members_[host];
   std::erase_if(known, [&](auto id) { return roster.membership_history().find(id) == nullptr; });
   const auto forgotten = std::erase_if(known, [&](auto id) { return !roster.contains(id); });
-  const auto members = std::min(known.size(), hosts_[host]->status()->roster_members);
+  const auto members = std::min(known.size(), cluster_.at(host).status()->roster_members);
   logbook_.add(check_roster(host, roster_members_[host].size() - forgotten, members));
 }
 
 // A host whose clock was far ahead sets records aside before its node starts.
 void World::note_set_aside(std::size_t host, const Contents& before) {
-  const auto held = contents_of(host);
-  logbook_.add(check_kept(before, held, at(host).set_aside(), at(host).node_time()));
-  for (const auto& [key, record, winner, found, bytes, mark] : hosts_[host]->rescued().records) {
+  const auto held = cluster_.contents_of(host);
+  logbook_.add(
+      check_kept(before, held, cluster_.at(host).set_aside(), cluster_.at(host).node_time()));
+  for (const auto& [key, record, winner, found, bytes, mark] :
+       cluster_.at(host).rescued().records) {
     typed_.book().on_set_aside(host, key, record);
     if (held.contains(key)) continue;
-    if (!holdings_.on_set_aside(book_of(host), key, Rank{record.head})) continue;
+    if (!holdings_.on_set_aside(cluster_.book_of(host), key, Rank{record.head})) continue;
     clients_.on_dropped(host, key);
   }
 }
 
 void World::stop(std::size_t host) {
-  if (!hosts_[host]->is_up()) return;
+  if (!cluster_.at(host).is_up()) return;
   incidents_.stopping.insert(host);
-  order(host, node::LocalAdmin::Act::stop);
+  cluster_.order(host, node::LocalAdmin::Act::stop);
 }
 
 void World::take_down(std::size_t host, FaultKind how) {
-  if (!hosts_[host]->is_up()) return;
+  if (!cluster_.at(host).is_up()) return;
   ++logbook_.stats().crashes;
   incidents_.stopping.erase(host);
   doomed_.erase(host);
   if (!is_audited_) check_counters(host);
   check_node_time(host);
   roster_members_[host].clear();
-  const auto status = hosts_[host]->status();
+  const auto status = cluster_.at(host).status();
   for (const auto& member : status->members) {
     if (member.is_in_roster && status->roster_members > 0)
       roster_members_[host].push_back(member.id);
@@ -251,16 +229,15 @@ void World::take_down(std::size_t host, FaultKind how) {
   const bool has_lost_power = how == FaultKind::power_loss;
   std::uint64_t lost = 0;
   if (has_lost_power) {
-    lost = hosts_[host]->lose_power();
+    lost = cluster_.at(host).lose_power();
   } else {
-    hosts_[host]->kill();
+    cluster_.at(host).kill();
   }
   logbook_.tell(std::format("host {}: {}, {} batches gone", host, name_of(how), lost));
-  const auto left = hosts_[host]->batches_written();
-  holdings_.on_down(book_of(host), left, has_lost_power);
-  stamps_.on_down(host, hosts_[host]->id(), left, has_lost_power);
-  links_[host].clear();
-  dials_[host].clear();
+  const auto left = cluster_.at(host).batches_written();
+  holdings_.on_down(cluster_.book_of(host), left, has_lost_power);
+  stamps_.on_down(host, cluster_.at(host).id(), left, has_lost_power);
+  cluster_.forget_links(host);
   correctors_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
   typed_.on_host_down(host, left);
@@ -285,8 +262,8 @@ void World::begin(const Fault& fault) {
     case FaultKind::late_addresses:
       partition(fault, true);
       for (const auto each : fault.hosts) {
-        hosts_[each]->set_connected(false);
-        if (!hosts_[each]->is_up()) continue;
+        cluster_.at(each).set_connected(false);
+        if (!cluster_.at(each).is_up()) continue;
         take_down(each, FaultKind::kill);
         start(each);
       }
@@ -317,7 +294,7 @@ void World::begin(const Fault& fault) {
     case FaultKind::idle:
       clients_.rest_until(began_ + fault.ends_at());
       typed_.rest_until(began_ + fault.ends_at());
-      return skip(fault.skips);
+      return cluster_.skip(fault.skips);
     case FaultKind::closure:
       return begin_closure(fault);
     case FaultKind::night:
@@ -327,17 +304,17 @@ void World::begin(const Fault& fault) {
     case FaultKind::suspend:
       return begin_suspend(fault);
     case FaultKind::drift:
-      return hosts_[host]->set_drift(fault.drift_ppm);
+      return cluster_.at(host).set_drift(fault.drift_ppm);
     case FaultKind::pause:
-      return hosts_[host]->pause(fault.lasts);
+      return cluster_.at(host).pause(fault.lasts);
     case FaultKind::clock_step:
-      return step_clock(host, fault.step_ms);
+      return cluster_.step_clock(host, fault.step_ms);
     case FaultKind::clocks_ahead:
       return set_ahead(fault);
     case FaultKind::slow_disk:
-      return hosts_[host]->slow_down(true);
+      return cluster_.at(host).slow_down(true);
     case FaultKind::freeze:
-      return order(host, node::LocalAdmin::Act::freeze);
+      return cluster_.order(host, node::LocalAdmin::Act::freeze);
     case FaultKind::rot:
       if (!rot(host)) postpone(fault);
       return;
@@ -392,8 +369,8 @@ void World::end(const Fault& fault) {
     case FaultKind::night:
       for (const auto each : fault.hosts) {
         doomed_.erase(each);
-        step_clock(each, fault.step_ms);
-        if (fault.moves && !hosts_[each]->is_up()) move({each}, false);
+        cluster_.step_clock(each, fault.step_ms);
+        if (fault.moves && !cluster_.at(each).is_up()) cluster_.move({each}, false);
         start(each);
       }
       return ask_for_past(host);  // Before an interrupted sweep has ended.
@@ -401,26 +378,17 @@ void World::end(const Fault& fault) {
       return end_closure(fault);
     case FaultKind::clock_step:
     case FaultKind::wrong_date:
-      return step_clock(host, -fault.step_ms);
+      return cluster_.step_clock(host, -fault.step_ms);
     case FaultKind::drift:
-      hosts_[host]->set_drift(0);
-      return note_wall_lead(host);
+      cluster_.at(host).set_drift(0);
+      return cluster_.note_wall_lead(host);
     case FaultKind::slow_disk:
-      return hosts_[host]->slow_down(false);
+      return cluster_.at(host).slow_down(false);
     case FaultKind::freeze:
-      return order(host, node::LocalAdmin::Act::thaw);
+      return cluster_.order(host, node::LocalAdmin::Act::thaw);
     default:
       return;
   }
-}
-
-void World::step_clock(std::size_t host, std::int64_t ms) {
-  hosts_[host]->step_clock(ms);
-  note_wall_lead(host);
-}
-
-void World::note_wall_lead(std::size_t host) {
-  wall_lead_ms_max_ = std::max(wall_lead_ms_max_, at(host).wall().ms - at(host).true_date().ms);
 }
 
 // The last clock is set right when the fault ends, the others up to 5 s apart before that.
@@ -430,8 +398,9 @@ void World::set_ahead(const Fault& fault) {
   for (std::int64_t i = 0; i < count; ++i) {
     const auto host = fault.hosts[static_cast<std::size_t>(i)];
     const auto step = [this, host, &fault](std::int64_t ms) {
-      fault.is_accident() ? at(host).step_time_server(ms) : at(host).step_clock(ms);
-      note_wall_lead(host);
+      fault.is_accident() ? cluster_.at(host).step_time_server(ms)
+                          : cluster_.at(host).step_clock(ms);
+      cluster_.note_wall_lead(host);
     };
     step(fault.step_ms);
     timeline_.after(fault.lasts - pause * (count - 1 - i), [this, host, step, &fault] {
@@ -454,7 +423,7 @@ void World::partition(const Fault& fault, bool apart) {
   const bool are_alone =
       fault.kind == FaultKind::late_addresses || fault.kind == FaultKind::other_addresses;
   for (const auto inside : fault.hosts) {
-    for (std::size_t outside = 0; outside < hosts_.size(); ++outside) {
+    for (std::size_t outside = 0; outside < cluster_.hosts().size(); ++outside) {
       const bool is_inside = std::ranges::contains(fault.hosts, outside);
       if (are_alone ? is_inside && outside <= inside : is_inside) continue;
       set(inside, outside);
@@ -466,14 +435,15 @@ void World::partition(const Fault& fault, bool apart) {
 // Corrupts the value of one copy of a record. Another host must durably hold the same record.
 // Prefers a recent record in half of the cases. Returns false if there is no such record.
 bool World::rot(std::size_t host) {
-  const auto ours = contents_of(host);
+  const auto ours = cluster_.contents_of(host);
   const bool wants_fresh = prng_.chance(1, 2);
-  for (std::size_t other = 0; other < hosts_.size(); ++other) {
-    if (other == host || hosts_[other]->batches_synced() < hosts_[other]->batches_written()) {
+  for (std::size_t other = 0; other < cluster_.hosts().size(); ++other) {
+    if (other == host ||
+        cluster_.at(other).batches_synced() < cluster_.at(other).batches_written()) {
       continue;
     }
     std::vector<std::pair<core::Stamp, core::Bytes>> candidates;
-    for (const auto& [key, record] : contents_of(other)) {
+    for (const auto& [key, record] : cluster_.contents_of(other)) {
       const auto found = ours.find(key);
       if (record.value.empty() || found == ours.end() || found->second != record) continue;
       candidates.emplace_back(record.head.stamp, key);
@@ -482,9 +452,9 @@ bool World::rot(std::size_t host) {
     std::ranges::sort(candidates);
     const auto chosen = wants_fresh ? candidates.size() - 1 : prng_.below(candidates.size());
     const auto& key = candidates[chosen].second;
-    if (!hosts_[host]->rot(key)) continue;
+    if (!cluster_.at(host).rot(key)) continue;
     incidents_.rotten.emplace_back(host, key);
-    holdings_.on_rot(book_of(host), key);
+    holdings_.on_rot(cluster_.book_of(host), key);
     siblings_.on_rot(host, key);
     typed_.book().on_rot(host, key, ours.at(key));
     clients_.read(host, key);
@@ -497,18 +467,15 @@ bool World::rot(std::size_t host) {
 // is invited again, so in an ordinary run the operator waits until all hosts see each other.
 void World::change_keys() {
   if (timeline_.time() >= began_ + plan_.fault_period) return;
-  const auto host = logbook_.stats().keys_changed % hosts_.size();
+  const auto host = logbook_.stats().keys_changed % cluster_.hosts().size();
   const bool is_due =
       incidents_.closed.empty() || !clients_.are_resting();  // Long rests must stay cheap.
-  if (is_due && is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
-    hosts_[host]->change_key(operator_id, ++orders_);
+  if (is_due && cluster_.is_ready(host) &&
+      (plan_.profile != Profile::ordinary || !cluster_.what_is_unsettled())) {
+    cluster_.at(host).change_key(operator_id, cluster_.next_ticket());
     ++logbook_.stats().keys_changed;
   }
   timeline_.after(keys_last, [this] { change_keys(); });
-}
-
-void World::order(std::size_t host, node::LocalAdmin::Act act) {
-  hosts_[host]->deliver(node::LocalAdmin{hosts_[host]->reply_to(operator_id, ticket_of(act)), act});
 }
 
 void World::keep_rules() {
@@ -521,23 +488,23 @@ void World::keep_rules() {
       .is_dry_run = false,
       .rules = {{Check::staleness, 5'000, 1, Correction::exchange},
                 {Check::corruption, 0, 1, Correction::verify}}};
-  for (std::size_t host = 0; host < hosts_.size(); ++host) {
-    const auto status = hosts_[host]->status();
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    const auto status = cluster_.at(host).status();
     if (!status || !status->is_running()) continue;
     const auto submit = [this, host](node::Event event) {
-      hosts_[host]->deliver(std::move(event));
+      cluster_.at(host).deliver(std::move(event));
     };
     auto& corrector = correctors_.try_emplace(host, submit).first->second;
     policy::Documents book;
     book.specifications[rules.id][rules.version].specification = rules;
     corrector.set_documents(book, {});
-    policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
+    policy::Facts facts{.node = *status, .now = cluster_.at(host).wall()};
     const auto acts = corrector.on_time(facts, timeline_.time());
     for (const auto& act : acts.value()) {
       ++logbook_.stats().corrections;
       logbook_.tell(std::format("host {} corrects: {}, because of {}", host,
                                 policy::name_of(act.correction), act.before));
-      if (!plan_.is_calm || has_skipped_time_) continue;
+      if (!plan_.is_calm || cluster_.has_skipped_time()) continue;
       // Metered links are compared rarely, so the difference that a delete can leave lasts longer.
       const bool may_differ = act.correction == Correction::exchange && plan_.knobs.lans > 1 &&
                               plan_.knobs.typed_think_time != core::Duration{};
@@ -551,15 +518,15 @@ void World::keep_rules() {
 void World::heal() {
   logbook_.tell("all faults have ended");
   network_.heal();
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (!hosts_[i]->has_lived()) {  // A spare host, or one that still waits for its invitation.
-      hosts_[i]->calm_down();
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    if (!cluster_.at(i).has_lived()) {  // A spare host, or one that still waits for its invitation.
+      cluster_.at(i).calm_down();
       continue;
     }
     if (incidents_.stopping.contains(i)) take_down(i, FaultKind::kill);
     start(i);
-    hosts_[i]->calm_down();
-    order(i, node::LocalAdmin::Act::thaw);
+    cluster_.at(i).calm_down();
+    cluster_.order(i, node::LocalAdmin::Act::thaw);
   }
   forget_retired();
   if (plan_.profile != Profile::ordinary)
@@ -583,23 +550,15 @@ void World::add_in_hindsight(Violations violations) {
   logbook_.add(violations);
 }
 
-Contents World::contents_of(std::size_t host) {
-  Contents contents;
-  for (auto& listed : at(host).everything().records) {
-    contents.emplace(std::move(listed.key), std::move(listed.record));
-  }
-  return contents;
-}
-
 Stored World::stored_on(std::size_t host) {
-  auto everything = hosts_[host]->everything();
+  auto everything = cluster_.at(host).everything();
   Stored stored;
   stored.now_ms = latest_time_.ms();
   for (auto& listed : everything.records) {
     if (is_typed(listed.key))
       stored.records.emplace(std::move(listed.key), std::move(listed.record));
   }
-  for (auto& listed : hosts_[host]->derived().records) {
+  for (auto& listed : cluster_.at(host).derived().records) {
     stored.derived.emplace(std::move(listed.key), std::move(listed.record));
   }
   for (const auto& corrupt : everything.corrupt) {
@@ -617,9 +576,9 @@ Stored World::stored_on(std::size_t host) {
 // ---- between hosts ------------------------------------------------------------------------------
 
 void World::on_send(std::size_t host, node::SendDatagram&& effect) {
-  const auto to = host_of_address_.find(effect.to);
-  if (to == host_of_address_.end()) return;  // A host had this address before.
-  auto bytes = at(host).pack(effect);
+  const auto to = cluster_.host_of_address().find(effect.to);
+  if (to == cluster_.host_of_address().end()) return;  // A host had this address before.
+  auto bytes = cluster_.at(host).pack(effect);
   if (!bytes) return logbook_.add(check_wire("a datagram does not fit", bytes.error().detail));
   if (!*bytes) return;
   record_datagram(**bytes);
@@ -635,7 +594,7 @@ bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& giv
   // A host reinstates the TTL record of an overwritten counter if the resets arrive after it.
   if (core::is_ttl_record(given.key) && given.record.head.kind == core::ChangeKind::ttl_limit)
     return true;
-  const auto contents = contents_of(host);
+  const auto contents = cluster_.contents_of(host);
   const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
   if (base == contents.end() || !base->second.head.tombstone) return false;
   const auto kept_until =
@@ -645,8 +604,8 @@ bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& giv
 
 void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
                     core::BytesView bytes) {
-  if (const auto given = given_records(frame); !given.empty() && !is_thief(host)) {
-    const auto status = at(host).status(node::Node::Members::none);
+  if (const auto given = given_records(frame); !given.empty() && !cluster_.is_thief(host)) {
+    const auto status = cluster_.at(host).status(node::Node::Members::none);
     // A host that has just found a corrupt record is behind, but may still send what was requested
     // before. And any host may send the version that is corrupt elsewhere.
     const bool is_rotten = std::ranges::any_of(incidents_.rotten, [&](const auto& one) {
@@ -667,14 +626,14 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
   const auto* rumours = std::get_if<gossip::Rumours>(&frame.body);
   if (rumours != nullptr && rumours->route == gossip::Route::own) {
     for (const auto& [key, record] : *rumours->records) {
-      stamps_.on_rumour(host, record.head.made(), at(host).batches_synced());
+      stamps_.on_rumour(host, record.head.made(), cluster_.at(host).batches_synced());
     }
   }
   if (rumours != nullptr && bytes != wire::encode_link_frame(frame)) {
     logbook_.add(check_wire("a shared rumour", "it was encoded for another receiver"));
   }
-  const auto link = links_[host].find(peer);
-  if (link == links_[host].end()) return;
+  const auto link = cluster_.links_of(host).find(peer);
+  if (link == cluster_.links_of(host).end()) return;
   check_sent_to_forger(host, link->second, frame);
   // Frames count with their unpacked size. The timing of the pinned seeds depends on that.
   const auto size = wire::encode_frame(frame).size();
@@ -682,17 +641,9 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
                       transport::priority_of(frame.body, size));
 }
 
-void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
-  trace_.add(bytes);
-  auto datagram = at(to).unpack(bytes);
-  if (!datagram) return logbook_.add(check_wire("a datagram", datagram.error().detail));
-  if (!*datagram) return;
-  at(to).deliver(node::DatagramReceived{at(from).place(), **std::move(datagram)});
-}
-
 void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
-  auto frame = at(to).decode(bytes);
+  auto frame = cluster_.at(to).decode(bytes);
   if (!frame) return logbook_.add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   forge(to, from, *frame);
@@ -702,29 +653,15 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
     siblings_.on_received(to, *rumours->records);
     typed_.book().on_received(to, *rumours->records);
   }
-  const auto sender = linked_as(to, from);
-  if (sender) at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
-}
-
-// The id under which `host` is linked to `peer`. There is one link for each id, and none to the own
-// id.
-core::NodeId World::linked_as(std::size_t host, std::size_t peer) const {
-  const auto found =
-      std::ranges::find(links_[host], peer, &std::pair<const core::NodeId, std::size_t>::second);
-  return found == links_[host].end() ? core::NodeId{} : found->first;
-}
-
-core::Result<wire::Hello> World::hear_hello(std::size_t host, std::size_t peer) {
-  const wire::Hello hello{at(peer).id(), "n" + std::to_string(peer), at(peer).address(),
-                          merkle::digest_version};
-  return wire::decode_hello(wire::encode_hello(hello, at(peer).cluster()), at(host).cluster());
+  const auto sender = cluster_.linked_as(to, from);
+  if (sender) cluster_.at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
 }
 
 bool World::is_link_admitted(std::size_t one, std::size_t other) {
   for (const auto& [host, peer] : {std::pair{one, other}, std::pair{other, one}}) {
     auto reason = node::LinkRefusal::other_cluster;
-    if (hear_hello(host, peer)) {
-      const auto verdict = at(host).judge(at(peer));
+    if (cluster_.hear_hello(host, peer)) {
+      const auto verdict = cluster_.at(host).judge(cluster_.at(peer));
       check_verdict_on_copies(host, peer, verdict);
       if (verdict.act == node::Verdict::Reaction::link) {
         check_link_to_outsider(host, peer);
@@ -732,209 +669,32 @@ bool World::is_link_admitted(std::size_t one, std::size_t other) {
       }
       reason = verdict.reason;
     }
-    on_refused(host, peer, reason, false);
+    cluster_.on_refused(host, peer, reason, false);
     // The peer believes the reason of a member only.
     const bool is_by_member =
-        reason != node::LinkRefusal::other_cluster && at(peer).knows(at(host));
+        reason != node::LinkRefusal::other_cluster && cluster_.at(peer).knows(cluster_.at(host));
     if (!is_by_member && reason != node::LinkRefusal::other_cluster) {
-      reason = at(peer).judge(at(host)).reason;
+      reason = cluster_.at(peer).judge(cluster_.at(host)).reason;
     }
-    on_refused(peer, host, reason, is_by_member);
+    cluster_.on_refused(peer, host, reason, is_by_member);
     return false;
   }
   return true;
 }
 
-// As transport/link_pool.cc does.
-void World::on_refused(std::size_t host, std::size_t peer, node::LinkRefusal reason,
-                       bool is_by_peer) {
-  const auto id = at(peer).id();
-  const bool is_copied = reason == node::LinkRefusal::copied;
-  if (is_copied && (is_by_peer || id == at(host).id())) return at(host).deliver(node::CopyFound{});
-  const auto link = links_[host].find(id);
-  if (is_copied && link != links_[host].end()) {
-    network_.drop_link(host, link->second, "two processes use copies of its data directory");
-  }
-  const bool is_member = is_copied || is_by_peer;
-  node::PeerRefused refused{at(peer).place(), is_member ? id : core::NodeId{}, reason, is_by_peer};
-  if (is_copied) refused.keys = at(host).accepted_keys(at(peer)).keys;
-  at(host).deliver(std::move(refused));
-}
-
-void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
-  const auto heard = hear_hello(host, peer);
-  if (!heard) return logbook_.add(check_wire("a hello", heard.error().detail));
-  logbook_.tell(std::format("host {}: link to {} is up", host, peer));
-  const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
-  const auto dialled = has_dialled ? at(peer).place() : membership::Address{};
-  at(host).deliver(node::DialAnswered{dialled, heard->node});
-  // If both have dialled, the transport reports both connections.
-  if (has_dialled && network_.has_dialled(peer, host) && network_.can_dial(peer, host))
-    at(host).deliver(node::DialAnswered{{}, heard->node});
-  // If two hosts have the same id, the newer link replaces the older one.
-  const auto [link, is_new] = links_[host].try_emplace(heard->node, peer);
-  if (!is_new) {
-    at(host).deliver(node::LinkDown{heard->node, "replaced by a newer connection"});
-    const auto older = std::exchange(link->second, peer);
-    if (older != peer) network_.drop_link(host, older, "replaced");
-  }
-  if (!at(host).is_up()) return;
-  node::LinkUp up{heard->node, heard->address, heard->name};
-  up.met_at = at(peer).place();
-  up.path = network_.path_between(host, peer);
-  open_channel(host, peer, connection);
-  up.keys = proven_keys_[{host, peer}].keys;
-  up.inviter = proven_keys_[{host, peer}].inviter;
-  at(host).deliver(std::move(up));
-}
-
-void World::open_channel(std::size_t host, std::size_t peer, std::uint64_t connection) {
-  if (!at(host).is_up() || !at(peer).is_up()) return;
-  proven_keys_[{host, peer}] = at(host).accepted_keys(at(peer));
-  const auto [one, other] = std::minmax(host, peer);
-  at(host).open_channel(at(peer), secret_of_link(plan_.seed, one, other, connection), host == one);
-}
-
-void World::on_link_down(std::size_t host, std::size_t peer, const std::string& reason) {
-  const auto id = linked_as(host, peer);
-  if (!id) return;
-  logbook_.tell(std::format("host {}: link to {} is down: {}", host, peer, reason));
-  links_[host].erase(id);
-  at(host).on_link_closed(id);
-  at(host).deliver(node::LinkDown{id, reason});
-}
-
-void World::on_link_paused(std::size_t host, std::size_t peer) {
-  const auto id = linked_as(host, peer);
-  if (!id) return;
-  logbook_.tell(std::format("host {}: link to {} is silent", host, peer));
-  at(host).deliver(node::LinkDown{id, "silence", true});
-}
-
-void World::on_link_resumed(std::size_t host, std::size_t peer) {
-  const auto id = linked_as(host, peer);
-  if (!id) return;
-  logbook_.tell(std::format("host {}: link to {} goes on", host, peer));
-  node::LinkUp up{id, at(peer).address(), "n" + std::to_string(peer)};
-  up.met_at = at(peer).place();
-  up.keys = proven_keys_[{host, peer}].keys;
-  up.inviter = proven_keys_[{host, peer}].inviter;
-  up.continues = true;
-  up.path = network_.path_between(host, peer);
-  at(host).deliver(std::move(up));
-}
-
-void World::on_link_continued(std::size_t host, std::size_t peer, std::uint64_t connection) {
-  open_channel(host, peer, connection);
-  on_link_resumed(host, peer);
-}
-
-void World::on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) {
-  if (const auto id = linked_as(host, peer))
-    at(host).deliver(node::LinkMoved{id, has_repair_moved});
-}
-
-void World::on_link_drained(std::size_t host, std::size_t peer) {
-  if (const auto id = linked_as(host, peer)) at(host).deliver(node::LinkDrained{id});
-}
-
-void World::on_dial(std::size_t host, const node::Dial& effect) {
-  dials_[host].insert({effect.address, effect.peer});
-  const auto there = host_of_address_.find(effect.address);
-  const bool is_own = there != host_of_address_.end() && there->second == host;
-  if (there == host_of_address_.end() || is_own) return;
-  network_.dial(host, there->second);
-  if (!effect.is_test) return;
-  timeline_.after(100ms, [this, host, peer = there->second, address = effect.address] {
-    const auto id = linked_as(host, peer);
-    if (!id || !network_.connects(host, peer)) return;
-    at(host).deliver(node::DialAnswered{address, id});
-    if (const auto dialler = linked_as(peer, host))
-      at(peer).deliver(node::DialAnswered{{}, dialler});
-  });
-}
-
-void World::on_undial(std::size_t host, const node::Undial& effect) {
-  dials_[host].erase({effect.address, effect.peer});
-  const auto there = host_of_address_.find(effect.address);
-  if (there != host_of_address_.end() && !dials(host, effect.address)) {
-    network_.undial(host, there->second);
-  }
-}
-
-bool World::dials(std::size_t host, const membership::Address& address) const {
-  const auto first = dials_[host].lower_bound({address, {}});
-  return first != dials_[host].end() && first->first == address;
-}
-
-// All hosts that can dial each other are on one local network. Only members of the same cluster
-// understand a beacon.
-void World::on_beacon(std::size_t host) {
-  for (std::size_t other = 0; other < links_.size(); ++other) {
-    const bool is_heard = other != host && network_.is_path_open(host, other) &&
-                          network_.can_dial(host, other) && !plan_.behind_nat.contains(host) &&
-                          (!plan_.is_star || network_.can_dial(other, host)) &&
-                          at(host).cluster() == at(other).cluster();
-    if (!is_heard) continue;
-    timeline_.after(1ms, [this, other, from = at(host).place()] {
-      at(other).deliver(node::BeaconReceived{from});
-    });
-  }
-}
-
-// The hosts have other addresses: new ones, or those of each other.
-void World::move(const std::vector<std::size_t>& hosts, bool swap) {
-  std::vector<membership::Address> places;
-  for (const auto host : hosts) {
-    places.push_back(hosts_[host]->place());
-    for (std::size_t other = 0; other < links_.size(); ++other) {
-      if (dials(other, places.back())) network_.undial(other, host);
-    }
-    host_of_address_.erase(places.back());
-  }
-  std::ranges::rotate(places, places.begin() + 1);
-  for (std::size_t i = 0; i < hosts.size(); ++i) {
-    const auto host = hosts[i];
-    const bool is_new = !swap || hosts.size() == 1;
-    hosts_[host]->move(is_new ? std::format("host-{}:{}", host, ++addresses_had_[host])
-                              : places[i]);
-    host_of_address_[hosts_[host]->place()] = host;
-    logbook_.tell(std::format("host {} has the address {}", host, hosts_[host]->place()));
-    for (std::size_t other = 0; other < links_.size(); ++other) {
-      if (other != host && dials(other, hosts_[host]->place())) network_.dial(other, host);
-    }
-  }
-}
-
 // The hosts get their addresses from DHCP, and their links go on. A host behind a router does not
 // notice that the router has another address.
 void World::connect_late(const Fault& fault) {
-  if (fault.moves) move(fault.hosts, fault.swap);
+  if (fault.moves) cluster_.move(fault.hosts, fault.swap);
   for (const auto host : fault.hosts) {
-    hosts_[host]->set_connected(true);
+    cluster_.at(host).set_connected(true);
     const bool is_noticed = !plan_.behind_nat.contains(host);
     if (fault.moves) network_.cut_off(host, is_noticed);
     timeline_.after(nodes_look_after, [this, host] {
-      hosts_[host]->deliver(node::AddressChanged{hosts_[host]->address()});
+      cluster_.at(host).deliver(node::AddressChanged{cluster_.at(host).address()});
     });
   }
   partition(fault, false);
-}
-
-void World::on_metered(std::size_t host, node::SetMetered effect) {
-  const auto link = links_[host].find(effect.peer);
-  if (link != links_[host].end()) network_.set_metered(host, link->second, effect.is_metered);
-}
-
-void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
-  logbook_.tell(std::format("host {} drops its link: {}", host, reason));
-  const auto link = links_[host].find(peer);
-  if (link != links_[host].end()) network_.drop_link(host, link->second, reason);
-}
-
-void World::on_new_key(std::size_t host) {
-  const auto links = links_[host];
-  for (const auto& [id, peer] : links) network_.drop_link(host, peer, "a new key");
 }
 
 // ---- within a host ------------------------------------------------------------------------------
@@ -954,7 +714,7 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
                      excuse_for_refusal(host, refused->why)}});
     }
     if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
-    return clients_.on_reply(host, ticket, reply, hosts_[host]->batches_written());
+    return clients_.on_reply(host, ticket, reply, cluster_.at(host).batches_written());
   }
   if (auto* page = std::get_if<diff::Page>(&reply)) {
     comparison_ = page->summary;
@@ -983,7 +743,7 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
         {{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
           notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
-  if (!is_thief(host)) look_for_intruder(notice.text);
+  if (!cluster_.is_thief(host)) look_for_intruder(notice.text);
   if (logbook_.has_story())
     logbook_.tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }
@@ -1030,23 +790,25 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  const bool is_forgotten = incidents_.retired.contains(at(host).id());
-  if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
+  const bool is_forgotten = incidents_.retired.contains(cluster_.at(host).id());
+  if (plan_.knobs.pairs.is_on)
+    pairs_.on_batch(host, cluster_.at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
-  if (is_thief(host)) {
+  if (cluster_.is_thief(host)) {
     // It has no clients, but may withdraw the loser of a type conflict under the stolen id.
     if (std::ranges::any_of(everything.records.all(), &ports::Change::is_ours))
-      stamps_.on_shared(at(host).id());
+      stamps_.on_shared(cluster_.at(host).id());
     return;
   }
   for (const auto& [meta, bytes] : everything.meta) {
     if (attack_ && meta == ports::Meta::roster)
       check_for_forged_keys(host, membership::Roster::decode(bytes).value());
   }
-  const auto now = hosts_[host]->node_time();
+  const auto now = cluster_.at(host).node_time();
   latest_time_ = std::max(latest_time_, now);
   note_removals(everything);
-  if (at(host).node().disk().is_low_on_space()) holdings_.on_low_disk(book_of(host));
+  if (cluster_.at(host).node().disk().is_low_on_space())
+    holdings_.on_low_disk(cluster_.book_of(host));
   logbook_.add(check_stubs(host, everything, now));
   siblings_.on_batch(host, everything);
   for (const auto& change : everything.records.writes()) {
@@ -1056,27 +818,28 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   auto changes = without_siblings(everything);
   if (logbook_.has_story()) log_standing(host, changes);
   if (logbook_.has_story()) log_records(host, changes);
-  const auto horizon = holdings_.horizon_of(book_of(host));
+  const auto horizon = holdings_.horizon_of(cluster_.book_of(host));
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
   for (const auto& removal : changes.removals) {
-    if (!has_passed(horizon, removal.before) && holdings_.may_discard(book_of(host), removal))
+    if (!has_passed(horizon, removal.before) &&
+        holdings_.may_discard(cluster_.book_of(host), removal))
       typed_.book().on_set_aside(host, removal.key, {removal.before});
   }
-  holdings_.on_batch(book_of(host), next_batch_[host], changes, now);
-  if (const auto next = holdings_.horizon_of(book_of(host)); next > horizon)
+  holdings_.on_batch(cluster_.book_of(host), next_batch_[host], changes, now);
+  if (const auto next = holdings_.horizon_of(cluster_.book_of(host)); next > horizon)
     check_window(host, next);
   typed_.book().on_batch(host, next_batch_[host], changes, now);
-  typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
-  stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
+  typed_.book().set_behind(host, holdings_.is_behind(cluster_.book_of(host)));
+  stamps_.on_batch(host, cluster_.at(host).id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
   // Accidents take records from a disk, or let two hosts write under one id. And until a returning
   // host has a horizon under its new id, the books do not know which records it may have purged.
-  const bool is_entering =
-      incidents_.returned.contains(host) && holdings_.horizon_of(book_of(host)) == core::Hlc{};
+  const bool is_entering = incidents_.returned.contains(host) &&
+                           holdings_.horizon_of(cluster_.book_of(host)) == core::Hlc{};
   if (plan_.profile == Profile::ordinary && !is_entering)
-    logbook_.add(bounds_.on_batch(book_of(host), changes, clients_.history(), holdings_));
+    logbook_.add(bounds_.on_batch(cluster_.book_of(host), changes, clients_.history(), holdings_));
   logbook_.stats().purged += changes.removals.size();
   logbook_.stats().horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
@@ -1086,22 +849,22 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
 void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
   const bool needs_site = ack == node::Ack::two_sites;
   if (plan_.knobs.pairs.answers_alone) {
-    const auto pairs = at(host).status(node::Node::Members::none)->pairs;
+    const auto pairs = cluster_.at(host).status(node::Node::Members::none)->pairs;
     if ((needs_site ? pairs.two_sites : pairs.two_hosts).state != node::PairStatus::State::ready)
       return;
   }
   const auto counts = [&](std::size_t other) {
-    return needs_site ? at(other).site() != at(host).site() : other != host;
+    return needs_site ? cluster_.at(other).site() != cluster_.at(host).site() : other != host;
   };
   std::vector<std::size_t> others;
-  for (std::size_t other = 0; other < links_.size(); ++other) {
+  for (std::size_t other = 0; other < cluster_.size(); ++other) {
     if (counts(other)) others.push_back(other);
   }
   // Until a clone is noticed, it and its original are one member, with the site of either. The
   // write must still be on two disks.
   std::vector<std::size_t> copies;
   const auto has_copied_id = [this](std::size_t one) {
-    return incidents_.copied.contains(at(one).id());
+    return incidents_.copied.contains(cluster_.at(one).id());
   };
   for (const auto& fault : plan_.faults) {
     if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;
@@ -1113,11 +876,11 @@ void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
 }
 
 void World::on_synced(std::size_t host) {
-  pairs_.on_synced(host, at(host).batches_synced());
-  if (is_thief(host)) return;
-  holdings_.on_synced(book_of(host), hosts_[host]->batches_synced());
-  stamps_.on_synced(host, hosts_[host]->batches_synced());
-  typed_.book().on_synced(host, hosts_[host]->batches_synced());
+  pairs_.on_synced(host, cluster_.at(host).batches_synced());
+  if (cluster_.is_thief(host)) return;
+  holdings_.on_synced(cluster_.book_of(host), cluster_.at(host).batches_synced());
+  stamps_.on_synced(host, cluster_.at(host).batches_synced());
+  typed_.book().on_synced(host, cluster_.at(host).batches_synced());
 }
 
 void World::on_event(std::size_t host, const node::Event& event) {

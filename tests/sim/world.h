@@ -13,7 +13,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -21,10 +20,10 @@
 #include <vector>
 
 #include "policy/corrector.h"
-#include "sim/agreement.h"
 #include "sim/bound_book.h"
 #include "sim/checkers.h"
 #include "sim/clients.h"
+#include "sim/cluster.h"
 #include "sim/conflict_book.h"
 #include "sim/expulsion_book.h"
 #include "sim/forger.h"
@@ -44,7 +43,6 @@
 #include "sim/typed_clients.h"
 #include "sim/violation.h"
 #include "sim/witnesses.h"
-#include "wire/hello.h"
 
 namespace starling::sim {
 
@@ -56,25 +54,49 @@ class World final : private Receiver, private Surroundings {
   Outcome run();
 
  private:
-  void on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) override;
+  void on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) override {
+    cluster_.on_datagram(to, from, bytes);
+  }
   void on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) override;
   bool is_link_admitted(std::size_t one, std::size_t other) override;
-  void on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) override;
-  void on_link_paused(std::size_t host, std::size_t peer) override;
-  void on_link_resumed(std::size_t host, std::size_t peer) override;
-  void on_link_down(std::size_t host, std::size_t peer, const std::string& reason) override;
-  void on_link_drained(std::size_t host, std::size_t peer) override;
-  void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t connection) override;
-  void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) override;
+  void on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) override {
+    cluster_.on_link_up(host, peer, connection);
+  }
+  void on_link_paused(std::size_t host, std::size_t peer) override {
+    cluster_.on_link_paused(host, peer);
+  }
+  void on_link_resumed(std::size_t host, std::size_t peer) override {
+    cluster_.on_link_resumed(host, peer);
+  }
+  void on_link_down(std::size_t host, std::size_t peer, const std::string& reason) override {
+    cluster_.on_link_down(host, peer, reason);
+  }
+  void on_link_drained(std::size_t host, std::size_t peer) override {
+    cluster_.on_link_drained(host, peer);
+  }
+  void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t connection) override {
+    cluster_.on_link_continued(host, peer, connection);
+  }
+  void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) override {
+    cluster_.on_link_moved(host, peer, has_repair_moved);
+  }
   void on_send(std::size_t host, node::SendDatagram&& effect) override;
   void on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
                core::BytesView bytes) override;
-  void on_dial(std::size_t host, const node::Dial& effect) override;
-  void on_undial(std::size_t host, const node::Undial& effect) override;
-  void on_beacon(std::size_t host) override;
-  void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) override;
-  void on_metered(std::size_t host, node::SetMetered effect) override;
-  void on_new_key(std::size_t host) override;
+  void on_dial(std::size_t host, const node::Dial& effect) override {
+    cluster_.on_dial(host, effect);
+  }
+  void on_undial(std::size_t host, const node::Undial& effect) override {
+    cluster_.on_undial(host, effect);
+  }
+  void on_beacon(std::size_t host) override { cluster_.on_beacon(host); }
+  void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) override {
+    cluster_.on_drop_link(host, peer, reason);
+  }
+  void on_metered(std::size_t host, node::SetMetered effect) override {
+    cluster_.on_metered(host, effect);
+  }
+  void on_new_key(std::size_t host) override { cluster_.on_new_key(host); }
   void on_reply(std::size_t host, node::ClientId client, std::uint64_t ticket,
                 node::LocalReply&& reply) override;
   void on_restart_process(std::size_t host, const std::string& reason) override;
@@ -87,24 +109,14 @@ class World final : private Receiver, private Surroundings {
                const ports::Snapshot& store) override;
 
   // world.cc
-  // What `peer` says of itself on a new connection, as `host` understands it.
-  core::Result<wire::Hello> hear_hello(std::size_t host, std::size_t peer);
-  // `host` refuses a link with `peer`, or was refused by it.
-  void on_refused(std::size_t host, std::size_t peer, node::LinkRefusal reason, bool is_by_peer);
   void begin(const Fault& fault);
   void end(const Fault& fault);
   void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
-  void step_clock(std::size_t host, std::int64_t ms);
-  void note_wall_lead(std::size_t host);
-  core::NodeId linked_as(std::size_t host, std::size_t peer) const;
   void retire(core::NodeId id) { incidents_.retired.insert(id); }
   bool is_absent(core::NodeId id) const { return holdings_.absent().contains(id); }
   bool may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now);
-  bool dials(std::size_t host, const membership::Address& address) const;
-  void move(const std::vector<std::size_t>& hosts, bool swap);
   void connect_late(const Fault& fault);
-  void open_channel(std::size_t host, std::size_t peer, std::uint64_t connection);
   void start(std::size_t host);
   void note_set_aside(std::size_t host, const Contents& before);
   // Begins a graceful stop.
@@ -114,28 +126,19 @@ class World final : private Receiver, private Surroundings {
   // Begins an accident again shortly, because its host was not in a state to suffer it.
   void postpone(const Fault& fault);
   void change_keys();
-  // Sends an operator's command to the host.
-  void order(std::size_t host, node::LocalAdmin::Act act);
   // Every host judges itself, and corrects what it can (src/policy/).
   void keep_rules();
   void heal();
   void read_rotten();
-  bool is_equal() { return !what_differs(); }
   using TypedSnapshots = std::map<std::size_t, TypedClients::Snapshot>;
   void log_records(std::size_t host, const ports::Batch& changes);
   void run_calm();
   // For violations at the end of the run.
   void add_in_hindsight(Violations violations);
   void log_standing(std::size_t host, const ports::Batch& changes) const;
-  Contents contents_of(std::size_t host);
   // Without the keys that have an unreadable record.
   Stored stored_on(std::size_t host);
   Clients::Callbacks callbacks_of_clients();
-  // Members, spares and thieves, as the network numbers them.
-  Host& at(std::size_t host) {
-    return host < hosts_.size() ? *hosts_[host] : *thieves_[host - hosts_.size()];
-  }
-  bool is_thief(std::size_t host) const { return host >= hosts_.size(); }
   // world_acts.cc
   void begin_act(const Fault& fault);
   void end_act(const Fault& fault);
@@ -148,11 +151,6 @@ class World final : private Receiver, private Surroundings {
   void forget_other_site(const Fault& fault, std::size_t host);
   void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
   void begin_sharing(const Fault& fault, std::size_t twin);
-  bool is_held_by_another(std::size_t host) const;
-  // The id under which the checkers keep this host: its own, unless another host has the same id.
-  core::NodeId book_of(std::size_t host) const;
-  bool is_held(core::NodeId id) const;
-  bool is_away(core::NodeId id) const;
   void settle_twins();
   void forget_past(std::size_t host);
   // world_attackers.cc
@@ -173,14 +171,9 @@ class World final : private Receiver, private Surroundings {
   std::optional<core::Duration> await_equal();
   bool becomes_equal();
   bool await_withdrawals();
-  void tell_differences();
-  std::optional<std::string> what_differs();
-  bool is_large() const;
   bool is_equal_soon();
   core::Hlc purgeable_until();
-  core::Duration purge_delay_if_metered();
   void look_at_roots();
-  std::vector<node::Status> statuses();
   void check_has_ended(std::size_t host, const core::RecordHead& purged);
   void check_window(std::size_t host, core::Hlc horizon);
   void check_quiet();
@@ -199,7 +192,6 @@ class World final : private Receiver, private Surroundings {
   // world_days.cc
   void begin_night(const Fault& fault);
   void begin_suspend(const Fault& fault);
-  void skip(core::Duration time);
   void boot_with_wrong_date(const Fault& fault);
   void store_setting();
   void start_application(std::size_t host);
@@ -251,7 +243,6 @@ class World final : private Receiver, private Surroundings {
   bool is_barred(std::size_t host, std::size_t peer);
   void check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame);
   // world_operator.cc
-  bool is_ready(std::size_t host) const;
   std::optional<std::size_t> home() const;
   bool can_invite(std::size_t host) const;
   bool invite(std::size_t host);
@@ -284,8 +275,6 @@ class World final : private Receiver, private Surroundings {
   bool await(Invariant invariant, core::Duration limit,
              const std::function<std::optional<std::string>()>& what_is_missing,
              Excuse excuse = {});
-  std::optional<std::string> what_is_unsettled();
-  std::optional<std::string> what_is_unproven(core::Cut cut);
   core::Duration time_to_send();
   void check_lag(std::size_t& first_write);
   Excuse excuse_for_saturation() const;
@@ -303,7 +292,6 @@ class World final : private Receiver, private Surroundings {
   void count_not_kept(const Undo& undo);
   void judge_undo(Undo& undo);
 
-  static constexpr node::ClientId operator_id{~std::uint64_t{0}};
   Plan plan_;
   Timeline timeline_;
   core::Instant began_;
@@ -311,21 +299,9 @@ class World final : private Receiver, private Surroundings {
   Network network_;
   Clients clients_;
   TypedClients typed_;
-  std::vector<std::unique_ptr<Host>> hosts_;
-  std::vector<std::unique_ptr<Host>> thieves_;  // Hosts of attackers; see at().
-  // By host: the node ids it is linked to, and the host behind each.
-  std::vector<std::map<core::NodeId, std::size_t>> links_;
-  // By host and peer: what their last handshake has proved.
-  std::map<std::pair<std::size_t, std::size_t>, identity::ProvedKeys> proven_keys_;
-  // By host: the addresses that it dials, and for which node.
-  std::vector<std::set<std::pair<membership::Address, core::NodeId>>> dials_;
-  std::map<membership::Address, std::size_t> host_of_address_;  // As they are now.
-  std::vector<std::uint64_t> addresses_had_;  // By host: how many it has had, but for swapped ones.
-  std::vector<std::uint64_t> next_batch_;     // By host: the number of its next batch.
-  std::set<std::size_t> doomed_;              // Hosts that lose power with their next reply.
+  std::vector<std::uint64_t> next_batch_;  // By host: the number of its next batch.
+  std::set<std::size_t> doomed_;           // Hosts that lose power with their next reply.
   std::vector<std::vector<core::NodeId>> roster_members_;  // By host: when it went down.
-  std::size_t members_;                                    // Expected number at the end.
-  Apart apart_;
   core::Instant next_look_;
   std::size_t directories_seen_ = 0;
   bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
@@ -340,7 +316,6 @@ class World final : private Receiver, private Surroundings {
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
   core::Hlc latest_time_;  // The largest node time at which any host has written a batch.
-  std::int64_t wall_lead_ms_max_ = plan_.knobs.skew_ms;  // Of any host so far, over true time.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
   bool has_repaired_values_ = false;           // Records that no delete explains.
@@ -372,9 +347,7 @@ class World final : private Receiver, private Surroundings {
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
   bool is_audited_ = false;
-  bool has_skipped_time_ = false;     // To the nodes that is a suspend, even in a calm plan.
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
-  std::uint64_t orders_ = 1'000'000;  // Tickets.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
   StampBook stamps_;
   ConflictBook conflicts_;
@@ -394,6 +367,7 @@ class World final : private Receiver, private Surroundings {
   Trace trace_;
   Incidents incidents_;
   Logbook logbook_;
+  Cluster cluster_{plan_, timeline_, network_, trace_, incidents_, logbook_};
 };
 
 }

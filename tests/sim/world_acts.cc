@@ -22,7 +22,7 @@ void World::begin_act(const Fault& fault) {
   switch (fault.kind) {
     case FaultKind::forget:
       take_down(host, FaultKind::kill);
-      retire(hosts_[host]->id());
+      retire(cluster_.at(host).id());
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
     case FaultKind::put_back:
     case FaultKind::restore:
@@ -30,8 +30,8 @@ void World::begin_act(const Fault& fault) {
     case FaultKind::wipe:
       take_down(host, FaultKind::kill);
       excuse_lost_disk(host, {});
-      retire(hosts_[host]->id());
-      hosts_[host]->put_image(nullptr);
+      retire(cluster_.at(host).id());
+      cluster_.at(host).put_image(nullptr);
       forget_past(host);
       incidents_.twins.erase(host);
       settle_twins();
@@ -40,7 +40,7 @@ void World::begin_act(const Fault& fault) {
       return begin_clone(fault, host, fault.hosts.back());
     case FaultKind::mutual_forget:
       partition(fault, true);
-      for (const auto each : fault.hosts) retire(hosts_[each]->id());
+      for (const auto each : fault.hosts) retire(cluster_.at(each).id());
       for (std::size_t each = 0; each < plan_.hosts; ++each) forget_other_site(fault, each);
       return;
     case FaultKind::copied_image:
@@ -50,7 +50,7 @@ void World::begin_act(const Fault& fault) {
       [[fallthrough]];
     case FaultKind::join:
     case FaultKind::leave:
-      ++members_;
+      cluster_.expect_one_more();
       start_application(host);
       return start(host);
     default:
@@ -69,7 +69,7 @@ void World::end_act(const Fault& fault) {
       return start_copy(fault, host);
     case FaultKind::restore:
       put_image(fault);
-      hosts_[host]->renew();
+      cluster_.at(host).renew();
       return start(host);
     case FaultKind::mutual_forget:
     case FaultKind::copied_image:
@@ -86,39 +86,39 @@ void World::end_act(const Fault& fault) {
 
 void World::take_image(const Fault& fault) {
   const auto host = fault.hosts.front();
-  images_.insert_or_assign(&fault, Image{hosts_[host]->image(), held_by(host)});
+  images_.insert_or_assign(&fault, Image{cluster_.at(host).image(), held_by(host)});
 }
 
 Holdings::Image World::held_by(std::size_t host) const {
-  return holdings_.image_of(book_of(host), hosts_[host]->batches_written());
+  return holdings_.image_of(cluster_.book_of(host), cluster_.at(host).batches_written());
 }
 
 // Replaces the disk of the host by the image taken earlier.
 void World::put_image(const Fault& fault) {
   const auto host = fault.hosts.front();
   take_down(host, FaultKind::kill);
-  const auto former = hosts_[host]->id();
+  const auto former = cluster_.at(host).id();
   auto image = images_.extract(&fault);
   excuse_lost_disk(host, image.mapped().held.versions);
   incidents_.twins.erase(host);
-  hosts_[host]->put_image(&image.mapped().data);
-  const auto id = hosts_[host]->id();
-  if (is_held_by_another(host)) {
+  cluster_.at(host).put_image(&image.mapped().data);
+  const auto id = cluster_.at(host).id();
+  if (cluster_.is_held_by_another(host)) {
     begin_sharing(fault, host);
-    holdings_.on_twin_put_back(book_of(host), image.mapped().held, id);
+    holdings_.on_twin_put_back(cluster_.book_of(host), image.mapped().held, id);
   } else {
     holdings_.on_put_back(id, image.mapped().held);
   }
   forget_past(host);
   settle_twins();
-  if (!is_held(former)) retire(former);
+  if (!cluster_.is_held(former)) retire(former);
 }
 
 // The host has another disk: the checkers forget what it issued, served and knew before.
 void World::forget_past(std::size_t host) {
   stamps_.on_new_disk(host);
   clients_.on_new_disk(host);
-  conflicts_.on_new_disk(host, contents_of(host));
+  conflicts_.on_new_disk(host, cluster_.contents_of(host));
   roster_members_[host].clear();
 }
 
@@ -129,26 +129,26 @@ void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) 
     if (incidents_.rotten[i].first == host)
       incidents_.rotten.emplace_back(twin, incidents_.rotten[i].second);
   }
-  const auto image = hosts_[host]->image();
-  hosts_[twin]->put_image(&image);
+  const auto image = cluster_.at(host).image();
+  cluster_.at(twin).put_image(&image);
   begin_sharing(fault, twin);
   forget_past(twin);
-  holdings_.on_twin(book_of(twin), held_by(host), hosts_[twin]->id());
-  ++members_;
+  holdings_.on_twin(cluster_.book_of(twin), held_by(host), cluster_.at(twin).id());
+  cluster_.expect_one_more();
   start_copy(fault, twin);
 }
 
 // Only a copy that passes the host check may write under its old id.
 void World::start_copy(const Fault& fault, std::size_t host) {
-  if (!fault.is_noticed || at(host).is_blank()) {
-    stamps_.on_shared(at(host).id());
+  if (!fault.is_noticed || cluster_.at(host).is_blank()) {
+    stamps_.on_shared(cluster_.at(host).id());
     note_fork(host);
     return start(host);
   }
-  const auto copied_id = at(host).id();
-  at(host).fail_host_check();
+  const auto copied_id = cluster_.at(host).id();
+  cluster_.at(host).fail_host_check();
   start(host);
-  if (at(host).id() == copied_id)
+  if (cluster_.at(host).id() == copied_id)
     logbook_.add({{Invariant::copy_takes_new_id, std::format("but not host {}", host)}});
 }
 
@@ -156,10 +156,10 @@ void World::begin_second_site(const Fault& fault) {
   const auto twin = fault.hosts.front();
   partition(fault, true);
   begin_clone(fault, 0, twin);
-  ++members_;
+  cluster_.expect_one_more();
   timeline_.after(1s, [this, &fault, twin, invitee = fault.hosts.back()] {
     forget_other_site(fault, twin);
-    if (is_ready(twin)) hosts_[invitee]->join(*hosts_[twin]);
+    if (cluster_.is_ready(twin)) cluster_.at(invitee).join(cluster_.at(twin));
     start(invitee);
   });
 }
@@ -169,38 +169,25 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
   for (std::size_t other = 0; other < plan_.hosts; ++other) {
     if (std::ranges::contains(fault.hosts, other) == std::ranges::contains(fault.hosts, host))
       continue;
-    hosts_[host]->deliver(node::LocalForget{hosts_[host]->reply_to(operator_id, ++orders_),
-                                            core::to_text(hosts_[other]->id()), true});
+    cluster_.at(host).deliver(
+        node::LocalForget{cluster_.at(host).reply_to(operator_id, cluster_.next_ticket()),
+                          core::to_text(cluster_.at(other).id()), true});
   }
 }
 
 // The disk of `twin` has the id of another host.
 void World::begin_sharing(const Fault& fault, std::size_t twin) {
   incidents_.twins.insert(twin);
-  if (!fault.is_noticed || at(twin).is_blank()) incidents_.copied.insert(hosts_[twin]->id());
-}
-
-bool World::is_held_by_another(std::size_t host) const {
-  return std::ranges::any_of(hosts_, [&](const auto& other) {
-    return other->index() != host && other->id() == hosts_[host]->id();
-  });
-}
-
-core::NodeId World::book_of(std::size_t host) const {
-  const auto id = hosts_[host]->id();
-  return incidents_.twins.contains(host) ? core::NodeId{core::mix(id.value + host)} : id;
-}
-
-bool World::is_held(core::NodeId id) const {
-  return std::ranges::any_of(hosts_, [id](const auto& host) { return host->id() == id; });
+  if (!fault.is_noticed || cluster_.at(twin).is_blank())
+    incidents_.copied.insert(cluster_.at(twin).id());
 }
 
 void World::on_restart_process(std::size_t host, const std::string& reason) {
   logbook_.tell(std::format("host {} restarts: {}", host, reason));
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
-    if (!at(host).is_up()) return;
-    if (is_thief(host)) {
+    if (!cluster_.at(host).is_up()) return;
+    if (cluster_.is_thief(host)) {
       take_down_thief(host);
       return start_thief(host);
     }
@@ -220,7 +207,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
   if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {
     stamps_.on_new_disk(host);
   }
-  holdings_.on_renewed(former_book, book_of(host));
+  holdings_.on_renewed(former_book, cluster_.book_of(host));
   roster_members_[host].clear();
   settle_twins();
   // The members have already removed that id, so the operator has nothing to do.
@@ -229,7 +216,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
     typed_.book().on_return(host);
     return;
   }
-  if (is_held(former)) return;
+  if (cluster_.is_held(former)) return;
   retire(former);
   timeline_.after(old_id_forgotten_after, [this] { forget_retired(); });
 }
@@ -237,15 +224,10 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
 // Ends the special treatment of a shared id when only one host still uses it.
 void World::settle_twins() {
   std::erase_if(incidents_.twins, [this](std::size_t twin) {
-    if (is_held_by_another(twin)) return false;
-    holdings_.on_twin_left_alone(book_of(twin));
+    if (cluster_.is_held_by_another(twin)) return false;
+    holdings_.on_twin_left_alone(cluster_.book_of(twin));
     return true;
   });
-}
-
-bool World::is_away(core::NodeId id) const {
-  return std::ranges::none_of(hosts_,
-                              [id](const auto& host) { return host->id() == id && host->is_up(); });
 }
 
 }

@@ -34,11 +34,11 @@ void World::begin_attack(const Fault& fault) {
     case FaultKind::stranger:
       return pester(fault);
     case FaultKind::expel:
-      step_clock(host, fault.step_ms);
+      cluster_.step_clock(host, fault.step_ms);
       incidents_.expelled.insert(host);
       if (fault.forgery) begin_forgery(fault);
-      outsiders_.push_back({host, hosts_[host]->id(), {}});
-      retire(hosts_[host]->id());
+      outsiders_.push_back({host, cluster_.at(host).id(), {}});
+      retire(cluster_.at(host).id());
       forget_retired();
       return compare_rosters();
     case FaultKind::thief:
@@ -52,13 +52,14 @@ void World::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::stranger) return;
   const auto outsider = fault.hosts.back();
   for (const auto& each : outsiders_) {
-    if (each.host == outsider && is_thief(outsider)) holdings_.on_impersonated(each.id, true);
+    if (each.host == outsider && cluster_.is_thief(outsider))
+      holdings_.on_impersonated(each.id, true);
   }
   std::erase_if(outsiders_, [&](const Outsider& each) { return each.host == outsider; });
   leaks_.on_let_in(outsider);
   if (fault.kind == FaultKind::thief) return take_down_thief(outsider);
   if (fault.forgery) end_forgery();
-  step_clock(outsider, -fault.step_ms);
+  cluster_.step_clock(outsider, -fault.step_ms);
   incidents_.expelled.erase(outsider);  // From now on the operator lets it in again.
 }
 
@@ -76,18 +77,20 @@ void World::pester(const Fault& fault) {
   if (timeline_.time() >= began_ + fault.from + fault.lasts) return;
   timeline_.after(attack_again_after, [this, &fault] { pester(fault); });
   const auto victim = attacks_.below(plan_.hosts);
-  if (recorded_.empty() || !hosts_[victim]->is_up()) return;
+  if (recorded_.empty() || !cluster_.at(victim).is_up()) return;
   const auto claimed = attacks_.below(plan_.hosts);
-  const auto verdict = hosts_[victim]->judge_stranger(hosts_[claimed]->id(), attacks_.next());
+  const auto verdict =
+      cluster_.at(victim).judge_stranger(cluster_.at(claimed).id(), attacks_.next());
   const bool is_believed =
       verdict.act != node::Verdict::Reaction::refuse || verdict.reason == node::LinkRefusal::copied;
   if (is_believed)
     logbook_.add({{Invariant::strangers_prove_nothing, std::format("but to host {}", victim)}});
-  hosts_[victim]->deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
+  cluster_.at(victim).deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
   auto bytes = recorded_[attacks_.below(recorded_.size())];
-  if (attacks_.chance(1, 2)) return on_datagram(victim, attacks_.below(plan_.hosts), bytes);
+  if (attacks_.chance(1, 2))
+    return cluster_.on_datagram(victim, attacks_.below(plan_.hosts), bytes);
   bytes[attacks_.below(bytes.size())] ^= static_cast<char>(1 + attacks_.below(255));
-  const auto heard = hosts_[victim]->unpack(bytes);
+  const auto heard = cluster_.at(victim).unpack(bytes);
   if (!heard || *heard)
     logbook_.add({{Invariant::forgeries_are_noticed, std::format("not by host {}", victim)}});
 }
@@ -99,12 +102,12 @@ void World::steal_key(const Fault& fault) {
   const auto host = fault.hosts.front();
   const auto thief = fault.hosts.back();
   // In the middle of a change the thief would get the new key, too.
-  if (!is_ready(host) || hosts_[host]->is_changing_key()) return postpone(fault);
-  const auto loot = hosts_[host]->image();
-  at(thief).put_image(&loot);
+  if (!cluster_.is_ready(host) || cluster_.at(host).is_changing_key()) return postpone(fault);
+  const auto loot = cluster_.at(host).image();
+  cluster_.at(thief).put_image(&loot);
   note_fork(thief);
-  outsiders_.push_back({thief, hosts_[host]->id(), hosts_[host]->key()});
-  hosts_[host]->change_key(operator_id, ++orders_);
+  outsiders_.push_back({thief, cluster_.at(host).id(), cluster_.at(host).key()});
+  cluster_.at(host).change_key(operator_id, cluster_.next_ticket());
   compare_rosters();
   timeline_.after(fault.lasts / 4, [this, thief] { start_thief(thief); });
 }
@@ -120,14 +123,13 @@ void World::start_thief(std::size_t thief) {
     incidents_.copied.insert(each.id);
   }
   network_.host_up(thief);
-  at(thief).start();
+  cluster_.at(thief).start();
 }
 
 void World::take_down_thief(std::size_t thief) {
-  if (!at(thief).is_up()) return;
-  at(thief).kill();
-  links_[thief].clear();
-  dials_[thief].clear();
+  if (!cluster_.at(thief).is_up()) return;
+  cluster_.at(thief).kill();
+  cluster_.forget_links(thief);
   network_.host_down(thief, true);
 }
 
@@ -151,12 +153,12 @@ void World::note_who_knows() {
       return !key.empty() && contact != nullptr && is_former_key_of(*contact, key);
     };
     const auto lists_it = [&](const auto& host) {
-      return host->has_lived() && host->roster().contains(at(outsider).id());
+      return host->has_lived() && host->roster().contains(cluster_.at(outsider).id());
     };
-    if (is_thief(outsider))
-      leaks_.set_admitted(outsider,
-                          at(outsider).id() != id && std::ranges::any_of(hosts_, lists_it));
-    if (std::ranges::all_of(hosts_, knows)) {
+    if (cluster_.is_thief(outsider))
+      leaks_.set_admitted(outsider, cluster_.at(outsider).id() != id &&
+                                        std::ranges::any_of(cluster_.hosts(), lists_it));
+    if (std::ranges::all_of(cluster_.hosts(), knows)) {
       leaks_.on_shut_out(outsider, timeline_.time());
     } else {
       leaks_.on_let_in(outsider);  // Some host does not know yet, or has lost it with its disk.
@@ -171,7 +173,7 @@ void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
                    std::format("but host {} accepts host {}", host, peer)}});
   }
   if (!incidents_.expelled.contains(peer)) return;
-  if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
+  if (!cluster_.at(host).roster().membership_history().is_forgotten(cluster_.at(peer).id())) return;
   logbook_.add(
       {{Invariant::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
 }
@@ -181,7 +183,8 @@ void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Ve
   if (verdict.act == node::Verdict::Reaction::hang_up) {
     logbook_.add({{Invariant::own_copy_is_noticed, std::format("but not by host {}", host)}});
   }
-  if (verdict.reason == node::LinkRefusal::copied && !incidents_.copied.contains(at(peer).id())) {
+  if (verdict.reason == node::LinkRefusal::copied &&
+      !incidents_.copied.contains(cluster_.at(peer).id())) {
     logbook_.add(
         {{Invariant::restart_is_no_copy, std::format("but host {} refuses host {}", host, peer)}});
   }
@@ -190,9 +193,9 @@ void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Ve
 // `host` has started. `before`: the roster that its disk had, perhaps under another id.
 void World::check_still_forgotten(std::size_t host, const membership::Roster& before) {
   for (const auto outsider : incidents_.expelled) {
-    const auto id = hosts_[outsider]->id();
+    const auto id = cluster_.at(outsider).id();
     if (!before.membership_history().is_forgotten(id)) continue;
-    if (hosts_[host]->judge_stranger(id, 0).reason == node::LinkRefusal::forgotten) continue;
+    if (cluster_.at(host).judge_stranger(id, 0).reason == node::LinkRefusal::forgotten) continue;
     logbook_.add(
         {{Invariant::forgotten_members_stay_known, std::format("but not on host {}", host)}});
   }

@@ -15,7 +15,6 @@
 #include "core/key.h"
 #include "core/limits.h"
 #include "gossip/limits.h"
-#include "node/limits.h"
 #include "replica/limits.h"
 #include "sim/agreement.h"
 #include "sim/metadata_check.h"
@@ -45,50 +44,19 @@ constexpr core::Duration directories_seen_every = 1100ms;  // One host each time
 
 }
 
-std::vector<node::Status> World::statuses() {
-  std::vector<node::Status> all;
-  for (auto& host : hosts_) {
-    if (auto status = host->status()) all.push_back(std::move(*status));
-  }
-  return all;
-}
-
-std::optional<std::string> World::what_differs() {
-  const auto all = statuses();
-  if (auto difference = sim::what_differs(all, members_, apart_)) return difference;
-  std::vector<HostState> standings;
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (auto status = hosts_[i]->status()) standings.push_back({*status, contents_of(i)});
-  }
-  return sim::what_differs(standings, members_, apart_);
-}
-
-bool World::is_large() const { return members_ > node::limits::small_cluster_members_max; }
-
-// Frontiers and acknowledgements cross a metered link only with its heartbeats. A purge needs up to
-// five rounds, and a round takes two links where members are not all linked.
-core::Duration World::purge_delay_if_metered() {
-  constexpr std::chrono::seconds heartbeat{gossip::limits::metered_heartbeat_cuts};
-  bool has_metered = false;
-  bool has_distant = false;
-  for (const auto& status : statuses()) {
-    has_metered |= std::ranges::any_of(status.members, &node::MemberStatus::is_metered);
-    has_distant |= std::ranges::any_of(status.members, &node::MemberStatus::is_distant);
-  }
-  return has_metered ? 5 * heartbeat * (has_distant ? 2 : 1) : 0s;
-}
-
 bool World::is_equal_soon() {
-  const auto timeout = timeline_.time() + (is_large() ? round_if_large : equal_again_within);
-  while (!is_equal() && timeline_.time() < timeout) timeline_.run_until(timeline_.time() + 300ms);
-  return is_equal();
+  const auto timeout =
+      timeline_.time() + (cluster_.is_large() ? round_if_large : equal_again_within);
+  while (!cluster_.is_equal() && timeline_.time() < timeout)
+    timeline_.run_until(timeline_.time() + 300ms);
+  return cluster_.is_equal();
 }
 
 // Every record that may be purged up to this stamp must be gone by now.
 core::Hlc World::purgeable_until() {
   const auto wait = acknowledged_within + std::chrono::seconds{plan_.knobs.horizon_step_seconds};
   const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
-  return core::Hlc::from_ms(hosts_[0]->node_time().ms() - static_cast<std::uint64_t>(waited));
+  return core::Hlc::from_ms(cluster_.at(0).node_time().ms() - static_cast<std::uint64_t>(waited));
 }
 
 // Clocks that are apart are a fault until the operator has united them. In a star that takes two
@@ -102,8 +70,9 @@ bool World::becomes_equal() {
     if (logbook_.stats().clock_commands != commands) timeout = timeline_.time() + equal_within;
     look_at_roots();
     // A call that waits for the disk may still write.
-    if (is_equal() &&
-        std::ranges::none_of(statuses(), [](const auto& one) { return one.pending_calls > 0; }))
+    if (cluster_.is_equal() && std::ranges::none_of(cluster_.statuses(), [](const auto& one) {
+          return one.pending_calls > 0;
+        }))
       return true;
   }
   return false;
@@ -114,15 +83,15 @@ bool World::await_withdrawals() {
   const auto is_pending = [this](const auto& host) {
     return host->is_up() && may_have_two_types(stored_on(host->index()));
   };
-  if (std::ranges::none_of(hosts_, is_pending)) return true;
+  if (std::ranges::none_of(cluster_.hosts(), is_pending)) return true;
   // In a large cluster, the two writers may have no link. The loser then waits for its timeout.
   const core::Duration unlinked =
       std::chrono::milliseconds{2 * replica::limits::withdrawal_timeout_ms};
-  const auto timeout = timeline_.time() + acknowledged_within + purge_delay_if_metered() +
-                       (is_large() ? unlinked : 0s);
-  while (timeline_.time() < timeout && std::ranges::any_of(hosts_, is_pending))
+  const auto timeout = timeline_.time() + acknowledged_within + cluster_.purge_delay_if_metered() +
+                       (cluster_.is_large() ? unlinked : 0s);
+  while (timeline_.time() < timeout && std::ranges::any_of(cluster_.hosts(), is_pending))
     timeline_.run_until(timeline_.time() + 2s);
-  for (const auto& host : hosts_) {
+  for (const auto& host : cluster_.hosts()) {
     if (host->is_up()) logbook_.add(check_withdrawn(host->index(), stored_on(host->index())));
   }
   return becomes_equal();
@@ -136,72 +105,46 @@ std::optional<core::Duration> World::await_equal() {
   }
   logbook_.add({{Invariant::convergence,
                  std::format("not equal {} s after healing: {}", seconds_of(equal_within),
-                             what_differs().value_or("just now"))}});
+                             cluster_.what_differs().value_or("just now"))}});
   if (plan_.profile == Profile::overlapping) {
     for (int i = 0; i < recoveries_max; ++i) {
       forget_retired();
       recover();
       if (becomes_equal() && await_withdrawals()) return timeline_.time() - healed;
     }
-    logbook_.add({{Invariant::hosts_become_equal, what_differs().value_or("calls are pending")}});
+    logbook_.add(
+        {{Invariant::hosts_become_equal, cluster_.what_differs().value_or("calls are pending")}});
   }
-  tell_differences();
+  cluster_.tell_differences();
   return std::nullopt;
-}
-
-void World::tell_differences() {
-  for (const auto& status : statuses()) {
-    std::string members;
-    for (const auto& member : status.members) {
-      members += std::format(" {}:{}{}", member.name, membership::name_of(member.state),
-                             member.is_linked ? "+" : "-");
-    }
-    logbook_.tell(std::format(
-        "{}: cut {}, horizon {}, {} up to {}, root {} of {}, roster {} of {:x}, lead {} ms, "
-        "settling {}, {} sessions, {} calls waiting;{}",
-        status.name, status.cut.second, status.horizon.ms(),
-        status.is_current ? "current" : "behind", status.completeness.ms(),
-        status.root ? "told" : "untold", status.root ? status.root->count : 0,
-        status.roster_members, status.roster_hash, status.clock_lead_ms, status.settling_versions,
-        status.sessions_open, status.pending_calls, members));
-  }
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    const auto next = (i + 1) % hosts_.size();
-    const auto theirs = contents_of(next);
-    for (const auto& [key, record] : contents_of(i)) {
-      if (theirs.empty() || (theirs.contains(key) && theirs.at(key).head == record.head)) continue;
-      logbook_.tell(std::format("host {} has {} of {}, unlike host {}", i, text_of_key(key),
-                                rank_text(Rank{record.head}), next));
-    }
-  }
 }
 
 void World::look_at_roots() {
   if (timeline_.time() < next_look_) return;
   next_look_ = timeline_.time() + 700ms;  // Not a multiple of any other period.
   std::map<core::ClusterId, std::vector<View>> views;
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    const auto status = hosts_[i]->status();
-    if (!status || !status->root || !hosts_[i]->is_in_step()) continue;
-    View view{i, status->cut, status->horizon, *status->root, contents_of(i)};
-    if (incidents_.rotten.empty() || hosts_[i]->everything().corrupt.empty()) {
-      views[hosts_[i]->cluster()].push_back(std::move(view));
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    const auto status = cluster_.at(i).status();
+    if (!status || !status->root || !cluster_.at(i).is_in_step()) continue;
+    View view{i, status->cut, status->horizon, *status->root, cluster_.contents_of(i)};
+    if (incidents_.rotten.empty() || cluster_.at(i).everything().corrupt.empty()) {
+      views[cluster_.at(i).cluster()].push_back(std::move(view));
     } else {  // Its root still includes corrupt records that were never read.
       logbook_.add(
-          with_excuse(check_roots(hosts_[i]->digest_key(), {view}), Exemption::corrupt_record));
+          with_excuse(check_roots(cluster_.at(i).digest_key(), {view}), Exemption::corrupt_record));
     }
   }
   for (const auto& [cluster, theirs] : views) {
     logbook_.stats().root_checks +=
         static_cast<std::uint64_t>(std::ranges::count_if(theirs, is_settled));
-    logbook_.add(check_roots(hosts_[theirs.front().host]->digest_key(), theirs));
+    logbook_.add(check_roots(cluster_.at(theirs.front().host).digest_key(), theirs));
   }
 }
 
 void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
   // TypeBook notices if an increment needed this TTL record.
   if (purged.is_retired()) return;
-  if (!purged.is_live(hosts_[host]->node_time().ms())) return;
+  if (!purged.is_live(cluster_.at(host).node_time().ms())) return;
   logbook_.add({{Invariant::no_purge_before_end,
                  std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
 }
@@ -216,31 +159,31 @@ void World::check_window(std::size_t host, core::Hlc horizon) {
 // Nodes that follow each other must not push each other ahead. Only restarts may add their leases.
 void World::check_node_time(std::size_t host) {
   constexpr std::int64_t leases_ms = 200;
-  const auto lead_ms =
-      static_cast<std::int64_t>(at(host).node_time().ms()) - at(host).true_date().ms;
-  if (lead_ms <= wall_lead_ms_max_ + leases_ms) return;
+  const auto lead_ms = static_cast<std::int64_t>(cluster_.at(host).node_time().ms()) -
+                       cluster_.at(host).true_date().ms;
+  if (lead_ms <= cluster_.wall_lead_ms_max() + leases_ms) return;
   logbook_.add({{Invariant::only_wall_clock_creates_lead,
                  std::format("host {} is {} ms ahead, and no clock was more than {} ms", host,
-                             lead_ms, wall_lead_ms_max_)}});
+                             lead_ms, cluster_.wall_lead_ms_max())}});
 }
 
 void World::check_quiet() {
   // Sessions that were still open may end first. One that lost a frame ends by its timeout.
   timeline_.run_until(timeline_.time() + core::limits::session_timeout + 3s);
   look_at_roots();
-  const auto before = statuses();
+  const auto before = cluster_.statuses();
   timeline_.run_until(timeline_.time() + quiet_for);
-  const auto after = statuses();
+  const auto after = cluster_.statuses();
   for (std::size_t i = 0; i < after.size(); ++i) logbook_.add(check_no_repair(before[i], after[i]));
   // A node writes small notes about itself now and then, so it may not be at rest at this moment.
   const auto rests = [](const node::Status& status) { return check_rest(status).empty(); };
-  for (int i = 0; i < 10 && !std::ranges::all_of(statuses(), rests); ++i) {
+  for (int i = 0; i < 10 && !std::ranges::all_of(cluster_.statuses(), rests); ++i) {
     timeline_.run_until(timeline_.time() + 170ms);
   }
-  for (const auto& status : statuses()) logbook_.add(check_rest(status));
+  for (const auto& status : cluster_.statuses()) logbook_.add(check_rest(status));
   if (!is_equal_soon()) {
-    logbook_.add({{Invariant::quiet,
-                   "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
+    logbook_.add({{Invariant::quiet, "equal hosts became unequal without a write: " +
+                                         cluster_.what_differs().value_or("?")}});
     if (plan_.profile == Profile::overlapping) await_equal();
   }
 }
@@ -249,26 +192,29 @@ void World::check_quiet() {
 void World::check_purges() {
   const auto horizon = purgeable_until();
   // Node time runs slower while it is ahead of the wall clock, so one skip may fall short.
-  const auto node_time = [this] { return std::chrono::milliseconds{at(0).node_time().ms()}; };
+  const auto node_time = [this] {
+    return std::chrono::milliseconds{cluster_.at(0).node_time().ms()};
+  };
   const auto end = node_time() + plan_.knobs.keep_deletes;
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
   do {
-    while (node_time() < end) skip(end - node_time());
+    while (node_time() < end) cluster_.skip(end - node_time());
     timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
   } while (node_time() < end);  // Hosts that were ahead together may have gone back after the skip.
   // With a window, the rounds of acknowledgements may begin only now.
   const core::Duration rounds = plan_.window() == Window::none ? 0s : quiet_for + step;
-  const auto timeout = timeline_.time() + rounds + purge_delay_if_metered() +
-                       (is_large() ? 2 * (round_if_large + step) : 0s);
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    while (timeline_.time() < timeout && !check_purged(i, contents_of(i), horizon).empty()) {
+  const auto timeout = timeline_.time() + rounds + cluster_.purge_delay_if_metered() +
+                       (cluster_.is_large() ? 2 * (round_if_large + step) : 0s);
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    while (timeline_.time() < timeout &&
+           !check_purged(i, cluster_.contents_of(i), horizon).empty()) {
       timeline_.run_until(timeline_.time() + 1s);
     }
   }
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    logbook_.add(check_purged(i, contents_of(i), horizon));
-    if (const auto status = hosts_[i]->status())
-      logbook_.add(check_counts(*status, contents_of(i)));
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    logbook_.add(check_purged(i, cluster_.contents_of(i), horizon));
+    if (const auto status = cluster_.at(i).status())
+      logbook_.add(check_counts(*status, cluster_.contents_of(i)));
   }
   check_final_roots();
 }
@@ -287,9 +233,10 @@ void World::check_final_roots() {
 // Runs the comparison of `starling diff`.
 void World::check_comparison() {
   std::size_t peer = 1;
-  while (apart_.contains({"n0", "n" + std::to_string(peer)})) ++peer;
-  hosts_[0]->deliver(node::LocalCompare{hosts_[0]->reply_to(operator_id, ++orders_),
-                                        core::to_text(hosts_[peer]->id())});
+  while (cluster_.apart().contains({"n0", "n" + std::to_string(peer)})) ++peer;
+  cluster_.at(0).deliver(
+      node::LocalCompare{cluster_.at(0).reply_to(operator_id, cluster_.next_ticket()),
+                         core::to_text(cluster_.at(peer).id())});
   for (int i = 0; i < 25 && !comparison_; ++i) timeline_.run_until(timeline_.time() + 3s);
   logbook_.add(sim::check_comparison(comparison_));
 }
@@ -297,7 +244,7 @@ void World::check_comparison() {
 void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
   if (timeline_.time() > began_ + plan_.fault_period) return;
-  const auto host = directories_seen_++ % hosts_.size();
+  const auto host = directories_seen_++ % cluster_.hosts().size();
   const bool is_long_rest = clients_.are_resting() && !incidents_.closed.empty();
   if (!is_long_rest || directories_seen_ % 11 == 0)
     logbook_.add(check_metadata(host, stored_on(host)));
@@ -307,11 +254,11 @@ void World::look_at_directories() {
 // Each host is asked for all typed keys, as a client would ask.
 World::TypedSnapshots World::read_typed_keys() {
   typed_.book().on_all_equal();
-  for (std::size_t host = 0; host < hosts_.size(); ++host) typed_.read_all(host);
-  for (int i = 0; i < 100 && typed_.snapshots().size() < members_; ++i) {
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) typed_.read_all(host);
+  for (int i = 0; i < 100 && typed_.snapshots().size() < cluster_.members(); ++i) {
     timeline_.run_until(timeline_.time() + 100ms);
   }
-  if (typed_.snapshots().size() < members_)
+  if (typed_.snapshots().size() < cluster_.members())
     logbook_.add({{Invariant::calls_are_answered, "a read of all typed keys got no reply"}});
   return typed_.take_snapshots();
 }
@@ -323,7 +270,7 @@ void World::check_types(const TypedSnapshots& early) {
       [this](const core::Stamp& stamp) { return is_outside(stamp) || is_forked(stamp); });
   book.note_unsent(
       [this](const core::Stamp& stamp) { return is_absent(stamp.origin) && is_outside(stamp); });
-  for (const auto& host : hosts_) book.on_synced(host->index(), host->batches_written());
+  for (const auto& host : cluster_.hosts()) book.on_synced(host->index(), host->batches_written());
   const auto last = read_typed_keys();
   std::set<std::string> reported;  // What several answers show counts once.
   const auto report = [&](Violations found) {
@@ -342,7 +289,7 @@ void World::check_types(const TypedSnapshots& early) {
   }
   for (const auto& [host, snapshot] : last) {
     logbook_.add(check_metadata(host, stored_on(host)));
-    const auto passed = std::min(purgeable_until(), holdings_.horizon_of(book_of(host)));
+    const auto passed = std::min(purgeable_until(), holdings_.horizon_of(cluster_.book_of(host)));
     const auto leftovers = [&] {
       const auto stored = stored_on(host);
       auto found = check_swept(host, stored);
@@ -371,7 +318,7 @@ void World::tell_typed_stories() {
 
 // The alarms of one process, before it ends.
 void World::check_counters(std::size_t host) {
-  const auto counters = hosts_[host]->status(node::Node::Members::none)->counters;
+  const auto counters = cluster_.at(host).status(node::Node::Members::none)->counters;
   const auto report = [&](Invariant invariant, std::uint64_t count, const char* what,
                           Excuse excuse) {
     if (count > 0)
@@ -391,12 +338,12 @@ void World::check_counters(std::size_t host) {
 
 void World::check_writes() {
   core::Hlc horizon;
-  for (const auto& status : statuses()) horizon = std::max(horizon, status.horizon);
+  for (const auto& status : cluster_.statuses()) horizon = std::max(horizon, status.horizon);
   std::set<std::string> reported;  // What several hosts lack counts once.
   std::optional<Contents> judged;
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    const auto held = contents_of(i);
-    if (!hosts_[i]->has_lived() || std::exchange(judged, held) == held) continue;
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    const auto held = cluster_.contents_of(i);
+    if (!cluster_.at(i).has_lived() || std::exchange(judged, held) == held) continue;
     auto safe = holdings_.rescued();
     add_siblings(safe, held);
     auto found = check_promises(clients_.history(), without_typed_keys(without_siblings(held)),
@@ -417,7 +364,7 @@ void World::audit() {
   add_in_hindsight(conflicts_.violations());
   auto set_aside = set_aside_;
   auto unexplained = set_aside_;
-  for (auto& host : hosts_) {
+  for (auto& host : cluster_.hosts()) {
     set_aside.merge(host->set_aside());
     // Beyond the window, a returning host lists the records that the members have deleted.
     if (incidents_.returned.contains(host->index()) && !plan_.is_within_window()) {
@@ -428,7 +375,7 @@ void World::audit() {
     if (host->is_up()) check_counters(host->index());
     check_node_time(host->index());
   }
-  add_in_hindsight(siblings_.check(contents_of(0), set_aside));
+  add_in_hindsight(siblings_.check(cluster_.contents_of(0), set_aside));
   logbook_.stats().set_aside = set_aside.size();
   if (!unexplained.empty() && !logbook_.allows(Exemption::rescue_list)) {
     logbook_.add({{Invariant::rescue_lists_stay_empty,
@@ -451,12 +398,12 @@ void World::audit() {
 
 void World::count() {
   auto& stats = logbook_.stats();
-  const auto contents = contents_of(0);
+  const auto contents = cluster_.contents_of(0);
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
   stats.typed_reads_judged = typed_.book().reads_judged();
   stats.typed_commands = typed_.book().commands_run();
-  for (const auto& status : statuses()) {
+  for (const auto& status : cluster_.statuses()) {
     const auto& counters = status.counters;
     stats.sessions_repaired += counters.sessions_repaired;
     stats.sessions_failed += counters.sessions_failed;
@@ -477,7 +424,7 @@ void World::count() {
   stats.may_be_lost = static_cast<std::uint64_t>(std::ranges::count(
       clients_.history().writes(), Excuse{Exemption::power_loss}, &Write::excuse));
   auto& tally = logbook_.tally();
-  tally.add(Basis::hosts, members_);
+  tally.add(Basis::hosts, cluster_.members());
   tally.add(Basis::calls, clients_.calls() + stats.typed_commands + typed_.refused());
   tally.add(Basis::writes, stats.acknowledged + stats.typed_commands);
   tally.add(Basis::typed_commands, stats.typed_commands);

@@ -28,47 +28,37 @@ void World::begin_night(const Fault& fault) {
     prng_.chance(1, 2) ? stop(host) : take_down(host, FaultKind::power_loss);
   timeline_.after(fault.lasts / 2, [this, &fault] {
     for (const auto host : fault.hosts) take_down(host, FaultKind::power_loss);
-    skip(fault.skips);
+    cluster_.skip(fault.skips);
   });
 }
 
 void World::begin_suspend(const Fault& fault) {
   partition(fault, true);
-  at(fault.hosts.front()).pause(fault.lasts / 2);
-  timeline_.after(fault.lasts / 4, [this, &fault] { skip(fault.skips); });
-}
-
-void World::skip(core::Duration time) {
-  if (time == 0s) return;
-  has_skipped_time_ = true;
-  logbook_.tell(std::format("{:.0f} s pass", seconds_of(time)));
-  for (std::size_t host = 0; host < links_.size(); ++host) {
-    at(host).skip(time);
-    note_wall_lead(host);
-  }
+  cluster_.at(fault.hosts.front()).pause(fault.lasts / 2);
+  timeline_.after(fault.lasts / 4, [this, &fault] { cluster_.skip(fault.skips); });
 }
 
 void World::boot_with_wrong_date(const Fault& fault) {
   const auto host = fault.hosts.front();
   take_down(host, FaultKind::power_loss);
-  step_clock(host, fault.step_ms);
+  cluster_.step_clock(host, fault.step_ms);
   start(host);
 }
 
 // A node that has written while its clock was ahead is in sync again after 4/3 of its lead. A
 // longer lead needs a member that confirms the date, so that one is left to wait for.
 void World::wait_out_leads() {
-  if (wall_lead_ms_max_ <= core::limits::clock_jump_ms) return;
+  if (cluster_.wall_lead_ms_max() <= core::limits::clock_jump_ms) return;
   // The date of a wrong time server may have to end first.
   for (int round = 0; round < 2; ++round) {
     timeline_.run_until(timeline_.time() + 2s);  // Some restart at the right time.
     std::int64_t lead_ms = 0;
-    for (const auto& status : statuses()) {
+    for (const auto& status : cluster_.statuses()) {
       if (status.clock_lead_ms <= core::limits::clock_lead_ms_max)
         lead_ms = std::max(lead_ms, status.clock_lead_ms);
     }
     if (lead_ms <= core::limits::clock_close_ms) return;
-    skip(1ms * stability::end_of_lead_ms(lead_ms));
+    cluster_.skip(1ms * stability::end_of_lead_ms(lead_ms));
   }
 }
 
@@ -84,9 +74,10 @@ void World::store_setting() {
 // Runs the application of a new host, provided that every member has the setting by now.
 void World::start_application(std::size_t host) {
   const auto is_missing_setting = [this](const auto& member) {
-    return member->index() < plan_.hosts && !contents_of(member->index()).contains(setting_key);
+    return member->index() < plan_.hosts &&
+           !cluster_.contents_of(member->index()).contains(setting_key);
   };
-  if (std::ranges::none_of(hosts_, is_missing_setting)) store_default(host);
+  if (std::ranges::none_of(cluster_.hosts(), is_missing_setting)) store_default(host);
 }
 
 // Repeats the lookup for the rest of the faults, so it also follows each restart.
@@ -94,7 +85,7 @@ void World::store_default(std::size_t host) {
   if (timeline_.time() >= began_ + plan_.fault_period) return;
   timeline_.after(application_retries_after, [this, host] { store_default(host); });
   node::LocalCall call;
-  call.reply_to = at(host).reply_to(operator_id, ++orders_);
+  call.reply_to = cluster_.at(host).reply_to(operator_id, cluster_.next_ticket());
   call.keys = {setting_key};
   call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
     if (records.get(setting_key) != nullptr) return {};
@@ -103,7 +94,7 @@ void World::store_default(std::size_t host) {
     timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
     return {};
   };
-  at(host).deliver(std::move(call));
+  cluster_.at(host).deliver(std::move(call));
 }
 
 }

@@ -52,7 +52,7 @@ void World::begin_closure(const Fault& fault) {
     incidents_.were_closed.insert(host);
     timeline_.after(fault.hands_over ? shutdown_within : 0s,
                     [this, host] { take_down(host, FaultKind::power_loss); });
-    if (!fault.hands_over || !at(host).is_up()) continue;
+    if (!fault.hands_over || !cluster_.at(host).is_up()) continue;
     clients_.stop_on(host);
     typed_.stop_on(host);
     incidents_.stopping.insert(host);
@@ -60,7 +60,8 @@ void World::begin_closure(const Fault& fault) {
     const auto then_stop = [this, host](const node::LocalReply&) {
       timeline_.after(0s, [this, host] { stop(host); });
     };
-    at(host).deliver(node::LocalAdmin{{operator_id, then_stop}, node::LocalAdmin::Act::hand_over});
+    cluster_.at(host).deliver(
+        node::LocalAdmin{{operator_id, then_stop}, node::LocalAdmin::Act::hand_over});
   }
 }
 
@@ -96,18 +97,18 @@ Excuse World::excuse_for_new_id(std::size_t host, core::NodeId former) const {
 // All disks have room for a little more than what the hosts hold now. They stay like this.
 void World::fill_disks() {
   std::uint64_t used = 0;
-  for (const auto& host : hosts_) used = std::max(used, host->bytes_used());
-  for (const auto& host : hosts_) host->set_disk_size(Host::disk_size_for(used));
+  for (const auto& host : cluster_.hosts()) used = std::max(used, host->bytes_used());
+  for (const auto& host : cluster_.hosts()) host->set_disk_size(Host::disk_size_for(used));
 }
 
 // The operator deletes large values on one host. That must be enough for all, except for values for
 // which that host had no space: these are deleted where they are.
 void World::delete_large_values() {
   const auto first = home().value_or(0);
-  const auto known = contents_of(first);
-  for (std::size_t host = 0; host < hosts_.size(); ++host) {
-    for (const auto& [key, record] : contents_of(host)) {
-      if (record.value.size() < large_value_bytes || !hosts_[host]->is_up()) continue;
+  const auto known = cluster_.contents_of(first);
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (const auto& [key, record] : cluster_.contents_of(host)) {
+      if (record.value.size() < large_value_bytes || !cluster_.at(host).is_up()) continue;
       if (is_typed(key)) continue;
       const bool is_known = known.contains(key) && known.at(key).head >= record.head &&
                             space_for_conflict(known.at(key), record) == 0;
@@ -123,19 +124,19 @@ void World::free_disk_space() {
   // Sessions expire by themselves, and a host that is behind may be unable to purge them.
   if (!plan_.knobs.sessions) {
     const auto timeout = timeline_.time() + space_comes_within;
-    while (std::ranges::any_of(hosts_, has_full_disk) && timeline_.time() < timeout)
+    while (std::ranges::any_of(cluster_.hosts(), has_full_disk) && timeline_.time() < timeout)
       delete_large_values();
-    if (std::ranges::any_of(hosts_, has_full_disk))
+    if (std::ranges::any_of(cluster_.hosts(), has_full_disk))
       logbook_.add({{Invariant::deletes_make_room, "but a disk is still full"}});
   }
-  for (const auto& host : hosts_) host->set_disk_size({});
+  for (const auto& host : cluster_.hosts()) host->set_disk_size({});
 }
 
 // Whether every disk can hold the newest versions that have not expired, and resolve any conflict.
 bool World::does_live_data_fit() {
   Contents newest;
-  for (std::size_t host = 0; host < hosts_.size(); ++host) {
-    for (auto& [key, record] : contents_of(host)) {
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (auto& [key, record] : cluster_.contents_of(host)) {
       if (auto& known = newest[key]; known.head < record.head) known = std::move(record);
     }
   }
@@ -145,12 +146,13 @@ bool World::does_live_data_fit() {
       bytes += key.size() + record.value.size() + core::record_header_bytes_max;
   }
   std::uint64_t for_conflict = 0;
-  for (std::size_t host = 0; host < hosts_.size(); ++host) {
-    for (const auto& [key, record] : contents_of(host))
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (const auto& [key, record] : cluster_.contents_of(host))
       for_conflict = std::max(for_conflict, space_for_conflict(newest.at(key), record));
   }
   bytes += for_conflict;
-  return std::ranges::all_of(hosts_, [bytes](const auto& host) { return host->can_hold(bytes); });
+  return std::ranges::all_of(cluster_.hosts(),
+                             [bytes](const auto& host) { return host->can_hold(bytes); });
 }
 
 // In ordinary runs, the operator deletes values only while the live data does not fit. A run gets
@@ -170,14 +172,14 @@ void World::await_recovery() {
     limit = absent_host_returns_within;
   if (limit == 0s) return;
   bool was_low = false;
-  while (std::ranges::any_of(hosts_, has_full_disk) || !is_equal()) {
-    was_low |= std::ranges::any_of(hosts_, has_low_disk);
+  while (std::ranges::any_of(cluster_.hosts(), has_full_disk) || !cluster_.is_equal()) {
+    was_low |= std::ranges::any_of(cluster_.hosts(), has_low_disk);
     if (was_low) limit = full_disk_recovers_within;
     if (timeline_.time() >= healed + limit) {
       logbook_.add(
           {{was_low ? Invariant::full_disks_recover_unaided : Invariant::hosts_recover_unaided,
             std::format("not within {:.0f} s: {}", seconds_of(limit),
-                        what_differs().value_or("a disk is full"))}});
+                        cluster_.what_differs().value_or("a disk is full"))}});
       break;
     }
     timeline_.run_until(timeline_.time() + 700ms);  // Not a multiple of any other period.
@@ -187,7 +189,7 @@ void World::await_recovery() {
   logbook_.stats().recovered_after = timeline_.time() - began;
   // The undo at the end of the run brings deleted values back.
   if (plan_.may_run_out_of_space()) {
-    for (const auto& host : hosts_) host->set_disk_size({});
+    for (const auto& host : cluster_.hosts()) host->set_disk_size({});
   }
 }
 
@@ -197,15 +199,15 @@ void World::await_recovery() {
 void World::check_rescue_list_after_absence(std::size_t host) {
   // Until it has caught up, the host may go on changing data that the members have deleted.
   const auto is_offline = [&](const core::Stamp& made) {
-    return is_absent(made.origin) || made.origin == at(host).id();
+    return is_absent(made.origin) || made.origin == cluster_.at(host).id();
   };
   // The elements of these keys are marked, too, so that the operator hears of the TTL change.
   std::set<core::Bytes> with_offline_ttl;
-  for (const auto& [key, version] : holdings_.durable_of(book_of(host))) {
+  for (const auto& [key, version] : holdings_.durable_of(cluster_.book_of(host))) {
     if (core::is_ttl_record(key) && is_offline(version.head.made()))
       with_offline_ttl.emplace(core::key_for_users(key));
   }
-  for (const auto& listed : at(host).rescued().records) {
+  for (const auto& listed : cluster_.at(host).rescued().records) {
     if (listed.mark != ports::Mark::unsent) continue;
     ++logbook_.stats().listed_as_unsent;
     const auto& head = listed.record.head;
@@ -243,7 +245,7 @@ bool World::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& 
     return made >= write && holdings_.has_reached_members(made);
   };
   return std::ranges::any_of(incidents_.returned, [&](std::size_t host) {
-    return std::ranges::any_of(at(host).rescued().records, stands_for_it);
+    return std::ranges::any_of(cluster_.at(host).rescued().records, stands_for_it);
   });
 }
 

@@ -11,10 +11,10 @@ namespace starling::sim {
 // ---- when it happens ----------------------------------------------------------------------------
 
 void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk) {
-  const auto book = book_of(host);
+  const auto book = cluster_.book_of(host);
   holdings_.on_destroyed(book);
   typed_.book().on_disk_lost(host);
-  siblings_.on_disk_lost(host, at(host).set_aside());
+  siblings_.on_disk_lost(host, cluster_.at(host).set_aside());
   clients_.history().lose(Exemption::lost_disk, [&](const Write& write) {
     const auto& key = write.intent.key;
     const bool stays = on_next_disk.contains(key) && on_next_disk.at(key).rank >= *write.at_least;
@@ -25,7 +25,7 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
 
 // The copies on a removed host do not protect against an earlier or later loss of another disk.
 void World::note_discarded_disk(std::size_t host) {
-  const auto book = book_of(host);
+  const auto book = cluster_.book_of(host);
   const auto rescued = holdings_.rescued();
   holdings_.on_destroyed(book);
   // `starling cluster leave` refuses until the operator has applied or dropped the rescue list.
@@ -55,9 +55,9 @@ void World::excuse_purged(core::NodeId book) {
 
 // The host has got a copy of a disk, with its id.
 void World::note_fork(std::size_t host) {
-  const auto id = at(host).id();
+  const auto id = cluster_.at(host).id();
   core::Hlc newest;
-  for (const auto& [key, record] : contents_of(host)) {
+  for (const auto& [key, record] : cluster_.contents_of(host)) {
     if (record.head.made().origin == id) newest = std::max(newest, record.head.made().hlc);
   }
   auto& since = forked_.try_emplace(id, newest).first->second;
@@ -82,7 +82,7 @@ bool World::may_change_ids() const {
 
 // No fault of the network or of a clock is a reason, unless it has delayed the value of a counter.
 Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
-  const bool is_returning = is_absent(hosts_[host]->id()) || incidents_.returned.contains(host);
+  const bool is_returning = is_absent(cluster_.at(host).id()) || incidents_.returned.contains(host);
   const auto refused_if = [](bool has_cause) {
     return excuse_if(has_cause, Exemption::refused_call);
   };
@@ -100,7 +100,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
       return Exemption::refused_call;
     case no_roster:  // The founder is starting until its first roster is on disk.
       return refused_if(plan_.profile != Profile::ordinary || is_returning ||
-                        std::ranges::count_if(hosts_, &Host::has_lived) == 1);
+                        std::ranges::count_if(cluster_.hosts(), &Host::has_lived) == 1);
     case new_id:  // Also while it restarts after a join.
       return refused_if(plan_.profile != Profile::ordinary || is_returning || may_rewind());
     case forgotten:  // It has handed over, and waits for its new id.

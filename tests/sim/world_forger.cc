@@ -23,7 +23,7 @@ constexpr core::Duration accomplice_tries_every = 500ms;
 void World::begin_forgery(const Fault& fault) {
   const auto& forgery = *fault.forgery;
   const auto host = fault.hosts.front();
-  const auto id = at(host).id();
+  const auto id = cluster_.at(host).id();
   attack_.emplace(&fault, id, Forger{forgery, id, attacks_.fork("forger")});
   // The expelled host is checked for what it reads, so it must not read through its accomplice.
   network_.block(host, forgery.accomplice);
@@ -37,7 +37,7 @@ void World::cut_off_deceived(bool is_cut_off) {
   attack_->is_cut_off = is_cut_off;
   logbook_.tell(
       std::format("host {} is {}", deceived, is_cut_off ? "cut off" : "no longer cut off"));
-  for (std::size_t other = 0; other < hosts_.size(); ++other) {
+  for (std::size_t other = 0; other < cluster_.hosts().size(); ++other) {
     if (other == deceived || other == attack_->fault->hosts.front()) continue;
     for (const auto& [from, to] : {std::pair{deceived, other}, std::pair{other, deceived}})
       is_cut_off ? network_.block(from, to) : network_.unblock(from, to);
@@ -59,7 +59,7 @@ void World::start_forging() {
   const auto host = attack_->fault->hosts.front();
   if (!is_forger(host)) return;
   logbook_.tell(std::format("host {} begins to forge", host));
-  const auto links = links_[host];
+  const auto links = cluster_.links_of(host);
   for (const auto& [id, peer] : links) network_.drop_link(host, peer, "a modified daemon");
   admit_accomplice();
 }
@@ -68,17 +68,17 @@ void World::admit_accomplice() {
   const auto& forgery = *attack_->fault->forgery;
   if (!is_forger(forgery.accomplice)) return;
   const bool is_by_expelled = forgery.voucher == Forgery::Voucher::expelled;
-  auto& inviter = at(is_by_expelled ? attack_->fault->hosts.front() : forgery.deceived);
+  auto& inviter = cluster_.at(is_by_expelled ? attack_->fault->hosts.front() : forgery.deceived);
   const auto token = forgery.voucher == Forgery::Voucher::token ? attack_->forger.token() : 0;
   const auto would_admit = [&] {
-    if (!is_ready(inviter.index())) return false;
+    if (!cluster_.is_ready(inviter.index())) return false;
     if (is_by_expelled) return true;
     const auto& roster = inviter.node().roster();
     if (token != 0) return roster.tokens().is(token, membership::TokenState::valid);
     // The expelled host uses its invitation again, once it has forged its expulsions there.
     return attack_->deceived.contains(inviter.index()) && !expulsions_.is_known_to(roster);
   };
-  auto& accomplice = at(forgery.accomplice);
+  auto& accomplice = cluster_.at(forgery.accomplice);
   if (!would_admit() || !accomplice.join(inviter, token))
     return timeline_.after(accomplice_tries_every, [this] { admit_accomplice(); });
 
@@ -90,7 +90,7 @@ void World::admit_accomplice() {
   holdings_.on_accomplice(accomplice.id());
   // A member that lists it already does not ask for the voucher, which names its real inviter.
   timeline_.after(is_by_expelled ? 1500ms : 0ms, [this, host = accomplice.index()] {
-    if (at(host).is_up()) network_.host_up(host);
+    if (cluster_.at(host).is_up()) network_.host_up(host);
   });
 }
 
@@ -116,7 +116,7 @@ void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {
     return forger.overhear(*introduction);
   }
   if (!is_forger(from)) return;
-  forger.rewrite(*introduction, at(from).roster(), at(to).id());
+  forger.rewrite(*introduction, cluster_.at(from).roster(), cluster_.at(to).id());
   for (const auto& key : forger.keys()) expulsions_.add_key(key);
   attack_->deceived.insert(to);
   ++logbook_.stats().forged_rosters;
@@ -126,7 +126,7 @@ void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {
 
 // The host stores this roster, or starts with it.
 void World::check_for_forged_keys(std::size_t host, const membership::Roster& roster) {
-  if (!attack_ || is_forger(host) || is_thief(host)) return;
+  if (!attack_ || is_forger(host) || cluster_.is_thief(host)) return;
   for (const auto& expulsion : roster.expulsions()) {
     if (expulsion.id != attack_->expelled || attack_->forger.has_feigned(expulsion)) continue;
     if (!expulsions_.has_expulsion()) timeline_.after(0s, [this] { start_forging(); });
@@ -138,17 +138,18 @@ void World::check_for_forged_keys(std::size_t host, const membership::Roster& ro
 // Whether `peer` is the expelled host or its accomplice, and `host` has stored an expulsion that
 // bars it.
 bool World::is_barred(std::size_t host, std::size_t peer) {
-  if (!is_forger(peer) || is_forger(host) || is_thief(host) || !at(host).is_up()) return false;
-  const auto& roster = at(host).node().roster();
-  if (at(peer).id() == attack_->expelled) return expulsions_.is_known_to(roster);
-  return expulsions_.bars(roster, at(peer).key());
+  if (!is_forger(peer) || is_forger(host) || cluster_.is_thief(host) || !cluster_.at(host).is_up())
+    return false;
+  const auto& roster = cluster_.at(host).node().roster();
+  if (cluster_.at(peer).id() == attack_->expelled) return expulsions_.is_known_to(roster);
+  return expulsions_.bars(roster, cluster_.at(peer).key());
 }
 
 void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame) {
   const bool has_records =
       std::holds_alternative<gossip::Rumours>(frame.body) || !given_records(frame).empty();
   if (!has_records || !is_forger(peer) || !network_.has_link(host, peer)) return;
-  if (is_thief(peer)) ++logbook_.stats().sent_to_accomplice;
+  if (cluster_.is_thief(peer)) ++logbook_.stats().sent_to_accomplice;
   if (!is_barred(host, peer)) return;
   logbook_.add({{Invariant::expelled_keys_get_no_data,
                  std::format("but host {} sends records to host {}", host, peer)}});

@@ -27,11 +27,6 @@ constexpr core::Duration meet_again_after = 8s;
 
 }
 
-bool World::is_ready(std::size_t host) const {
-  const auto status = hosts_[host]->status();
-  return status && status->is_running();
-}
-
 // An invitation must name an address that everybody can dial, in the cluster that is to remain.
 bool World::can_invite(std::size_t host) const {
   return plan_.is_open_to_all(host) && !founders_.contains(host) && leaving_ != host;
@@ -43,8 +38,8 @@ bool World::can_invite(std::size_t host) const {
 std::optional<std::size_t> World::home() const {
   std::optional<std::size_t> best;
   std::tuple<bool, bool, bool, std::ptrdiff_t, std::size_t> most;
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    const auto status = hosts_[i]->status();
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    const auto status = cluster_.at(i).status();
     if (!status || !status->is_running() || incidents_.expelled.contains(i) || !can_invite(i))
       continue;
     const auto links = std::ranges::count_if(status->members, [](const auto& member) {
@@ -71,7 +66,7 @@ void World::recover() {
 // operator runs `starling node clock follow` on the hosts that are behind.
 void World::unite_clocks() {
   timeline_.after(looks_every, [this] { unite_clocks(); });
-  for (const auto& host : hosts_) {
+  for (const auto& host : cluster_.hosts()) {
     const auto status = host->status();
     if (!status) continue;
     for (const auto& member : status->members) {
@@ -80,8 +75,8 @@ void World::unite_clocks() {
       ++logbook_.stats().clock_commands;
       logbook_.tell(
           std::format("host {} is told to follow the clock of {}", host->index(), member.name));
-      host->deliver(
-          node::LocalFollowClock{host->reply_to(operator_id, ++orders_), core::to_text(member.id)});
+      host->deliver(node::LocalFollowClock{host->reply_to(operator_id, cluster_.next_ticket()),
+                                           core::to_text(member.id)});
     }
   }
 }
@@ -94,14 +89,14 @@ bool World::invite(std::size_t host) {
   const auto is_no_home = [this](const auto& one) {
     return one->is_blank() || !can_invite(one->index());
   };
-  if (std::ranges::all_of(hosts_, is_no_home)) {
+  if (std::ranges::all_of(cluster_.hosts(), is_no_home)) {
     // A spoke needs some seconds to hear of a hub that has joined after it.
     const bool has_time = plan_.faults.empty() || plan_.faults.front().from >= 8s;
     return can_invite(host) && (has_time || plan_.fixed_hub().value_or(host) == host);
   }
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
-  if (!hosts_[host]->join(*hosts_[*member])) return false;
+  if (!cluster_.at(host).join(cluster_.at(*member))) return false;
   begin_first_sync(host);
   return true;
 }
@@ -109,7 +104,7 @@ bool World::invite(std::size_t host) {
 void World::invite_founder(std::size_t host) {
   if (!founders_.contains(host)) return;
   const auto through = home();
-  if (through && is_ready(host) && network_.is_path_open(host, *through))
+  if (through && cluster_.is_ready(host) && network_.is_path_open(host, *through))
     join_again(host, *through);
   timeline_.after(order_again_after, [this, host] { invite_founder(host); });
 }
@@ -122,22 +117,24 @@ void World::follow_advice() {
   if (!through) return;
   unite_rosters(*through);
   std::set<std::size_t> refused;
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    const auto status = hosts_[i]->status();
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    const auto status = cluster_.at(i).status();
     if (!status) continue;
     for (const auto& peer : status->refused_peers) {
-      const auto known = host_of_address_.find(peer.address);
-      if (known == host_of_address_.end() || !peer.reason.contains("starling join")) continue;
+      const auto known = cluster_.host_of_address().find(peer.address);
+      if (known == cluster_.host_of_address().end() || !peer.reason.contains("starling join"))
+        continue;
       refused.insert({i, known->second});
     }
   }
   for (const auto host : refused) {
-    if (host == *through || is_thief(host) || incidents_.expelled.contains(host) || !is_ready(host))
+    if (host == *through || cluster_.is_thief(host) || incidents_.expelled.contains(host) ||
+        !cluster_.is_ready(host))
       continue;
     // Not by its id alone, which the host may share with a member. Nor by the link alone, which can
     // be silent for minutes before it ends.
-    const bool is_linked =
-        (linked_as(*through, host) && sees(*through, host)) || is_distant_member(host, *through);
+    const bool is_linked = (cluster_.linked_as(*through, host) && sees(*through, host)) ||
+                           is_distant_member(host, *through);
     if (is_linked || !network_.is_path_open(host, *through)) continue;
     logbook_.tell(std::format("host {} is told to join through {}", host, *through));
     join_again(host, *through);
@@ -146,15 +143,15 @@ void World::follow_advice() {
 
 // In a large cluster, `host` shows links to other members of the roster that `through` has.
 bool World::is_distant_member(std::size_t host, std::size_t through) {
-  const auto ours = hosts_[host]->status();
-  return ours->is_large && !hosts_[host]->node().neighbours().empty() &&
-         ours->roster_hash == hosts_[through]->status()->roster_hash;
+  const auto ours = cluster_.at(host).status();
+  return ours->is_large && !cluster_.at(host).node().neighbours().empty() &&
+         ours->roster_hash == cluster_.at(through).status()->roster_hash;
 }
 
 // Whether `host` shows the other one as alive.
 bool World::sees(std::size_t host, std::size_t other) {
-  const auto id = hosts_[other]->id();
-  const auto status = hosts_[host]->status();
+  const auto id = cluster_.at(other).id();
+  const auto status = cluster_.at(host).status();
   return std::ranges::any_of(status->members, [&](const node::MemberStatus& member) {
     return member.id == id && member.state == membership::MemberState::alive;
   });
@@ -164,14 +161,14 @@ bool World::sees(std::size_t host, std::size_t other) {
 // the hosts to which no chain of links leads.
 std::set<std::size_t> World::stranded_hosts(std::size_t through) {
   std::map<core::NodeId, std::size_t> unreached;
-  for (const auto& host : hosts_) {
+  for (const auto& host : cluster_.hosts()) {
     if (!host->has_lived()) continue;
     const bool is_known = host->index() < plan_.hosts;  // Others may have joined too late.
     if (is_known && plan_.is_open_to_all(host->index()) && !host->has_moved()) return {};
     if (host->is_up() && host->index() != through) unreached[host->id()] = host->index();
   }
   for (std::deque open{through}; !open.empty(); open.pop_front()) {
-    const auto status = hosts_[open.front()]->status();
+    const auto status = cluster_.at(open.front()).status();
     for (const auto& member : status->members) {
       if (member.is_linked && unreached.contains(member.id))
         open.push_back(unreached.extract(member.id).mapped());
@@ -188,25 +185,26 @@ void World::invite_missing() {
   if (!through) return timeline_.after(meet_again_after, [this] { invite_missing(); });
   bool is_done = true;
   const auto stranded = stranded_hosts(*through);
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (i == *through || !hosts_[i]->has_lived()) continue;
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    if (i == *through || !cluster_.at(i).has_lived()) continue;
     // A link can be silent for minutes before it ends.
-    if (linked_as(*through, i) && sees(*through, i) && !stranded.contains(i)) continue;
-    if (!is_ready(i)) {
+    if (cluster_.linked_as(*through, i) && sees(*through, i) && !stranded.contains(i)) continue;
+    if (!cluster_.is_ready(i)) {
       is_done = false;  // It still looks for members.
       continue;
     }
-    const bool is_listed = holdings_.has_in_roster(book_of(*through), hosts_[i]->id());
-    if (is_listed && !is_held_by_another(i)) {
+    const bool is_listed = holdings_.has_in_roster(cluster_.book_of(*through), cluster_.at(i).id());
+    if (is_listed && !cluster_.is_held_by_another(i)) {
       if (sees(*through, i) && sees(i, *through) && !stranded.contains(i)) continue;
       // The host runs, but is shown as dead: the manual names the command for new addresses.
       is_done = false;
       const auto goes_out = network_.can_dial(i, *through);
-      const auto& from = *hosts_[goes_out ? i : *through];
-      const auto& to = *hosts_[goes_out ? *through : i];
+      const auto& from = cluster_.at(goes_out ? i : *through);
+      const auto& to = cluster_.at(goes_out ? *through : i);
       logbook_.tell(std::format("host {} is told where {} is now", from.index(), to.index()));
-      at(from.index())
-          .deliver(node::LocalMeet{at(from.index()).reply_to(operator_id, ++orders_), to.place()});
+      cluster_.at(from.index())
+          .deliver(node::LocalMeet{
+              cluster_.at(from.index()).reply_to(operator_id, cluster_.next_ticket()), to.place()});
       continue;
     }
     is_done = false;
@@ -218,8 +216,8 @@ void World::invite_missing() {
 
 void World::join_again(std::size_t host, std::size_t through) {
   // With --force, if `join` asks for it.
-  if (!hosts_[host]->join(*hosts_[through])) return;
-  excuse_purged(book_of(host));
+  if (!cluster_.at(host).join(cluster_.at(through))) return;
+  excuse_purged(cluster_.book_of(host));
   founders_.erase(host);
 }
 
@@ -228,18 +226,22 @@ void World::unite_rosters(std::size_t through) {
   // A joiner can carry an id to the other side. A current node refuses the `since` that it gets
   // there.
   const auto lists = [this](std::size_t one, std::size_t other) {
-    const auto id = at(other).id();
+    const auto id = cluster_.at(other).id();
     const auto since_at = [&](std::size_t host) {
-      return at(host).roster().membership_history().find(id)->since;
+      return cluster_.at(host).roster().membership_history().find(id)->since;
     };
-    if (!at(one).roster().contains(id)) return false;
+    if (!cluster_.at(one).roster().contains(id)) return false;
     // A member with a clock far ahead has admitted it, and has gone back since.
-    if (since_at(one) > at(one).node_time() && since_at(one) > at(other).node_time()) return false;
-    const bool is_current = at(other).roster().contains(id) && at(other).status()->is_current;
+    if (since_at(one) > cluster_.at(one).node_time() &&
+        since_at(one) > cluster_.at(other).node_time())
+      return false;
+    const bool is_current =
+        cluster_.at(other).roster().contains(id) && cluster_.at(other).status()->is_current;
     return !is_current || since_at(one) <= since_at(other);
   };
   for (const auto host : separate_) {
-    if (is_thief(host) || incidents_.expelled.contains(host) || !is_ready(host)) continue;
+    if (cluster_.is_thief(host) || incidents_.expelled.contains(host) || !cluster_.is_ready(host))
+      continue;
     if ((lists(host, through) && lists(through, host)) || !network_.is_path_open(host, through))
       continue;
     logbook_.tell(std::format("host {} is separate, and told to join through {}", host, through));
@@ -258,57 +260,61 @@ void World::prepare_removal() {
   timeline_.after(order_again_after, [this, host] {
     if (timeline_.time() >= began_ + plan_.fault_period) return;
     core::Hlc newest;
-    for (const auto& [key, record] : contents_of(host)) {
-      if (record.head.made().origin == at(host).id())
+    for (const auto& [key, record] : cluster_.contents_of(host)) {
+      if (record.head.made().origin == cluster_.at(host).id())
         newest = std::max(newest, record.head.made().hlc);
     }
-    const bool is_idle = is_ready(host) && check_rest(*at(host).status()).empty();
-    is_idle && !what_is_unproven(core::cut_of(newest)) ? remove_leaving_host() : prepare_removal();
+    const bool is_idle = cluster_.is_ready(host) && check_rest(*cluster_.at(host).status()).empty();
+    is_idle && !cluster_.what_is_unproven(core::cut_of(newest)) ? remove_leaving_host()
+                                                                : prepare_removal();
   });
 }
 
 void World::remove_leaving_host() {
   const auto host = *std::exchange(leaving_, std::nullopt);
   logbook_.tell(std::format("host {} leaves", host));
-  --members_;
+  cluster_.expect_one_less();
   const auto remove = [this, host] {
     take_down(host, FaultKind::stop);
-    set_aside_.merge(at(host).set_aside());
+    set_aside_.merge(cluster_.at(host).set_aside());
     note_discarded_disk(host);
-    at(host).decommission();
-    departed_ = at(host).id();
+    cluster_.at(host).decommission();
+    departed_ = cluster_.at(host).id();
     retire(departed_);
     forget_retired();
   };
   // Not within the host's own turn.
   const auto on_stopped = [this, remove](const node::LocalReply&) { timeline_.after(0s, remove); };
-  at(host).deliver(node::LocalAdmin{{operator_id, on_stopped}, node::LocalAdmin::Act::stop});
+  cluster_.at(host).deliver(
+      node::LocalAdmin{{operator_id, on_stopped}, node::LocalAdmin::Act::stop});
 }
 
 // Until no running host has an id in its roster that will never return.
 void World::forget_retired() {
   const auto knows = [&](std::size_t host, core::NodeId id) {
-    return is_ready(host) && holdings_.has_in_roster(book_of(host), id);
+    return cluster_.is_ready(host) && holdings_.has_in_roster(cluster_.book_of(host), id);
   };
   bool is_done = true;
   const auto is_expelled = [&](core::NodeId id) {
     return std::ranges::any_of(incidents_.expelled,
-                               [&](std::size_t i) { return hosts_[i]->id() == id; });
+                               [&](std::size_t i) { return cluster_.at(i).id() == id; });
   };
   // False: the plan has wanted to forget each host, and no other one was up to do it.
-  const bool has_member = std::ranges::any_of(hosts_, [this](const auto& host) {
+  const bool has_member = std::ranges::any_of(cluster_.hosts(), [this](const auto& host) {
     return !host->is_up() ? host->has_lived() : !incidents_.retired.contains(host->id());
   });
   for (const auto id : incidents_.retired) {
     // Skip an id that a running host still uses.
-    if (is_held(id) && !is_away(id) && !is_expelled(id)) continue;
-    for (std::size_t i = 0; i < hosts_.size(); ++i) {
+    if (cluster_.is_held(id) && !cluster_.is_away(id) && !is_expelled(id)) continue;
+    for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
       if (is_out_of_reach(i)) continue;
-      if (incidents_.retired.contains(hosts_[i]->id()) && (has_member || !is_away(id))) continue;
-      hosts_[i]->deliver(node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_),
-                                           core::to_text(id), id != departed_});
+      if (incidents_.retired.contains(cluster_.at(i).id()) && (has_member || !cluster_.is_away(id)))
+        continue;
+      cluster_.at(i).deliver(
+          node::LocalForget{cluster_.at(i).reply_to(operator_id, cluster_.next_ticket()),
+                            core::to_text(id), id != departed_});
       break;
     }
   }
@@ -321,7 +327,7 @@ void World::look_for_intruder(const std::string& notice) {
   const auto at = notice.find(advice);
   if (at == notice.npos || !notice.contains("joined with a key of this node")) return;
   const auto id = core::from_hex(notice.substr(at + advice.size(), 16));
-  if (!id || is_held({*id})) return;
+  if (!id || cluster_.is_held({*id})) return;
   retire({*id});
   timeline_.after(order_again_after, [this] { forget_retired(); });
 }
@@ -336,18 +342,18 @@ void World::adopt_fullest(int looks) {
   std::optional<std::size_t> fullest;
   // A host that was left alone during its first sync is current, and may have purged since.
   const auto rank_of = [&](std::size_t host) {
-    const auto status = hosts_[host]->status();
+    const auto status = cluster_.at(host).status();
     return std::pair{status->is_current, status->live_records};
   };
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (!is_ready(i)) continue;
-    if (hosts_[i]->status()->is_current && !at(i).status()->first_sync) return;
+  for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
+    if (!cluster_.is_ready(i)) continue;
+    if (cluster_.at(i).status()->is_current && !cluster_.at(i).status()->first_sync) return;
     if (!fullest || rank_of(i) > rank_of(*fullest)) fullest = i;
   }
   if (!fullest) return;
   logbook_.tell(std::format("host {} is declared complete", *fullest));
   if (first_syncs_.contains(*fullest)) first_syncs_.at(*fullest).is_adopted = true;
-  order(*fullest, node::LocalAdmin::Act::adopt);
+  cluster_.order(*fullest, node::LocalAdmin::Act::adopt);
 }
 
 }

@@ -49,20 +49,21 @@ void World::plan_looks_at_past() {
     return began_ + plan_.fault_period / 100 * static_cast<std::int64_t>(10 + past_.below(90));
   };
   for (int looks = 0; looks < 2; ++looks)
-    timeline_.at(some_time(), [this] { ask_for_past(past_.below(hosts_.size())); });
+    timeline_.at(some_time(), [this] { ask_for_past(past_.below(cluster_.hosts().size())); });
   for (std::size_t points = 0; points < plan_.knobs.history.points; ++points) {
     timeline_.at(some_time(), [this] {
-      points_.push_back({core::cut_of(hosts_[0]->node_time()).second + past_.below(3)});
-      for (auto& host : hosts_) host->deliver(node::HistoryRules{points_, {}});
+      points_.push_back({core::cut_of(cluster_.at(0).node_time()).second + past_.below(3)});
+      for (auto& host : cluster_.hosts()) host->deliver(node::HistoryRules{points_, {}});
     });
   }
 }
 
 // The node takes a snapshot for this small question, and on_past() reads whole cuts from it.
 void World::ask_for_past(std::size_t host) {
-  if (!hosts_[host]->has_history()) return;
-  hosts_[host]->deliver(node::LocalPast{hosts_[host]->reply_to(operator_id, ++orders_),
-                                        {Query::Kind::state, core::range_of_prefix("none"), {}}});
+  if (!cluster_.at(host).has_history()) return;
+  cluster_.at(host).deliver(
+      node::LocalPast{cluster_.at(host).reply_to(operator_id, cluster_.next_ticket()),
+                      {Query::Kind::state, core::range_of_prefix("none"), {}}});
 }
 
 void World::on_past(std::size_t host, const node::ListPast::Question& question,
@@ -71,7 +72,7 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
   const auto& node = question.circumstances;
   const auto reach = history::read_page(store, question.query, node).value().reach;
   past_of_.insert_or_assign(host, std::pair{node, reach});
-  const auto received = hosts_[host]->versions().received();
+  const auto received = cluster_.at(host).versions().received();
   if (received.keys.empty()) return;
   std::set<core::Cut> cuts;
   for (std::size_t draws = 0; draws < draws_max && cuts.size() < cuts_per_look; ++draws) {
@@ -80,11 +81,11 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
     if (cut.second + 2 > core::cut_of(node.now).second ||
         history::check_query(query, node, reach) || !cuts.insert(cut).second)
       continue;
-    judge_cut(host, {query, node}, store, hosts_[host]->versions().received(core::end_of(cut)));
+    judge_cut(host, {query, node}, store, cluster_.at(host).versions().received(core::end_of(cut)));
     logbook_.stats().cuts_under_load += node.ledger.step_at(cut) > 1;
     logbook_.stats().cuts_beyond_seconds += cut < reach.front();
   }
-  logbook_.add(witnesses_.look_at({host, store, node, hosts_[host]->versions()}));
+  logbook_.add(witnesses_.look_at({host, store, node, cluster_.at(host).versions()}));
   logbook_.stats().anchored_keys = witnesses_.keys_compared;
   logbook_.stats().roots_found = witnesses_.roots_found;
 }
@@ -134,13 +135,13 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
 void World::tell_versions(std::size_t host, core::BytesView key, const Places& places) {
   if (!logbook_.has_story()) return;
   auto text = "versions:" + versions_text(places);
-  for (const auto& row : hosts_[host]->rows_of(key)) {
+  for (const auto& row : cluster_.at(host).rows_of(key)) {
     text += std::format("\n  row: {} of {}, ending {} at {} by {}", text_of_key(row.key),
                         rank_text(Rank{row.record.head}), std::to_underlying(row.ending),
                         row.end.ms(), rank_text(Rank{row.successor}));
   }
   const auto& ledger = past_of_.at(host).first.ledger;
-  text += std::format("\n  ledger of {}: from {}", core::to_text(hosts_[host]->id()),
+  text += std::format("\n  ledger of {}: from {}", core::to_text(cluster_.at(host).id()),
                       ledger.begun.second);
   for (const auto& [writer, cuts] : ledger.gaps)
     text +=

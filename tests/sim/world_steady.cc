@@ -12,7 +12,6 @@
 #include <utility>
 
 #include "core/key.h"
-#include "sim/agreement.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -28,12 +27,6 @@ constexpr core::Duration lag_beside_sending = 10s;
 constexpr core::Duration deprived_for = 30s;
 const core::Bytes deleted_key = core::encode_key("deleted");
 const core::Bytes withheld_key = core::encode_key("withheld");
-
-bool is_equal_to_all(const node::Status& status, core::Cut cut) {
-  return std::ranges::all_of(status.members, [cut](const node::MemberStatus& member) {
-    return member.is_self || !member.is_in_roster || member.equal_at >= cut;
-  });
-}
 
 }
 
@@ -59,42 +52,22 @@ bool World::await(Invariant invariant, core::Duration limit,
 
 Excuse World::excuse_for_saturation() const {
   const auto narrow = plan_.steady->narrow;
-  const bool is_mesh = std::ranges::all_of(hosts_, [this](const auto& host) {
-    return !host->is_up() || links_[host->index()].size() + 1 >= members_;
+  const bool is_mesh = std::ranges::all_of(cluster_.hosts(), [this](const auto& host) {
+    return !host->is_up() || cluster_.links_of(host->index()).size() + 1 >= cluster_.members();
   });
   const bool has_slow_proofs = !is_mesh || plan_.knobs.typed_think_time != core::Duration{};
-  return excuse_if(narrow && has_slow_proofs && links_[*narrow].size() >= 3,
+  return excuse_if(narrow && has_slow_proofs && cluster_.links_of(*narrow).size() >= 3,
                    Exemption::saturated_host);
-}
-
-std::optional<std::string> World::what_is_unsettled() {
-  auto all = statuses();
-  for (auto& status : all) {
-    status.root = merkle::Summary{};
-    status.cut = {};
-    status.horizon = {};
-  }
-  return sim::what_differs(all, members_, apart_);
-}
-
-// One round of `starling check --all`, on one host after the other.
-std::optional<std::string> World::what_is_unproven(core::Cut cut) {
-  for (const auto& host : hosts_) {
-    if (!host->is_up() || is_equal_to_all(*host->status(), cut)) continue;
-    host->deliver(node::AwaitEquality{});
-    return std::format("host {} has no proof for cut {}", host->index(), cut.second);
-  }
-  return std::nullopt;
 }
 
 // For all records, over each link of the narrow host.
 core::Duration World::time_to_send() {
   if (!plan_.steady->narrow) return {};
   std::size_t bytes = 0;
-  for (const auto& [key, record] : contents_of(plan_.steady->writer)) {
+  for (const auto& [key, record] : cluster_.contents_of(plan_.steady->writer)) {
     bytes += key.size() + record.value.size() + core::record_header_bytes_max;
   }
-  bytes *= links_[*plan_.steady->narrow].size();
+  bytes *= cluster_.links_of(*plan_.steady->narrow).size();
   return core::Duration{1s} * static_cast<std::int64_t>(bytes) / Network::narrow_bytes_per_second;
 }
 
@@ -104,14 +77,15 @@ void World::check_lag(std::size_t& first_write) {
   auto first_open = clients_.history().writes().size();
   const auto lag = std::chrono::duration_cast<std::chrono::milliseconds>(lag_beside_sending +
                                                                          2 * longest_sending_);
-  for (const auto& host : hosts_) {
+  for (const auto& host : cluster_.hosts()) {
     const auto status = host->status();
     if (!status) continue;
     const auto old = core::Hlc::from_ms(status->hlc.ms() - static_cast<std::uint64_t>(lag.count()));
     for (auto place = first_write; place < clients_.history().writes().size(); ++place) {
       const auto& write = clients_.history().writes()[place];
       if (write.fate == Fate::open) first_open = std::min(first_open, place);
-      if (!write.rank || holdings_.holds(book_of(host->index()), write.intent.key, *write.rank))
+      if (!write.rank ||
+          holdings_.holds(cluster_.book_of(host->index()), write.intent.key, *write.rank))
         continue;
       first_open = std::min(first_open, place);
       const auto made = write.rank->made();
@@ -142,39 +116,40 @@ void World::damage_withheld(std::size_t to, node::Frame& frame) const {
 
 // That no horizon passes the record is checked by `holdings_`.
 void World::check_deprived(std::size_t host) {
-  auto& writer = *hosts_[plan_.steady->writer];
+  auto& writer = cluster_.at(plan_.steady->writer);
   deprived_ = host;
   const auto write = clients_.put(writer.index(), withheld_key);
   timeline_.run_until(timeline_.time() + 1s);
   const auto rank = clients_.history().find(write)->rank;
   if (!rank) return deprived_.reset();  // The refusal was judged.
   const auto cut = core::cut_of(rank->stamp.hlc);
-  writer.deliver(
-      node::LocalWait{writer.reply_to(operator_id, ++orders_), rank->stamp.hlc, members_ - 1});
-  if (!is_large()) {
-    writer.deliver(node::LocalCompare{writer.reply_to(operator_id, ++orders_),
-                                      core::to_text(hosts_[host]->id())});
+  writer.deliver(node::LocalWait{writer.reply_to(operator_id, cluster_.next_ticket()),
+                                 rank->stamp.hlc, cluster_.members() - 1});
+  if (!cluster_.is_large()) {
+    writer.deliver(node::LocalCompare{writer.reply_to(operator_id, cluster_.next_ticket()),
+                                      core::to_text(cluster_.at(host).id())});
   }
   // `starling check` has two rounds. The second one begins when the first has succeeded.
   std::map<std::string, core::Cut> second_rounds;
   for (auto left = deprived_for; left > 0s; left -= 1s) {
     writer.deliver(node::AwaitEquality{});
     timeline_.run_until(timeline_.time() + 1s);
-    for (const auto& status : statuses()) {
+    for (const auto& status : cluster_.statuses()) {
       if (is_equal_to_all(status, cut))
         second_rounds.emplace(status.name, core::cut_of(status.hlc));
     }
   }
-  for (const auto& status : statuses()) {
+  for (const auto& status : cluster_.statuses()) {
     const auto second = second_rounds.find(status.name);
-    if (second == second_rounds.end() || (members_ > 2 && !is_equal_to_all(status, second->second)))
+    if (second == second_rounds.end() ||
+        (cluster_.members() > 2 && !is_equal_to_all(status, second->second)))
       continue;
     logbook_.add({{Invariant::missing_record_shows, status.name + " says equal"}});
   }
-  if (holders_ && !is_large())
+  if (holders_ && !cluster_.is_large())
     logbook_.add({{Invariant::missing_record_shows, "WAIT has counted all members"}});
   await(Invariant::missing_record_shows, 2 * proven_within, [this]() -> std::optional<std::string> {
-    if (is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
+    if (cluster_.is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
     return comparison_ ? "diff does not list it. " + comparison_->failure : "diff does not end";
   });
   comparison_.reset();
@@ -189,10 +164,10 @@ void World::check_deprived(std::size_t host) {
 }
 
 void World::run_steady() {
-  for (const auto& host : hosts_) host->set_disk_size({});
+  for (const auto& host : cluster_.hosts()) host->set_disk_size({});
   // A host whose clock was far ahead may be about to take a new id.
   const auto now_cut = [this] {
-    return core::cut_of(std::ranges::min(statuses(), {}, &node::Status::hlc).hlc);
+    return core::cut_of(std::ranges::min(cluster_.statuses(), {}, &node::Status::hlc).hlc);
   };
   std::size_t first_write = 0;
   const auto watch = [&] {
@@ -201,21 +176,21 @@ void World::run_steady() {
   };
   // Backlogs and backoffs from the faults end with the first proof.
   timeline_.run_until(timeline_.time() + 10s);
-  if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
+  if (cluster_.at(plan_.steady->writer).is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
   bool goes_on =
       await(Invariant::hosts_settle, settled_within + 4 * longest_sending_,
-            [this] { return what_is_unsettled(); }) &&
+            [this] { return cluster_.what_is_unsettled(); }) &&
       await(
           Invariant::hosts_catch_up, settled_within,
-          [&, cut = now_cut()] { return what_is_unproven(cut); }, excuse_for_saturation());
+          [&, cut = now_cut()] { return cluster_.what_is_unproven(cut); }, excuse_for_saturation());
   if (goes_on) {
     first_write = clients_.history().writes().size();
     is_healthy_ = true;
     const auto began = timeline_.time();
     clients_.erase(plan_.steady->writer, deleted_key);
     timeline_.run_until(began + 1s);
-    const auto cut = core::cut_of(statuses().front().hlc);
+    const auto cut = core::cut_of(cluster_.statuses().front().hlc);
     // A long window keeps this delete until check_purges().
     const auto window = plan_.knobs.keep_deletes;
     const auto deleted = window < purged_within ? core::end_of(cut) : core::Hlc{};
@@ -223,20 +198,20 @@ void World::run_steady() {
         Invariant::check_succeeds, proven_within + 4 * longest_sending_,
         [&] {
           watch();
-          return what_is_unproven(cut);
+          return cluster_.what_is_unproven(cut);
         },
         excuse_for_saturation());
     const auto what_is_unpurged = [&]() -> std::optional<std::string> {
       watch();
-      for (std::size_t host = 0; host < hosts_.size(); ++host) {
-        const auto left = check_purged(host, contents_of(host), deleted);
+      for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+        const auto left = check_purged(host, cluster_.contents_of(host), deleted);
         if (!left.empty()) return left.front().detail;
       }
       return std::nullopt;
     };
     await(Invariant::deletes_are_purged,
-          began + window + purge_delay_if_metered() + purged_within * (is_large() ? 2 : 1) -
-              timeline_.time(),
+          began + window + cluster_.purge_delay_if_metered() +
+              purged_within * (cluster_.is_large() ? 2 : 1) - timeline_.time(),
           what_is_unpurged, excuse_for_saturation());
     is_healthy_ = false;
   }

@@ -83,17 +83,17 @@ void World::prepare_undo(Undo& undo) {
   undo.used.clear();
   undo.outcomes.clear();
   undo.shown.clear();
-  const auto& any = hosts_[past_of_.begin()->first];
+  const auto& any = cluster_.hosts()[past_of_.begin()->first];
   undo.began_ms = any->node_time().ms();
   undo.held = any->everything();
   for (const auto host : past_of_ | std::views::keys) {
-    undo.received[host] = (undo.logs[host] = hosts_[host]->versions())
+    undo.received[host] = (undo.logs[host] = cluster_.at(host).versions())
                               .received(core::end_of(undo.query.selection.since));
     const auto show = [&](core::BytesView place, const core::RecordHead& head) {
       undo.shown[host][core::Bytes{core::key_for_users(place)}].insert(head.made());
     };
     for (const auto& one : undo.held.records) show(one.key, one.record.head);
-    for (const auto& row : hosts_[host]->rows_of(undo.query.range.begin)) {
+    for (const auto& row : cluster_.at(host).rows_of(undo.query.range.begin)) {
       show(row.key, row.record.head);
       show(row.key, row.successor);
     }
@@ -111,7 +111,7 @@ void World::choose_selection(Undo& undo) {
                                : core::Cut{core::cut_of(past_of_.at(host).first.now).second - 20};
     by.clear();
     for (auto members = past_.below(3); members > 0; --members)
-      by.push_back(hosts_[past_.below(hosts_.size())]->id());
+      by.push_back(cluster_.at(past_.below(cluster_.hosts().size())).id());
     // Under load, the manual advises a kept second. Others lack the values of busy keys.
     const bool takes_any_second = past_.chance(1, 8);
     for (const auto& [each, past] : past_of_) {
@@ -151,10 +151,10 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
   auto query = undo.query;
   query.cursor = std::move(cursor);
   // The laws go by the versions that the host has received, so they also hold after an outage.
-  hosts_[host]->deliver(node::LocalPast{.reply_to = {operator_id, on_page},
-                                        .query = std::move(query),
-                                        .writes = true,
-                                        .allows_stale = true});
+  cluster_.at(host).deliver(node::LocalPast{.reply_to = {operator_id, on_page},
+                                            .query = std::move(query),
+                                            .writes = true,
+                                            .allows_stale = true});
 }
 
 bool World::await_undo(Undo& undo) {
@@ -168,13 +168,13 @@ bool World::await_undo(Undo& undo) {
 
 void World::count_meanwhile(std::size_t host, const core::Bytes& key) {
   node::LocalCall call;
-  call.reply_to = hosts_[host]->reply_to(operator_id, ++orders_);
+  call.reply_to = cluster_.at(host).reply_to(operator_id, cluster_.next_ticket());
   call.is_write = call.may_run_again = true;
   call.body = [key](node::RecordAccess& records) -> core::Bytes {
     records.collection(key).add(crdt::Decimal::from_integer(late_increment));
     return {};
   };
-  hosts_[host]->deliver(std::move(call));
+  cluster_.at(host).deliver(std::move(call));
 }
 
 // On one host, on two concurrently, or across a power loss. Another host counts meanwhile.
@@ -199,9 +199,10 @@ void World::begin_undo(Undo& undo) {
 
 void World::check_undo() {
   // Otherwise new rows would push out those that the chosen selection needs.
-  for (auto& host : hosts_) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
+  for (auto& host : cluster_.hosts()) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
   past_of_.clear();
-  const auto all = std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, hosts_.size()));
+  const auto all =
+      std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, cluster_.hosts().size()));
   for (const auto host : past_.sample(all, 3)) ask_for_past(host);
   timeline_.run_until(timeline_.time() + 200ms);
   if (past_of_.empty() || !logbook_.violations().empty()) return;
@@ -252,7 +253,7 @@ void World::count_not_kept(const Undo& undo) {
 }
 
 void World::judge_undo(Undo& undo) {
-  const auto& judged = hosts_[*undo.used.begin()];
+  const auto& judged = cluster_.hosts()[*undo.used.begin()];
   const auto now_ms = judged->node_time().ms();
   const bool is_first = undo.round == Undo::Round::first;
   auto before = views_in(undo.held, now_ms);
