@@ -536,7 +536,7 @@ Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
   std::vector<Exemption> granted;
   auto in_order = typed_exemptions;
   const auto forbidden = std::ranges::stable_partition(in_order, is_allowed_);
-  // A listed write may still have an excuse: see World::excuse_after_absence().
+  // A listed write may still have an excuse: see Auditor::excuse_after_absence().
   std::ranges::stable_partition(forbidden, [](auto one) { return one == Exemption::rescue_list; });
   for (const auto exemption : in_order) {
     if (open.empty()) break;

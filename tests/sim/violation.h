@@ -157,7 +157,7 @@ struct Violation {
   Invariant invariant;
   std::string detail;
   Excuse excuse{};  // None: the run fails.
-  // The record, for the checks whose exemptions depend on the whole run (world_excuses.cc).
+  // The record, for the checks whose exemptions depend on the whole run (auditor_excuses.cc).
   core::Bytes key{};
   core::Stamp stamp{};
   core::Stamp other{};  // The write that has replaced or amended it.

@@ -5,17 +5,10 @@
 #include <cstdint>
 #include <format>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "core/key.h"
-#include "core/limits.h"
-#include "membership/roster.h"
-#include "node/api/options.h"
 #include "sim/agreement.h"
-#include "sim/metadata_check.h"
-#include "support/writes.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
 
@@ -39,8 +32,6 @@ World::World(Plan plan, bool story)
                prng_.fork("network")},
       clients_{timeline_, plan_, prng_.fork("clients"), callbacks_of_clients()},
       typed_{timeline_, plan_, prng_.fork("typed clients"), callbacks_of_clients()},
-      next_batch_(plan_.hosts + plan_.spares, 1),
-      roster_members_(plan_.hosts + plan_.spares),
       attacks_{prng_.fork("attacks")},
       logbook_{plan_, timeline_, incidents_, story} {
   cluster_.create_hosts(*this, prng_);
@@ -62,11 +53,12 @@ Outcome World::run() {
   clients_.start();
   if (plan_.steady) clients_.keep_writing(*plan_.steady);
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
-  if (!may_change_ids() && !plan_.has(FaultKind::closure)) typed_.book().expect_no_accidents();
+  if (!auditor_.may_change_ids() && !plan_.has(FaultKind::closure))
+    typed_.book().expect_no_accidents();
   if (plan_.is_within_window()) typed_.book().expect_long_window();
   typed_.book().prefer([this](Exemption exemption) { return logbook_.allows(exemption); });
   typed_.start();
-  look_at_directories();
+  auditor_.look_at_directories();
   keep_rules();
   if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
   if (plan_.profile == Profile::ordinary) store_setting();
@@ -91,24 +83,23 @@ Outcome World::run() {
   }
   logbook_.stats().equal_after = equal_after.value_or(0s);
   const bool are_equal = logbook_.stats().equal_after > 0s;
-  TypedSnapshots early;  // More TTLs run now than in the end.
+  Auditor::TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
     ask_for_past(past_.below(cluster_.hosts().size()));
-    if (!may_change_ids()) logbook_.add(check_shares(cluster_.contents_of(0)));
-    early = read_typed_keys();
+    if (!auditor_.may_change_ids()) logbook_.add(check_shares(cluster_.contents_of(0)));
+    early = auditor_.read_typed_keys();
     check_quiet();
-    check_purges();
+    auditor_.check_purges();
     check_comparison();
   }
-  last_history_ = cluster_.at(0).roster().membership_history();
+  auditor_.note_final_roster();
   if (are_equal) {
-    check_types(early);
-    check_writes();
+    auditor_.check_types(early);
+    auditor_.check_writes();
   }
-  audit();
-  tell_typed_stories();
-  count();
-  is_audited_ = true;
+  auditor_.finish_audit();
+  logbook_.outcome().trace = trace_.hash();
+  logbook_.outcome().plan = plan_;
   if (are_equal && plan_.knobs.history.is_on) check_undo();
   logbook_.separate_unpromised();
   return std::move(logbook_.outcome());
@@ -125,7 +116,7 @@ void World::run_calm() {
     timeline_.run_until(began_ + std::min(plan_.fault_period, keys_last + plan_.settled_after()));
   const auto settled = cluster_.statuses();
   const auto refused = clients_.refused() + typed_.refused();
-  has_repaired_values_ = false;
+  auditor_.reset_repairs();
   timeline_.run_until(began_ + plan_.fault_period);
   // There may be a stranger: it must not stop any write.
   if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
@@ -134,7 +125,7 @@ void World::run_calm() {
   }
   const auto busy = cluster_.statuses();
   for (std::size_t i = 0; i < busy.size(); ++i) {
-    logbook_.add(with_excuse(check_no_repair(settled[i], busy[i]), excuse_for_repair()));
+    logbook_.add(with_excuse(check_no_repair(settled[i], busy[i]), auditor_.excuse_for_repair()));
   }
   if (logbook_.stats().ids_changed > 0) {
     logbook_.add({{Invariant::ids_stay, "a host has taken a new id without a fault"}});
@@ -160,51 +151,24 @@ void World::start(std::size_t host) {
   // The rules are fixed, so no change of a document outdates them.
   cluster_.at(host).deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
   if (!points_.empty()) cluster_.at(host).deliver(node::HistoryRules{points_, {}});
-  const auto contents = cluster_.contents_of(host);
-  siblings_.on_start(host, contents);
-  if (plan_.knobs.pairs.is_on) {
-    pairs_.on_start(host, cluster_.at(host).batches_written(), cluster_.at(host).everything());
-    pairs_.on_synced(host, cluster_.at(host).batches_synced());
-  }
-  conflicts_.on_start(host, contents);
-  typed_.book().on_start(host, contents);
-  next_batch_[host] = cluster_.at(host).batches_written() + 1;
+  auditor_.on_started(host);
   logbook_.tell(std::format("host {} starts as {}", host, core::to_text(cluster_.at(host).id())));
   if (cluster_.at(host).id() != former) {
     ++logbook_.stats().ids_changed;
     if (plan_.profile == Profile::ordinary) {
       logbook_.add(
           {{Invariant::ids_stay, std::format("host {} took a new id without an accident", host),
-            excuse_for_new_id(host, former)}});
+            auditor_.excuse_for_new_id(host, former)}});
     }
     on_renewed(host, former, former_book);
   }
-  note_set_aside(host, former_contents);
-  check_first_sync_at_start(host);
-  typed_.book().set_behind(host, holdings_.is_behind(cluster_.book_of(host)));
+  auditor_.note_set_aside(host, former_contents);
+  auditor_.check_first_sync_at_start(host);
+  typed_.book().set_behind(host, auditor_.holdings().is_behind(cluster_.book_of(host)));
   clients_.on_host_up(host);
   typed_.on_host_up(host);
   note_who_knows();
-  const auto roster = cluster_.at(host).roster();
-  auto known = roster_members_[host];
-  std::erase_if(known, [&](auto id) { return roster.membership_history().find(id) == nullptr; });
-  const auto forgotten = std::erase_if(known, [&](auto id) { return !roster.contains(id); });
-  const auto members = std::min(known.size(), cluster_.at(host).status()->roster_members);
-  logbook_.add(check_roster(host, roster_members_[host].size() - forgotten, members));
-}
-
-// A host whose clock was far ahead sets records aside before its node starts.
-void World::note_set_aside(std::size_t host, const Contents& before) {
-  const auto held = cluster_.contents_of(host);
-  logbook_.add(
-      check_kept(before, held, cluster_.at(host).set_aside(), cluster_.at(host).node_time()));
-  for (const auto& [key, record, winner, found, bytes, mark] :
-       cluster_.at(host).rescued().records) {
-    typed_.book().on_set_aside(host, key, record);
-    if (held.contains(key)) continue;
-    if (!holdings_.on_set_aside(cluster_.book_of(host), key, Rank{record.head})) continue;
-    clients_.on_dropped(host, key);
-  }
+  auditor_.check_roster_at_start(host);
 }
 
 void World::stop(std::size_t host) {
@@ -218,14 +182,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   ++logbook_.stats().crashes;
   incidents_.stopping.erase(host);
   doomed_.erase(host);
-  if (!is_audited_) check_counters(host);
-  check_node_time(host);
-  roster_members_[host].clear();
-  const auto status = cluster_.at(host).status();
-  for (const auto& member : status->members) {
-    if (member.is_in_roster && status->roster_members > 0)
-      roster_members_[host].push_back(member.id);
-  }
+  auditor_.before_down(host);
   const bool has_lost_power = how == FaultKind::power_loss;
   std::uint64_t lost = 0;
   if (has_lost_power) {
@@ -235,8 +192,7 @@ void World::take_down(std::size_t host, FaultKind how) {
   }
   logbook_.tell(std::format("host {}: {}, {} batches gone", host, name_of(how), lost));
   const auto left = cluster_.at(host).batches_written();
-  holdings_.on_down(cluster_.book_of(host), left, has_lost_power);
-  stamps_.on_down(host, cluster_.at(host).id(), left, has_lost_power);
+  auditor_.on_down(host, left, has_lost_power);
   cluster_.forget_links(host);
   correctors_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
@@ -454,9 +410,7 @@ bool World::rot(std::size_t host) {
     const auto& key = candidates[chosen].second;
     if (!cluster_.at(host).rot(key)) continue;
     incidents_.rotten.emplace_back(host, key);
-    holdings_.on_rot(cluster_.book_of(host), key);
-    siblings_.on_rot(host, key);
-    typed_.book().on_rot(host, key, ours.at(key));
+    auditor_.on_rot(host, key, ours.at(key));
     clients_.read(host, key);
     return true;
   }
@@ -531,46 +485,7 @@ void World::heal() {
   forget_retired();
   if (plan_.profile != Profile::ordinary)
     timeline_.after(an_operator_looks_after, [this] { recover(); });
-  read_rotten();
-}
-
-// Corruption is found by a read. Reads the corrupted keys again when the index is complete.
-void World::read_rotten() {
-  timeline_.after(3s, [this] {
-    for (const auto& [host, key] : incidents_.rotten) clients_.read(host, key);
-  });
-}
-
-void World::add_in_hindsight(Violations violations) {
-  for (auto& violation : violations) {
-    if (!violation.excuse) violation.excuse = excuse_in_hindsight(violation);
-    if (violation.excuse && logbook_.allows(*violation.excuse)) continue;
-    if (const auto excuse = excuse_after_absence(violation)) violation.excuse = excuse;
-  }
-  logbook_.add(violations);
-}
-
-Stored World::stored_on(std::size_t host) {
-  auto everything = cluster_.at(host).everything();
-  Stored stored;
-  stored.now_ms = latest_time_.ms();
-  for (auto& listed : everything.records) {
-    if (is_typed(listed.key))
-      stored.records.emplace(std::move(listed.key), std::move(listed.record));
-  }
-  for (auto& listed : cluster_.at(host).derived().records) {
-    stored.derived.emplace(std::move(listed.key), std::move(listed.record));
-  }
-  for (const auto& corrupt : everything.corrupt) {
-    const auto key = core::key_for_users(corrupt);
-    const auto faults = check_metadata(host, stored).size();
-    std::erase_if(stored.records,
-                  [&](const auto& one) { return core::key_for_users(one.first) == key; });
-    std::erase_if(stored.derived,
-                  [&](const auto& one) { return core::base_of_derived(one.first) == key; });
-    logbook_.tally().add(Exemption::corrupt_record, faults - check_metadata(host, stored).size());
-  }
-  return stored;
+  auditor_.read_rotten();
 }
 
 // ---- between hosts ------------------------------------------------------------------------------
@@ -585,53 +500,9 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
   network_.send_datagram(host, to->second, **std::move(bytes));
 }
 
-// An element that arrives after the delete of its key is missing from the cuts in between. So is
-// the reset of a counter's share that arrives after another SET. A repair at such a cut sends the
-// element's newest version, and any sibling that the peer has just replaced.
-bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now) {
-  if (!core::is_element(given.key)) return core::space_of(given.key) == core::siblings;
-  if (given.record.head.is_dead_when_made()) return true;
-  // A host reinstates the TTL record of an overwritten counter if the resets arrive after it.
-  if (core::is_ttl_record(given.key) && given.record.head.kind == core::ChangeKind::ttl_limit)
-    return true;
-  const auto contents = cluster_.contents_of(host);
-  const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
-  if (base == contents.end() || !base->second.head.tombstone) return false;
-  const auto kept_until =
-      core::cut_of(base->second.head.stamp.hlc).second + core::limits::cuts_kept;
-  return core::cut_of(now).second <= kept_until;
-}
-
 void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& frame,
                     core::BytesView bytes) {
-  if (const auto given = given_records(frame); !given.empty() && !cluster_.is_thief(host)) {
-    const auto status = cluster_.at(host).status(node::Node::Members::none);
-    // A host that has just found a corrupt record is behind, but may still send what was requested
-    // before. And any host may send the version that is corrupt elsewhere.
-    const bool is_rotten = std::ranges::any_of(incidents_.rotten, [&](const auto& one) {
-      return one.first == host ||
-             std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
-    });
-    logbook_.add(with_excuse(check_gives(*status, given, holdings_.absent()),
-                             excuse_if(is_rotten, Exemption::corrupt_record)));
-    if (plan_.is_calm && !has_repaired_values_) {
-      has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
-        if (may_differ_by_delete(host, one, frame.hlc)) return true;
-        logbook_.tell(std::format("host {} repairs {} of {} without a fault", host,
-                                  text_of_key(one.key), rank_text(Rank{one.record.head})));
-        return false;
-      });
-    }
-  }
-  const auto* rumours = std::get_if<gossip::Rumours>(&frame.body);
-  if (rumours != nullptr && rumours->route == gossip::Route::own) {
-    for (const auto& [key, record] : *rumours->records) {
-      stamps_.on_rumour(host, record.head.made(), cluster_.at(host).batches_synced());
-    }
-  }
-  if (rumours != nullptr && bytes != wire::encode_link_frame(frame)) {
-    logbook_.add(check_wire("a shared rumour", "it was encoded for another receiver"));
-  }
+  auditor_.check_sent(host, frame, bytes);
   const auto link = cluster_.links_of(host).find(peer);
   if (link == cluster_.links_of(host).end()) return;
   check_sent_to_forger(host, link->second, frame);
@@ -647,12 +518,7 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   if (!frame) return logbook_.add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   forge(to, from, *frame);
-  siblings_.on_received(to, given_records(*frame));
-  typed_.book().on_received(to, given_records(*frame));
-  if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
-    siblings_.on_received(to, *rumours->records);
-    typed_.book().on_received(to, *rumours->records);
-  }
+  auditor_.on_received(to, *frame);
   const auto sender = cluster_.linked_as(to, from);
   if (sender) cluster_.at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
 }
@@ -711,7 +577,7 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
       logbook_.add({{Invariant::host_works_without_network,
                      std::format("host {} refuses a call (replica::Refusal {})", host,
                                  std::to_underlying(refused->why)),
-                     excuse_for_refusal(host, refused->why)}});
+                     auditor_.excuse_for_refusal(host, refused->why)}});
     }
     if (client == TypedClients::id) return typed_.on_reply(host, ticket, reply);
     return clients_.on_reply(host, ticket, reply, cluster_.at(host).batches_written());
@@ -748,144 +614,14 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
     logbook_.tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }
 
-// Prints changes of horizon, completeness and roster.
-void World::log_standing(std::size_t host, const ports::Batch& changes) const {
-  for (const auto& [meta, bytes] : changes.meta) {
-    if (meta == ports::Meta::horizon || meta == ports::Meta::completeness) {
-      logbook_.tell(std::format("host {}: {} {}", host,
-                                meta == ports::Meta::horizon ? "horizon" : "complete up to",
-                                core::Hlc{node::decode_meta_number(bytes)}.ms()));
-    }
-    const auto roster = membership::Roster::decode(meta == ports::Meta::roster ? bytes : "");
-    if (!roster) continue;
-    std::string members;
-    for (const auto& interval : roster->membership_history().intervals()) {
-      const auto [id, since, until, lost] =
-          std::tuple{interval.id, interval.since, interval.until, interval.lost};
-      members += std::format(" {}:{}-{}", core::to_text(id).substr(0, 4), since.ms(),
-                             until == stability::MembershipInterval::still
-                                 ? std::string{}
-                                 : std::format("{}", until.ms()));
-      if (lost != core::Hlc{}) members += std::format("!{}", lost.ms());
-      if (interval.newest != core::Hlc{})
-        members +=
-            std::format("(received {}, newest {})", interval.received.ms(), interval.newest.ms());
-    }
-    logbook_.tell(std::format("host {}: roster:{}", host, members));
-  }
-}
-
-void World::log_records(std::size_t host, const ports::Batch& changes) {
-  const auto log = [&](std::string_view verb, const core::Bytes& key,
-                       const core::RecordHead& head) {
-    logbook_.tell(
-        std::format("host {} {} {} of {}, {}", host, verb, text_of_key(key), rank_text(Rank{head}),
-                    head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
-  };
-  for (const auto& [key, head] : changes.removals) log("removes", key, head);
-  for (const auto& one : testing::writes_of(changes))
-    log(one.is_ours ? "writes" : "takes", one.key, one.after.head);
-  for (const auto& [key, record, mark] : changes.rescues) log("sets aside", key, record.head);
-  for (const auto& one : changes.conflicts) log("journals", one.key, one.record.head);
-}
-
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  const bool is_forgotten = incidents_.retired.contains(cluster_.at(host).id());
-  if (plan_.knobs.pairs.is_on)
-    pairs_.on_batch(host, cluster_.at(host).batches_written() + 1, everything);
-  leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
-  if (cluster_.is_thief(host)) {
-    // It has no clients, but may withdraw the loser of a type conflict under the stolen id.
-    if (std::ranges::any_of(everything.records.all(), &ports::Change::is_ours))
-      stamps_.on_shared(cluster_.at(host).id());
-    return;
-  }
-  for (const auto& [meta, bytes] : everything.meta) {
-    if (attack_ && meta == ports::Meta::roster)
-      check_for_forged_keys(host, membership::Roster::decode(bytes).value());
-  }
-  const auto now = cluster_.at(host).node_time();
-  latest_time_ = std::max(latest_time_, now);
-  note_removals(everything);
-  if (cluster_.at(host).node().disk().is_low_on_space())
-    holdings_.on_low_disk(cluster_.book_of(host));
-  logbook_.add(check_stubs(host, everything, now));
-  siblings_.on_batch(host, everything);
-  for (const auto& change : everything.records.writes()) {
-    if (core::space_of(change.key) == core::siblings)
-      holdings_.on_sibling(core::key_for_users(change.key));
-  }
-  auto changes = without_siblings(everything);
-  if (logbook_.has_story()) log_standing(host, changes);
-  if (logbook_.has_story()) log_records(host, changes);
-  const auto horizon = holdings_.horizon_of(cluster_.book_of(host));
-  for (const auto& [key, head] : changes.removals) {
-    has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
-  }
-  for (const auto& removal : changes.removals) {
-    if (!has_passed(horizon, removal.before) &&
-        holdings_.may_discard(cluster_.book_of(host), removal))
-      typed_.book().on_set_aside(host, removal.key, {removal.before});
-  }
-  holdings_.on_batch(cluster_.book_of(host), next_batch_[host], changes, now);
-  if (const auto next = holdings_.horizon_of(cluster_.book_of(host)); next > horizon)
-    check_window(host, next);
-  typed_.book().on_batch(host, next_batch_[host], changes, now);
-  typed_.book().set_behind(host, holdings_.is_behind(cluster_.book_of(host)));
-  stamps_.on_batch(host, cluster_.at(host).id(), next_batch_[host]++, changes);
-  clients_.history().on_batch(host, changes);
-  // Accidents take records from a disk, or let two hosts write under one id. And until a returning
-  // host has a horizon under its new id, the books do not know which records it may have purged.
-  const bool is_entering = incidents_.returned.contains(host) &&
-                           holdings_.horizon_of(cluster_.book_of(host)) == core::Hlc{};
-  if (plan_.profile == Profile::ordinary && !is_entering)
-    logbook_.add(bounds_.on_batch(cluster_.book_of(host), changes, clients_.history(), holdings_));
-  logbook_.stats().purged += changes.removals.size();
-  logbook_.stats().horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
-      changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
-  conflicts_.on_batch(host, without_ruled_keys(std::move(changes)), now, horizon);
-}
-
-void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
-  const bool needs_site = ack == node::Ack::two_sites;
-  if (plan_.knobs.pairs.answers_alone) {
-    const auto pairs = cluster_.at(host).status(node::Node::Members::none)->pairs;
-    if ((needs_site ? pairs.two_sites : pairs.two_hosts).state != node::PairStatus::State::ready)
-      return;
-  }
-  const auto counts = [&](std::size_t other) {
-    return needs_site ? cluster_.at(other).site() != cluster_.at(host).site() : other != host;
-  };
-  std::vector<std::size_t> others;
-  for (std::size_t other = 0; other < cluster_.size(); ++other) {
-    if (counts(other)) others.push_back(other);
-  }
-  // Until a clone is noticed, it and its original are one member, with the site of either. The
-  // write must still be on two disks.
-  std::vector<std::size_t> copies;
-  const auto has_copied_id = [this](std::size_t one) {
-    return incidents_.copied.contains(cluster_.at(one).id());
-  };
-  for (const auto& fault : plan_.faults) {
-    if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;
-    if (std::ranges::any_of(fault.hosts, has_copied_id) && std::ranges::any_of(fault.hosts, counts))
-      copies.insert(copies.end(), fault.hosts.begin(), fault.hosts.end());
-  }
-  ++logbook_.stats().confirmed_by_pair;
-  logbook_.add(pairs_.on_confirmed(host, ack, written, others, copies));
-}
-
-void World::on_synced(std::size_t host) {
-  pairs_.on_synced(host, cluster_.at(host).batches_synced());
-  if (cluster_.is_thief(host)) return;
-  holdings_.on_synced(cluster_.book_of(host), cluster_.at(host).batches_synced());
-  stamps_.on_synced(host, cluster_.at(host).batches_synced());
-  typed_.book().on_synced(host, cluster_.at(host).batches_synced());
+  check_stored_rosters(host, everything);
+  auditor_.on_stored(host, everything);
 }
 
 void World::on_event(std::size_t host, const node::Event& event) {
   trace_.add(host, event, timeline_.time());
-  check_end_of_first_sync(host);
+  auditor_.check_end_of_first_sync(host);
 }
 
 }

@@ -20,24 +20,17 @@
 #include <vector>
 
 #include "policy/corrector.h"
-#include "sim/bound_book.h"
-#include "sim/checkers.h"
+#include "sim/auditor.h"
 #include "sim/clients.h"
 #include "sim/cluster.h"
-#include "sim/conflict_book.h"
 #include "sim/expulsion_book.h"
 #include "sim/forger.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
 #include "sim/incidents.h"
-#include "sim/leaks.h"
 #include "sim/logbook.h"
-#include "sim/metadata_check.h"
 #include "sim/network.h"
-#include "sim/pair_book.h"
 #include "sim/plan.h"
-#include "sim/sibling_book.h"
-#include "sim/stamp_book.h"
 #include "sim/timeline.h"
 #include "sim/trace.h"
 #include "sim/typed_clients.h"
@@ -102,8 +95,10 @@ class World final : private Receiver, private Surroundings {
   void on_restart_process(std::size_t host, const std::string& reason) override;
   void on_notice(std::size_t host, const core::Notice& notice) override;
   void on_batch(std::size_t host, const ports::Batch& changes) override;
-  void on_synced(std::size_t host) override;
-  void on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) override;
+  void on_synced(std::size_t host) override { auditor_.on_synced(host); }
+  void on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) override {
+    auditor_.on_confirmed(host, ack, written);
+  }
   void on_event(std::size_t host, const node::Event& event) override;
   void on_past(std::size_t host, const node::ListPast::Question& question,
                const ports::Snapshot& store) override;
@@ -114,11 +109,8 @@ class World final : private Receiver, private Surroundings {
   void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
   void retire(core::NodeId id) { incidents_.retired.insert(id); }
-  bool is_absent(core::NodeId id) const { return holdings_.absent().contains(id); }
-  bool may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now);
   void connect_late(const Fault& fault);
   void start(std::size_t host);
-  void note_set_aside(std::size_t host, const Contents& before);
   // Begins a graceful stop.
   void stop(std::size_t host);
   void take_down(std::size_t host, FaultKind how);
@@ -129,21 +121,12 @@ class World final : private Receiver, private Surroundings {
   // Every host judges itself, and corrects what it can (src/policy/).
   void keep_rules();
   void heal();
-  void read_rotten();
-  using TypedSnapshots = std::map<std::size_t, TypedClients::Snapshot>;
-  void log_records(std::size_t host, const ports::Batch& changes);
   void run_calm();
-  // For violations at the end of the run.
-  void add_in_hindsight(Violations violations);
-  void log_standing(std::size_t host, const ports::Batch& changes) const;
-  // Without the keys that have an unreadable record.
-  Stored stored_on(std::size_t host);
   Clients::Callbacks callbacks_of_clients();
   // world_acts.cc
   void begin_act(const Fault& fault);
   void end_act(const Fault& fault);
   void take_image(const Fault& fault);
-  Holdings::Image held_by(std::size_t host) const;
   void put_image(const Fault& fault);
   void begin_clone(const Fault& fault, std::size_t host, std::size_t twin);
   void start_copy(const Fault& fault, std::size_t host);
@@ -152,7 +135,6 @@ class World final : private Receiver, private Surroundings {
   void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
   void begin_sharing(const Fault& fault, std::size_t twin);
   void settle_twins();
-  void forget_past(std::size_t host);
   // world_attackers.cc
   void begin_attack(const Fault& fault);
   void end_attack(const Fault& fault);
@@ -172,23 +154,8 @@ class World final : private Receiver, private Surroundings {
   bool becomes_equal();
   bool await_withdrawals();
   bool is_equal_soon();
-  core::Hlc purgeable_until();
-  void look_at_roots();
-  void check_has_ended(std::size_t host, const core::RecordHead& purged);
-  void check_window(std::size_t host, core::Hlc horizon);
   void check_quiet();
-  void check_purges();
-  void check_final_roots();
   void check_comparison();
-  void look_at_directories();
-  TypedSnapshots read_typed_keys();
-  void check_types(const TypedSnapshots& early);
-  void tell_typed_stories();
-  void check_counters(std::size_t host);
-  void check_node_time(std::size_t host);
-  void check_writes();
-  void count();
-  void audit();
   // world_days.cc
   void begin_night(const Fault& fault);
   void begin_suspend(const Fault& fault);
@@ -200,33 +167,11 @@ class World final : private Receiver, private Surroundings {
   // world_dead_data.cc
   void begin_closure(const Fault& fault);
   void end_closure(const Fault& fault);
-  void note_removals(const ports::Batch& changes);
-  Excuse excuse_for_new_id(std::size_t host, core::NodeId former) const;
   void fill_disks();
   void free_disk_space();
   void delete_large_values();
   bool does_live_data_fit();
   void await_recovery();
-  void check_rescue_list_after_absence(std::size_t host);
-  bool is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write);
-  Excuse excuse_after_absence(const Violation& violation);
-  // world_excuses.cc
-  bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;
-  void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
-  void note_discarded_disk(std::size_t host);
-  void excuse_purged(core::NodeId book);
-  Excuse excuse_for_repair() const;
-  bool may_change_ids() const;
-  Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
-  Excuse excuse_for_gain(std::uint64_t records) const;
-  bool is_forked(const core::Stamp& stamp) const;
-  void note_fork(std::size_t host);
-  bool is_outside(const core::Stamp& stamp) const;
-  Excuse excuse_in_hindsight(const Violation& violation);
-  // world_first_sync.cc
-  void begin_first_sync(std::size_t host);
-  void check_first_sync_at_start(std::size_t host);
-  void check_end_of_first_sync(std::size_t host);
   // world_forger.cc
   void begin_forgery(const Fault& fault);
   void cut_off_deceived(bool is_cut_off);
@@ -242,6 +187,7 @@ class World final : private Receiver, private Surroundings {
   void check_for_forged_keys(std::size_t host, const membership::Roster& roster);
   bool is_barred(std::size_t host, std::size_t peer);
   void check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame);
+  void check_stored_rosters(std::size_t host, const ports::Batch& everything);
   // world_operator.cc
   std::optional<std::size_t> home() const;
   bool can_invite(std::size_t host) const;
@@ -299,11 +245,7 @@ class World final : private Receiver, private Surroundings {
   Network network_;
   Clients clients_;
   TypedClients typed_;
-  std::vector<std::uint64_t> next_batch_;  // By host: the number of its next batch.
-  std::set<std::size_t> doomed_;           // Hosts that lose power with their next reply.
-  std::vector<std::vector<core::NodeId>> roster_members_;  // By host: when it went down.
-  core::Instant next_look_;
-  std::size_t directories_seen_ = 0;
+  std::set<std::size_t> doomed_;      // Hosts that lose power with their next reply.
   bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
   core::Duration longest_sending_{};  // The largest time_to_send() so far.
   std::optional<std::size_t> deprived_;
@@ -315,16 +257,10 @@ class World final : private Receiver, private Surroundings {
     Holdings::Image held;
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
-  core::Hlc latest_time_;  // The largest node time at which any host has written a batch.
-  // Ids that were used with a second disk, and their newest stamp that both disks have.
-  std::map<core::NodeId, core::Hlc> forked_;
-  bool has_repaired_values_ = false;           // Records that no delete explains.
-  stability::MembershipHistory last_history_;  // At the end of the run.
-  std::set<std::size_t> separate_;             // Hosts that have warned of separate rosters.
+  std::set<std::size_t> separate_;        // Hosts that have warned of separate rosters.
   std::set<std::size_t> founders_;  // Hosts that run a cluster of their own until they are invited.
   std::optional<std::size_t> leaving_;  // Its clients have stopped, and it waits to be removed.
   core::NodeId departed_;  // The host that has left. It is forgotten, but not expelled.
-  std::set<SiblingBook::Write> set_aside_;  // Its rescue list.
   struct Outsider {
     std::size_t host;
     core::NodeId id;  // Of a member, or of a former one.
@@ -346,28 +282,14 @@ class World final : private Receiver, private Surroundings {
   std::vector<core::Cut> points_;
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
-  bool is_audited_ = false;
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
-  StampBook stamps_;
-  ConflictBook conflicts_;
-  struct FirstSync {
-    core::NodeId id;
-    std::map<std::size_t, Holdings::Versions> held_by{};  // For each host that is ready.
-    bool is_adopted = false;
-  };
-  std::map<std::size_t, FirstSync> first_syncs_;  // Those that are running, by host.
-  std::set<core::NodeId> have_synced_;
-  PairBook pairs_;
-  SiblingBook siblings_;
-  Holdings holdings_;
-  BoundBook bounds_;
-  Leaks leaks_;
   ExpulsionBook expulsions_;
   Trace trace_;
   Incidents incidents_;
   Logbook logbook_;
   Cluster cluster_{plan_, timeline_, network_, trace_, incidents_, logbook_};
+  Auditor auditor_{plan_, timeline_, network_, clients_, typed_, incidents_, logbook_, cluster_};
 };
 
 }

@@ -29,10 +29,10 @@ void World::begin_act(const Fault& fault) {
       return take_image(fault);
     case FaultKind::wipe:
       take_down(host, FaultKind::kill);
-      excuse_lost_disk(host, {});
+      auditor_.excuse_lost_disk(host, {});
       retire(cluster_.at(host).id());
       cluster_.at(host).put_image(nullptr);
-      forget_past(host);
+      auditor_.forget_past(host);
       incidents_.twins.erase(host);
       settle_twins();
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
@@ -86,11 +86,7 @@ void World::end_act(const Fault& fault) {
 
 void World::take_image(const Fault& fault) {
   const auto host = fault.hosts.front();
-  images_.insert_or_assign(&fault, Image{cluster_.at(host).image(), held_by(host)});
-}
-
-Holdings::Image World::held_by(std::size_t host) const {
-  return holdings_.image_of(cluster_.book_of(host), cluster_.at(host).batches_written());
+  images_.insert_or_assign(&fault, Image{cluster_.at(host).image(), auditor_.held_by(host)});
 }
 
 // Replaces the disk of the host by the image taken earlier.
@@ -99,27 +95,19 @@ void World::put_image(const Fault& fault) {
   take_down(host, FaultKind::kill);
   const auto former = cluster_.at(host).id();
   auto image = images_.extract(&fault);
-  excuse_lost_disk(host, image.mapped().held.versions);
+  auditor_.excuse_lost_disk(host, image.mapped().held.versions);
   incidents_.twins.erase(host);
   cluster_.at(host).put_image(&image.mapped().data);
   const auto id = cluster_.at(host).id();
   if (cluster_.is_held_by_another(host)) {
     begin_sharing(fault, host);
-    holdings_.on_twin_put_back(cluster_.book_of(host), image.mapped().held, id);
+    auditor_.holdings().on_twin_put_back(cluster_.book_of(host), image.mapped().held, id);
   } else {
-    holdings_.on_put_back(id, image.mapped().held);
+    auditor_.holdings().on_put_back(id, image.mapped().held);
   }
-  forget_past(host);
+  auditor_.forget_past(host);
   settle_twins();
   if (!cluster_.is_held(former)) retire(former);
-}
-
-// The host has another disk: the checkers forget what it issued, served and knew before.
-void World::forget_past(std::size_t host) {
-  stamps_.on_new_disk(host);
-  clients_.on_new_disk(host);
-  conflicts_.on_new_disk(host, cluster_.contents_of(host));
-  roster_members_[host].clear();
 }
 
 // Starts a second host with a copy of the disk while the first one runs.
@@ -132,8 +120,9 @@ void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) 
   const auto image = cluster_.at(host).image();
   cluster_.at(twin).put_image(&image);
   begin_sharing(fault, twin);
-  forget_past(twin);
-  holdings_.on_twin(cluster_.book_of(twin), held_by(host), cluster_.at(twin).id());
+  auditor_.forget_past(twin);
+  auditor_.holdings().on_twin(cluster_.book_of(twin), auditor_.held_by(host),
+                              cluster_.at(twin).id());
   cluster_.expect_one_more();
   start_copy(fault, twin);
 }
@@ -141,8 +130,7 @@ void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) 
 // Only a copy that passes the host check may write under its old id.
 void World::start_copy(const Fault& fault, std::size_t host) {
   if (!fault.is_noticed || cluster_.at(host).is_blank()) {
-    stamps_.on_shared(cluster_.at(host).id());
-    note_fork(host);
+    auditor_.on_unnoticed_copy(host);
     return start(host);
   }
   const auto copied_id = cluster_.at(host).id();
@@ -193,25 +181,20 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
     }
     take_down(host, FaultKind::kill);
     start(host);
-    read_rotten();
+    auditor_.read_rotten();
   });
 }
 
 // The host has a new id. The checkers continue under that id, and no host will write under the
 // former one.
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
-  excuse_purged(former_book);
+  auditor_.excuse_purged(former_book);
   separate_.erase(host);
   incidents_.twins.erase(host);
-  // A host whose clock was far ahead goes on below the stamps that it has set aside.
-  if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {
-    stamps_.on_new_disk(host);
-  }
-  holdings_.on_renewed(former_book, cluster_.book_of(host));
-  roster_members_[host].clear();
+  auditor_.on_new_id(host, former_book);
   settle_twins();
   // The members have already removed that id, so the operator has nothing to do.
-  if (is_absent(former)) {
+  if (auditor_.is_absent(former)) {
     incidents_.returned.insert(host);
     typed_.book().on_return(host);
     return;
@@ -225,7 +208,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
 void World::settle_twins() {
   std::erase_if(incidents_.twins, [this](std::size_t twin) {
     if (cluster_.is_held_by_another(twin)) return false;
-    holdings_.on_twin_left_alone(cluster_.book_of(twin));
+    auditor_.holdings().on_twin_left_alone(cluster_.book_of(twin));
     return true;
   });
 }

@@ -53,10 +53,10 @@ void World::end_attack(const Fault& fault) {
   const auto outsider = fault.hosts.back();
   for (const auto& each : outsiders_) {
     if (each.host == outsider && cluster_.is_thief(outsider))
-      holdings_.on_impersonated(each.id, true);
+      auditor_.holdings().on_impersonated(each.id, true);
   }
   std::erase_if(outsiders_, [&](const Outsider& each) { return each.host == outsider; });
-  leaks_.on_let_in(outsider);
+  auditor_.leaks().on_let_in(outsider);
   if (fault.kind == FaultKind::thief) return take_down_thief(outsider);
   if (fault.forgery) end_forgery();
   cluster_.step_clock(outsider, -fault.step_ms);
@@ -105,7 +105,7 @@ void World::steal_key(const Fault& fault) {
   if (!cluster_.is_ready(host) || cluster_.at(host).is_changing_key()) return postpone(fault);
   const auto loot = cluster_.at(host).image();
   cluster_.at(thief).put_image(&loot);
-  note_fork(thief);
+  auditor_.note_fork(thief);
   outsiders_.push_back({thief, cluster_.at(host).id(), cluster_.at(host).key()});
   cluster_.at(host).change_key(operator_id, cluster_.next_ticket());
   compare_rosters();
@@ -119,7 +119,7 @@ void World::start_thief(std::size_t thief) {
   logbook_.tell(std::format("host {} starts with a stolen key", thief));
   for (const auto& each : outsiders_) {
     if (each.host != thief) continue;
-    holdings_.on_impersonated(each.id, false);
+    auditor_.holdings().on_impersonated(each.id, false);
     incidents_.copied.insert(each.id);
   }
   network_.host_up(thief);
@@ -156,12 +156,13 @@ void World::note_who_knows() {
       return host->has_lived() && host->roster().contains(cluster_.at(outsider).id());
     };
     if (cluster_.is_thief(outsider))
-      leaks_.set_admitted(outsider, cluster_.at(outsider).id() != id &&
-                                        std::ranges::any_of(cluster_.hosts(), lists_it));
+      auditor_.leaks().set_admitted(outsider, cluster_.at(outsider).id() != id &&
+                                                  std::ranges::any_of(cluster_.hosts(), lists_it));
     if (std::ranges::all_of(cluster_.hosts(), knows)) {
-      leaks_.on_shut_out(outsider, timeline_.time());
+      auditor_.leaks().on_shut_out(outsider, timeline_.time());
     } else {
-      leaks_.on_let_in(outsider);  // Some host does not know yet, or has lost it with its disk.
+      auditor_.leaks().on_let_in(
+          outsider);  // Some host does not know yet, or has lost it with its disk.
     }
   }
 }

@@ -6,12 +6,10 @@
 #include <cstdint>
 #include <format>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "core/context.h"
 #include "core/key.h"
-#include "membership/roster.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -72,26 +70,6 @@ void World::end_closure(const Fault& fault) {
   }
 }
 
-void World::note_removals(const ports::Batch& changes) {
-  for (const auto& [meta, bytes] : changes.meta) {
-    if (meta != ports::Meta::roster) continue;
-    const auto roster = membership::Roster::decode(bytes);
-    if (!roster) continue;
-    for (const auto& removed : roster->membership_history().forgotten()) {
-      if (removed.reason != stability::RemovalReason::absent) continue;
-      holdings_.on_absent(removed.id);
-      typed_.book().on_absent(removed.id);
-    }
-  }
-}
-
-// Nights and partitions alone are no reason to remove a member.
-Excuse World::excuse_for_new_id(std::size_t host, core::NodeId former) const {
-  const bool has_reason = incidents_.were_closed.contains(host) || plan_.knobs.forget_after != 0s ||
-                          plan_.may_run_out_of_space();
-  return excuse_if(is_absent(former) && has_reason, Exemption::absent_host_returns);
-}
-
 // ---- disks --------------------------------------------------------------------------------------
 
 // All disks have room for a little more than what the hosts hold now. They stay like this.
@@ -142,7 +120,7 @@ bool World::does_live_data_fit() {
   }
   std::uint64_t bytes = 0;
   for (const auto& [key, record] : newest) {
-    if (record.head.is_live(latest_time_.ms()))
+    if (record.head.is_live(auditor_.latest_time().ms()))
       bytes += key.size() + record.value.size() + core::record_header_bytes_max;
   }
   std::uint64_t for_conflict = 0;
@@ -168,7 +146,7 @@ void World::await_recovery() {
   const auto healed = timeline_.time();
   // A disk may become low only when its host receives what it has missed.
   core::Duration limit = plan_.may_run_out_of_space() ? space_comes_within : 0s;
-  if (plan_.has(FaultKind::closure) && !holdings_.absent().empty())
+  if (plan_.has(FaultKind::closure) && !auditor_.holdings().absent().empty())
     limit = absent_host_returns_within;
   if (limit == 0s) return;
   bool was_low = false;
@@ -191,95 +169,6 @@ void World::await_recovery() {
   if (plan_.may_run_out_of_space()) {
     for (const auto& host : cluster_.hosts()) host->set_disk_size({});
   }
-}
-
-// ---- what an absence may cost -------------------------------------------------------------------
-
-// Unmarked entries are harmless, because other checks notice if one of them was not deleted.
-void World::check_rescue_list_after_absence(std::size_t host) {
-  // Until it has caught up, the host may go on changing data that the members have deleted.
-  const auto is_offline = [&](const core::Stamp& made) {
-    return is_absent(made.origin) || made.origin == cluster_.at(host).id();
-  };
-  // The elements of these keys are marked, too, so that the operator hears of the TTL change.
-  std::set<core::Bytes> with_offline_ttl;
-  for (const auto& [key, version] : holdings_.durable_of(cluster_.book_of(host))) {
-    if (core::is_ttl_record(key) && is_offline(version.head.made()))
-      with_offline_ttl.emplace(core::key_for_users(key));
-  }
-  for (const auto& listed : cluster_.at(host).rescued().records) {
-    if (listed.mark != ports::Mark::unsent) continue;
-    ++logbook_.stats().listed_as_unsent;
-    const auto& head = listed.record.head;
-    const auto& made = head.made();
-    const bool is_change =
-        head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
-    // A second removal has interrupted the transfer of its first return.
-    const bool was_pushed_before =
-        incidents_.returned.count(host) > 1 && holdings_.was_stored_by_member(made);
-    const bool was_seen =
-        !is_absent(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
-    Excuse excuse;
-    if (is_change && is_offline(made)) {
-      excuse = Exemption::offline_change_listed;
-    } else if (was_seen && core::is_element(listed.key) &&
-               with_offline_ttl.contains(core::Bytes{core::key_for_users(listed.key)})) {
-      excuse = Exemption::offline_change_listed;
-    } else if (was_seen && is_absent(made.origin)) {
-      excuse = Exemption::interrupted_transfer;
-    }
-    logbook_.add({{Invariant::no_write_waits_on_rescue_list,
-                   std::format("host {} lists {} of {}", host, text_of_key(listed.key),
-                               rank_text(Rank{head})),
-                   excuse}});
-  }
-}
-
-// The write, or a later one of its key, is marked as unsent, and a member had stored a later write
-// of its host.
-bool World::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write) {
-  if (!is_absent(write.origin)) return false;
-  const auto stands_for_it = [&](const ports::Kept& listed) {
-    const auto& made = listed.record.head.made();
-    if (listed.mark != ports::Mark::unsent || !listed.key.starts_with(key)) return false;
-    return made >= write && holdings_.has_reached_members(made);
-  };
-  return std::ranges::any_of(incidents_.returned, [&](std::size_t host) {
-    return std::ranges::any_of(cluster_.at(host).rescued().records, stands_for_it);
-  });
-}
-
-// Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
-Excuse World::excuse_after_absence(const Violation& violation) {
-  const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
-  if (key.empty() || holdings_.absent().empty()) return {};
-  if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
-    return Exemption::offline_change_listed;
-  if (excuse == Exemption::rescue_list && is_listed_after_transfer(key, stamp))
-    return Exemption::interrupted_transfer;
-  // While that write is on the list, the one that it has replaced is read again.
-  if (excuse == Exemption::rescue_list && is_typed(key) && is_listed_after_transfer(key, other))
-    return Exemption::interrupted_transfer;
-  const auto explains = [&](const auto& entry) {
-    const auto& [place, survivor] = entry;
-    if (core::key_for_users(place) != core::key_for_users(key)) return false;
-    if (invariant == Invariant::no_delete_undone || invariant == Invariant::no_write_lost ||
-        invariant == Invariant::reads_rise)
-      return place == key && stamp <= survivor.purged;
-    // The collection has lost its TTL, or has got an older one.
-    if (invariant == Invariant::no_key_becomes_immortal || invariant == Invariant::later_ttl_holds)
-      return true;
-    if (symptom == Symptom::lost) return core::is_ttl_record(place);
-    if (symptom != Symptom::still_counts) return false;
-    // A set does not show which write of a member counts.
-    if (place == key && core::is_element(key) &&
-        core::split_element(key).kind == core::Kind::member)
-      return true;
-    return core::is_ttl_record(place) ||
-           (stamp.origin == survivor.made.origin && place.starts_with(key));
-  };
-  return excuse_if(std::ranges::any_of(holdings_.survivors(), explains),
-                   Exemption::outlives_purged_delete);
 }
 
 }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "identity/node_key.h"
+#include "membership/roster.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -87,7 +88,7 @@ void World::admit_accomplice() {
                             core::to_text(accomplice.id())));
   attack_->forger.plant(accomplice.key());
   expulsions_.add_key(accomplice.key());
-  holdings_.on_accomplice(accomplice.id());
+  auditor_.holdings().on_accomplice(accomplice.id());
   // A member that lists it already does not ask for the voucher, which names its real inviter.
   timeline_.after(is_by_expelled ? 1500ms : 0ms, [this, host = accomplice.index()] {
     if (cluster_.at(host).is_up()) network_.host_up(host);
@@ -153,6 +154,14 @@ void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node:
   if (!is_barred(host, peer)) return;
   logbook_.add({{Invariant::expelled_keys_get_no_data,
                  std::format("but host {} sends records to host {}", host, peer)}});
+}
+
+void World::check_stored_rosters(std::size_t host, const ports::Batch& everything) {
+  if (cluster_.is_thief(host)) return;
+  for (const auto& [meta, bytes] : everything.meta) {
+    if (attack_ && meta == ports::Meta::roster)
+      check_for_forged_keys(host, membership::Roster::decode(bytes).value());
+  }
 }
 
 }

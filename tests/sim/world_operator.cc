@@ -97,7 +97,7 @@ bool World::invite(std::size_t host) {
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
   if (!cluster_.at(host).join(cluster_.at(*member))) return false;
-  begin_first_sync(host);
+  auditor_.begin_first_sync(host);
   return true;
 }
 
@@ -193,7 +193,8 @@ void World::invite_missing() {
       is_done = false;  // It still looks for members.
       continue;
     }
-    const bool is_listed = holdings_.has_in_roster(cluster_.book_of(*through), cluster_.at(i).id());
+    const bool is_listed =
+        auditor_.holdings().has_in_roster(cluster_.book_of(*through), cluster_.at(i).id());
     if (is_listed && !cluster_.is_held_by_another(i)) {
       if (sees(*through, i) && sees(i, *through) && !stranded.contains(i)) continue;
       // The host runs, but is shown as dead: the manual names the command for new addresses.
@@ -217,7 +218,7 @@ void World::invite_missing() {
 void World::join_again(std::size_t host, std::size_t through) {
   // With --force, if `join` asks for it.
   if (!cluster_.at(host).join(cluster_.at(through))) return;
-  excuse_purged(cluster_.book_of(host));
+  auditor_.excuse_purged(cluster_.book_of(host));
   founders_.erase(host);
 }
 
@@ -276,8 +277,7 @@ void World::remove_leaving_host() {
   cluster_.expect_one_less();
   const auto remove = [this, host] {
     take_down(host, FaultKind::stop);
-    set_aside_.merge(cluster_.at(host).set_aside());
-    note_discarded_disk(host);
+    auditor_.note_discarded_disk(host);
     cluster_.at(host).decommission();
     departed_ = cluster_.at(host).id();
     retire(departed_);
@@ -292,7 +292,7 @@ void World::remove_leaving_host() {
 // Until no running host has an id in its roster that will never return.
 void World::forget_retired() {
   const auto knows = [&](std::size_t host, core::NodeId id) {
-    return cluster_.is_ready(host) && holdings_.has_in_roster(cluster_.book_of(host), id);
+    return cluster_.is_ready(host) && auditor_.holdings().has_in_roster(cluster_.book_of(host), id);
   };
   bool is_done = true;
   const auto is_expelled = [&](core::NodeId id) {
@@ -352,7 +352,7 @@ void World::adopt_fullest(int looks) {
   }
   if (!fullest) return;
   logbook_.tell(std::format("host {} is declared complete", *fullest));
-  if (first_syncs_.contains(*fullest)) first_syncs_.at(*fullest).is_adopted = true;
+  auditor_.on_adopted(*fullest);
   cluster_.order(*fullest, node::LocalAdmin::Act::adopt);
 }
 

@@ -85,7 +85,7 @@ void World::check_lag(std::size_t& first_write) {
       const auto& write = clients_.history().writes()[place];
       if (write.fate == Fate::open) first_open = std::min(first_open, place);
       if (!write.rank ||
-          holdings_.holds(cluster_.book_of(host->index()), write.intent.key, *write.rank))
+          auditor_.holdings().holds(cluster_.book_of(host->index()), write.intent.key, *write.rank))
         continue;
       first_open = std::min(first_open, place);
       const auto made = write.rank->made();

@@ -222,7 +222,7 @@ void World::check_undo() {
   if (!await_undo(undo)) return;
   count_not_kept(undo);
   judge_undo(undo);
-  check_final_roots();
+  auditor_.check_final_roots();
 
   // Another host may know more, and restore items that the first one has left alone.
   for (const auto round : {Undo::Round::on_other_host, Undo::Round::repeated}) {
@@ -234,7 +234,7 @@ void World::check_undo() {
     if (!await_undo(undo)) return;
     if (!undo.used.empty()) judge_undo(undo);
   }
-  for (const auto host : all) logbook_.add(check_metadata(host, stored_on(host)));
+  for (const auto host : all) logbook_.add(check_metadata(host, auditor_.stored_on(host)));
   logbook_.tally().add(Basis::undos, 1);
 }
 

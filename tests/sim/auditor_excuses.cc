@@ -1,16 +1,26 @@
 // Recognises the exemptions that depend on what has happened to disks and members (exemptions.h).
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
+#include <format>
+#include <set>
 
-#include "sim/world.h"
+#include "core/key.h"
+#include "membership/roster.h"
+#include "sim/auditor.h"
 #include "stability/limits.h"
 
 namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+}
 
 // ---- when it happens ----------------------------------------------------------------------------
 
-void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk) {
+void Auditor::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk) {
   const auto book = cluster_.book_of(host);
   holdings_.on_destroyed(book);
   typed_.book().on_disk_lost(host);
@@ -24,7 +34,8 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
 }
 
 // The copies on a removed host do not protect against an earlier or later loss of another disk.
-void World::note_discarded_disk(std::size_t host) {
+void Auditor::note_discarded_disk(std::size_t host) {
+  set_aside_.merge(cluster_.at(host).set_aside());
   const auto book = cluster_.book_of(host);
   const auto rescued = holdings_.rescued();
   holdings_.on_destroyed(book);
@@ -45,7 +56,7 @@ void World::note_discarded_disk(std::size_t host) {
 }
 
 // The node joins others, and cannot pass on the deletes that it has purged.
-void World::excuse_purged(core::NodeId book) {
+void Auditor::excuse_purged(core::NodeId book) {
   clients_.history().lose(Exemption::purged_before_join, [&](const Write& write) {
     return holdings_.has_purged(book, write.intent.key, *write.at_least) &&
            !holdings_.is_safe(write.intent.key, *write.at_least, {book});
@@ -54,7 +65,7 @@ void World::excuse_purged(core::NodeId book) {
 }
 
 // The host has got a copy of a disk, with its id.
-void World::note_fork(std::size_t host) {
+void Auditor::note_fork(std::size_t host) {
   const auto id = cluster_.at(host).id();
   core::Hlc newest;
   for (const auto& [key, record] : cluster_.contents_of(host)) {
@@ -65,14 +76,14 @@ void World::note_fork(std::size_t host) {
 }
 
 // In a plan without faults.
-Excuse World::excuse_for_repair() const {
+Excuse Auditor::excuse_for_repair() const {
   const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};
   if (has_collections && !has_repaired_values_) return Exemption::repair_after_delete;
   // A new key interrupts the links for a moment, so a repair may overtake the rumours.
   return excuse_if(plan_.changes_keys, Exemption::repair_after_new_key);
 }
 
-bool World::may_change_ids() const {
+bool Auditor::may_change_ids() const {
   return plan_.profile != Profile::ordinary &&
          std::ranges::any_of(plan_.faults, [](const Fault& fault) {
            return is_act(fault.kind) || is_attack(fault.kind) ||
@@ -81,7 +92,7 @@ bool World::may_change_ids() const {
 }
 
 // No fault of the network or of a clock is a reason, unless it has delayed the value of a counter.
-Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
+Excuse Auditor::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   const bool is_returning = is_absent(cluster_.at(host).id()) || incidents_.returned.contains(host);
   const auto refused_if = [](bool has_cause) {
     return excuse_if(has_cause, Exemption::refused_call);
@@ -122,26 +133,26 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
 }
 
 // A current node has received this many records from below its horizon.
-Excuse World::excuse_for_gain(std::uint64_t records) const {
+Excuse Auditor::excuse_for_gain(std::uint64_t records) const {
   return excuse_if(records <= incidents_.rotten.size(), Exemption::corrupt_record);
 }
 
 // ---- in the end ---------------------------------------------------------------------------------
 
 // Its writer had not joined yet, or was forgotten before all members held the record.
-bool World::is_outside(const core::Stamp& stamp) const {
+bool Auditor::is_outside(const core::Stamp& stamp) const {
   return !last_history_.covers(stamp.origin, stamp.hlc);
 }
 
-bool World::is_forked(const core::Stamp& stamp) const {
+bool Auditor::is_forked(const core::Stamp& stamp) const {
   return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
 }
 
-bool World::has_joined_after(core::NodeId id, const core::Stamp& stamp) const {
+bool Auditor::has_joined_after(core::NodeId id, const core::Stamp& stamp) const {
   return last_history_.contains(id) && stamp.hlc <= last_history_.find(id)->since;
 }
 
-Excuse World::excuse_in_hindsight(const Violation& violation) {
+Excuse Auditor::excuse_in_hindsight(const Violation& violation) {
   const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
   if (invariant == Invariant::no_loser_in_silence ||
       invariant == Invariant::rules_see_unseen_writes) {
@@ -175,6 +186,113 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
     if (const auto why = holdings_.why_forgotten(key, stamp)) return why;
   }
   return {};
+}
+
+void Auditor::note_removals(const ports::Batch& changes) {
+  for (const auto& [meta, bytes] : changes.meta) {
+    if (meta != ports::Meta::roster) continue;
+    const auto roster = membership::Roster::decode(bytes);
+    if (!roster) continue;
+    for (const auto& removed : roster->membership_history().forgotten()) {
+      if (removed.reason != stability::RemovalReason::absent) continue;
+      holdings_.on_absent(removed.id);
+      typed_.book().on_absent(removed.id);
+    }
+  }
+}
+
+// Nights and partitions alone are no reason to remove a member.
+Excuse Auditor::excuse_for_new_id(std::size_t host, core::NodeId former) const {
+  const bool has_reason = incidents_.were_closed.contains(host) || plan_.knobs.forget_after != 0s ||
+                          plan_.may_run_out_of_space();
+  return excuse_if(is_absent(former) && has_reason, Exemption::absent_host_returns);
+}
+
+// Unmarked entries are harmless, because other checks notice if one of them was not deleted.
+void Auditor::check_rescue_list_after_absence(std::size_t host) {
+  // Until it has caught up, the host may go on changing data that the members have deleted.
+  const auto is_offline = [&](const core::Stamp& made) {
+    return is_absent(made.origin) || made.origin == cluster_.at(host).id();
+  };
+  // The elements of these keys are marked, too, so that the operator hears of the TTL change.
+  std::set<core::Bytes> with_offline_ttl;
+  for (const auto& [key, version] : holdings_.durable_of(cluster_.book_of(host))) {
+    if (core::is_ttl_record(key) && is_offline(version.head.made()))
+      with_offline_ttl.emplace(core::key_for_users(key));
+  }
+  for (const auto& listed : cluster_.at(host).rescued().records) {
+    if (listed.mark != ports::Mark::unsent) continue;
+    ++logbook_.stats().listed_as_unsent;
+    const auto& head = listed.record.head;
+    const auto& made = head.made();
+    const bool is_change =
+        head.is_amended() || core::is_ttl_record(listed.key) || core::is_share(listed.key);
+    // A second removal has interrupted the transfer of its first return.
+    const bool was_pushed_before =
+        incidents_.returned.count(host) > 1 && holdings_.was_stored_by_member(made);
+    const bool was_seen =
+        !is_absent(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
+    Excuse excuse;
+    if (is_change && is_offline(made)) {
+      excuse = Exemption::offline_change_listed;
+    } else if (was_seen && core::is_element(listed.key) &&
+               with_offline_ttl.contains(core::Bytes{core::key_for_users(listed.key)})) {
+      excuse = Exemption::offline_change_listed;
+    } else if (was_seen && is_absent(made.origin)) {
+      excuse = Exemption::interrupted_transfer;
+    }
+    logbook_.add({{Invariant::no_write_waits_on_rescue_list,
+                   std::format("host {} lists {} of {}", host, text_of_key(listed.key),
+                               rank_text(Rank{head})),
+                   excuse}});
+  }
+}
+
+// The write, or a later one of its key, is marked as unsent, and a member had stored a later write
+// of its host.
+bool Auditor::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write) {
+  if (!is_absent(write.origin)) return false;
+  const auto stands_for_it = [&](const ports::Kept& listed) {
+    const auto& made = listed.record.head.made();
+    if (listed.mark != ports::Mark::unsent || !listed.key.starts_with(key)) return false;
+    return made >= write && holdings_.has_reached_members(made);
+  };
+  return std::ranges::any_of(incidents_.returned, [&](std::size_t host) {
+    return std::ranges::any_of(cluster_.at(host).rescued().records, stands_for_it);
+  });
+}
+
+// Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
+Excuse Auditor::excuse_after_absence(const Violation& violation) {
+  const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
+  if (key.empty() || holdings_.absent().empty()) return {};
+  if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
+    return Exemption::offline_change_listed;
+  if (excuse == Exemption::rescue_list && is_listed_after_transfer(key, stamp))
+    return Exemption::interrupted_transfer;
+  // While that write is on the list, the one that it has replaced is read again.
+  if (excuse == Exemption::rescue_list && is_typed(key) && is_listed_after_transfer(key, other))
+    return Exemption::interrupted_transfer;
+  const auto explains = [&](const auto& entry) {
+    const auto& [place, survivor] = entry;
+    if (core::key_for_users(place) != core::key_for_users(key)) return false;
+    if (invariant == Invariant::no_delete_undone || invariant == Invariant::no_write_lost ||
+        invariant == Invariant::reads_rise)
+      return place == key && stamp <= survivor.purged;
+    // The collection has lost its TTL, or has got an older one.
+    if (invariant == Invariant::no_key_becomes_immortal || invariant == Invariant::later_ttl_holds)
+      return true;
+    if (symptom == Symptom::lost) return core::is_ttl_record(place);
+    if (symptom != Symptom::still_counts) return false;
+    // A set does not show which write of a member counts.
+    if (place == key && core::is_element(key) &&
+        core::split_element(key).kind == core::Kind::member)
+      return true;
+    return core::is_ttl_record(place) ||
+           (stamp.origin == survivor.made.origin && place.starts_with(key));
+  };
+  return excuse_if(std::ranges::any_of(holdings_.survivors(), explains),
+                   Exemption::outlives_purged_delete);
 }
 
 }

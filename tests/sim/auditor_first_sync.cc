@@ -7,11 +7,11 @@
 #include <ranges>
 #include <utility>
 
-#include "sim/world.h"
+#include "sim/auditor.h"
 
 namespace starling::sim {
 
-void World::begin_first_sync(std::size_t host) {
+void Auditor::begin_first_sync(std::size_t host) {
   auto& sync = first_syncs_[host] = {cluster_.at(host).id()};
   for (std::size_t other = 0; other < cluster_.hosts().size(); ++other) {
     if (cluster_.at(other).has_lived() && !first_syncs_.contains(other))
@@ -19,7 +19,7 @@ void World::begin_first_sync(std::size_t host) {
   }
 }
 
-void World::check_first_sync_at_start(std::size_t host) {
+void Auditor::check_first_sync_at_start(std::size_t host) {
   const auto id = cluster_.at(host).id();
   if (first_syncs_.contains(host) && first_syncs_.at(host).id != id) first_syncs_.erase(host);
   if (!cluster_.at(host).node().is_loading()) return;
@@ -32,7 +32,7 @@ void World::check_first_sync_at_start(std::size_t host) {
   begin_first_sync(host);
 }
 
-void World::check_end_of_first_sync(std::size_t host) {
+void Auditor::check_end_of_first_sync(std::size_t host) {
   if (!first_syncs_.contains(host) || cluster_.at(host).node().is_loading()) return;
   const auto sync = std::move(first_syncs_.extract(host).mapped());
   have_synced_.insert(sync.id);
@@ -52,6 +52,10 @@ void World::check_end_of_first_sync(std::size_t host) {
   logbook_.add({{Invariant::ready_host_has_data, detail,
                  excuse_if(cluster_.has_thieves() && !incidents_.copied.empty(),
                            Exemption::confirmed_by_copy)}});
+}
+
+void Auditor::on_adopted(std::size_t host) {
+  if (first_syncs_.contains(host)) first_syncs_.at(host).is_adopted = true;
 }
 
 }
