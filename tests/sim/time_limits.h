@@ -8,6 +8,8 @@
 
 namespace starling::sim {
 
+// Time between the key changes of one host and the next.
+inline constexpr core::Duration keys_last = std::chrono::seconds{7};
 // Longest time until all hosts are equal. It covers the after-effects of faults: blocked links,
 // and backoffs of 15 s.
 inline constexpr core::Duration equal_within =

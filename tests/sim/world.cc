@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sim/agreement.h"
+#include "sim/time_limits.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
 
@@ -18,7 +19,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr core::Duration an_operator_looks_after = 8s;  // After the end of the faults.
-constexpr core::Duration keys_last = 7s;                // Then the next host changes its key.
 constexpr core::Duration invite_again_after = 500ms;
 constexpr core::Duration nodes_look_after = 500ms;  // At the addresses of their hosts.
 
@@ -45,6 +45,12 @@ Clients::Callbacks World::callbacks_of_clients() {
       }};
 }
 
+Operator::Callbacks World::callbacks_of_operator() {
+  return {.take_down = [this](std::size_t host, FaultKind how) { take_down(host, how); },
+          .is_out_of_reach = [this](std::size_t host) { return is_out_of_reach(host); },
+          .forget_forged_ids = [this] { forget_forged_ids(); }};
+}
+
 Outcome World::run() {
   for (std::size_t i = 0; i < plan_.hosts; ++i) {
     timeline_.after(core::Duration{static_cast<std::int64_t>(prng_.below(2'000'000'000))},
@@ -60,9 +66,9 @@ Outcome World::run() {
   typed_.start();
   auditor_.look_at_directories();
   keep_rules();
-  if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
-  if (plan_.profile == Profile::ordinary) store_setting();
-  if (plan_.profile != Profile::ordinary) follow_advice();
+  if (plan_.changes_keys) timeline_.after(keys_last, [this] { operator_.change_keys(); });
+  if (plan_.profile == Profile::ordinary) operator_.store_setting();
+  if (plan_.profile != Profile::ordinary) operator_.follow_advice();
   if (plan_.knobs.history.is_on) plan_looks_at_past();
   for (const auto& fault : plan_.faults) {
     timeline_.at(began_ + fault.from, [this, &fault] { begin(fault); });
@@ -75,10 +81,10 @@ Outcome World::run() {
   if (plan_.steady) run_steady();
   clients_.stop();
   typed_.stop();
-  plan_.profile == Profile::ordinary ? await_recovery() : free_disk_space();
+  plan_.profile == Profile::ordinary ? operator_.await_recovery() : operator_.free_disk_space();
   auto equal_after = await_equal();
-  if (equal_after && leaving_) {
-    remove_leaving_host();
+  if (equal_after && operator_.has_leaving_host()) {
+    operator_.remove_leaving_host();
     equal_after = await_equal();
   }
   logbook_.stats().equal_after = equal_after.value_or(0s);
@@ -136,8 +142,8 @@ void World::run_calm() {
 
 void World::start(std::size_t host) {
   if (cluster_.at(host).is_up() || incidents_.closed.contains(host)) return;
-  const bool needs_invitation = cluster_.at(host).is_blank() && !founders_.contains(host);
-  if (needs_invitation && (incidents_.expelled.contains(host) || !invite(host))) {
+  const bool needs_invitation = cluster_.at(host).is_blank() && !operator_.is_founder(host);
+  if (needs_invitation && (incidents_.expelled.contains(host) || !operator_.invite(host))) {
     return timeline_.after(invite_again_after, [this, host] { start(host); });
   }
   const auto former = cluster_.at(host).id();
@@ -417,21 +423,6 @@ bool World::rot(std::size_t host) {
   return false;
 }
 
-// One host after the other, also while hosts are down or cut off. That can lock a host out until it
-// is invited again, so in an ordinary run the operator waits until all hosts see each other.
-void World::change_keys() {
-  if (timeline_.time() >= began_ + plan_.fault_period) return;
-  const auto host = logbook_.stats().keys_changed % cluster_.hosts().size();
-  const bool is_due =
-      incidents_.closed.empty() || !clients_.are_resting();  // Long rests must stay cheap.
-  if (is_due && cluster_.is_ready(host) &&
-      (plan_.profile != Profile::ordinary || !cluster_.what_is_unsettled())) {
-    cluster_.at(host).change_key(operator_id, cluster_.next_ticket());
-    ++logbook_.stats().keys_changed;
-  }
-  timeline_.after(keys_last, [this] { change_keys(); });
-}
-
 void World::keep_rules() {
   using policy::Check;
   using policy::Correction;
@@ -482,9 +473,9 @@ void World::heal() {
     cluster_.at(i).calm_down();
     cluster_.order(i, node::LocalAdmin::Act::thaw);
   }
-  forget_retired();
+  operator_.forget_retired();
   if (plan_.profile != Profile::ordinary)
-    timeline_.after(an_operator_looks_after, [this] { recover(); });
+    timeline_.after(an_operator_looks_after, [this] { operator_.recover(); });
   auditor_.read_rotten();
 }
 
@@ -600,16 +591,13 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
     logbook_.add(
         {{Invariant::directory_follows_records, std::format("host {}: {}", host, notice.text)}});
   }
-  if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
-  if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
-    separate_.insert(host);
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
     logbook_.add(
         {{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
           notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
   }
-  if (!cluster_.is_thief(host)) look_for_intruder(notice.text);
+  operator_.read_notice(host, notice);
   if (logbook_.has_story())
     logbook_.tell(std::format("host {}: {}: {}", host, notice.topic, notice.text));
 }

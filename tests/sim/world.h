@@ -30,6 +30,7 @@
 #include "sim/incidents.h"
 #include "sim/logbook.h"
 #include "sim/network.h"
+#include "sim/operator.h"
 #include "sim/plan.h"
 #include "sim/timeline.h"
 #include "sim/trace.h"
@@ -108,7 +109,6 @@ class World final : private Receiver, private Surroundings {
   void end(const Fault& fault);
   void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
-  void retire(core::NodeId id) { incidents_.retired.insert(id); }
   void connect_late(const Fault& fault);
   void start(std::size_t host);
   // Begins a graceful stop.
@@ -117,12 +117,12 @@ class World final : private Receiver, private Surroundings {
   bool rot(std::size_t host);
   // Begins an accident again shortly, because its host was not in a state to suffer it.
   void postpone(const Fault& fault);
-  void change_keys();
   // Every host judges itself, and corrects what it can (src/policy/).
   void keep_rules();
   void heal();
   void run_calm();
   Clients::Callbacks callbacks_of_clients();
+  Operator::Callbacks callbacks_of_operator();
   // world_acts.cc
   void begin_act(const Fault& fault);
   void end_act(const Fault& fault);
@@ -160,18 +160,11 @@ class World final : private Receiver, private Surroundings {
   void begin_night(const Fault& fault);
   void begin_suspend(const Fault& fault);
   void boot_with_wrong_date(const Fault& fault);
-  void store_setting();
-  void start_application(std::size_t host);
-  void store_default(std::size_t host);
   void wait_out_leads();
   // world_dead_data.cc
   void begin_closure(const Fault& fault);
   void end_closure(const Fault& fault);
   void fill_disks();
-  void free_disk_space();
-  void delete_large_values();
-  bool does_live_data_fit();
-  void await_recovery();
   // world_forger.cc
   void begin_forgery(const Fault& fault);
   void cut_off_deceived(bool is_cut_off);
@@ -188,25 +181,6 @@ class World final : private Receiver, private Surroundings {
   bool is_barred(std::size_t host, std::size_t peer);
   void check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame);
   void check_stored_rosters(std::size_t host, const ports::Batch& everything);
-  // world_operator.cc
-  std::optional<std::size_t> home() const;
-  bool can_invite(std::size_t host) const;
-  bool invite(std::size_t host);
-  void invite_founder(std::size_t host);
-  void recover();
-  void follow_advice();
-  void join_again(std::size_t host, std::size_t through);
-  void unite_rosters(std::size_t through);
-  void unite_clocks();
-  std::set<std::size_t> stranded_hosts(std::size_t through);
-  void invite_missing();
-  bool is_distant_member(std::size_t host, std::size_t through);
-  bool sees(std::size_t host, std::size_t other);
-  void prepare_removal();
-  void remove_leaving_host();
-  void forget_retired();
-  void look_for_intruder(const std::string& notice);
-  void adopt_fullest(int looks = 4);
   // world_past.cc
   void plan_looks_at_past();
   void ask_for_past(std::size_t host);
@@ -257,10 +231,6 @@ class World final : private Receiver, private Surroundings {
     Holdings::Image held;
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
-  std::set<std::size_t> separate_;        // Hosts that have warned of separate rosters.
-  std::set<std::size_t> founders_;  // Hosts that run a cluster of their own until they are invited.
-  std::optional<std::size_t> leaving_;  // Its clients have stopped, and it waits to be removed.
-  core::NodeId departed_;  // The host that has left. It is forgotten, but not expelled.
   struct Outsider {
     std::size_t host;
     core::NodeId id;  // Of a member, or of a former one.
@@ -290,6 +260,8 @@ class World final : private Receiver, private Surroundings {
   Logbook logbook_;
   Cluster cluster_{plan_, timeline_, network_, trace_, incidents_, logbook_};
   Auditor auditor_{plan_, timeline_, network_, clients_, typed_, incidents_, logbook_, cluster_};
+  Operator operator_{plan_,      timeline_, network_, clients_, typed_,
+                     incidents_, logbook_,  cluster_, auditor_, callbacks_of_operator()};
 };
 
 }

@@ -22,36 +22,36 @@ void World::begin_act(const Fault& fault) {
   switch (fault.kind) {
     case FaultKind::forget:
       take_down(host, FaultKind::kill);
-      retire(cluster_.at(host).id());
-      return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
+      operator_.retire(cluster_.at(host).id());
+      return timeline_.after(fault.lasts / 4, [this] { operator_.forget_retired(); });
     case FaultKind::put_back:
     case FaultKind::restore:
       return take_image(fault);
     case FaultKind::wipe:
       take_down(host, FaultKind::kill);
       auditor_.excuse_lost_disk(host, {});
-      retire(cluster_.at(host).id());
+      operator_.retire(cluster_.at(host).id());
       cluster_.at(host).put_image(nullptr);
       auditor_.forget_past(host);
       incidents_.twins.erase(host);
       settle_twins();
-      return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
+      return timeline_.after(fault.lasts / 4, [this] { operator_.forget_retired(); });
     case FaultKind::clone:
       return begin_clone(fault, host, fault.hosts.back());
     case FaultKind::mutual_forget:
       partition(fault, true);
-      for (const auto each : fault.hosts) retire(cluster_.at(each).id());
+      for (const auto each : fault.hosts) operator_.retire(cluster_.at(each).id());
       for (std::size_t each = 0; each < plan_.hosts; ++each) forget_other_site(fault, each);
       return;
     case FaultKind::copied_image:
       return begin_second_site(fault);
     case FaultKind::join_with_data:
-      founders_.insert(host);
+      operator_.add_founder(host);
       [[fallthrough]];
     case FaultKind::join:
     case FaultKind::leave:
       cluster_.expect_one_more();
-      start_application(host);
+      operator_.start_application(host);
       return start(host);
     default:
       return;
@@ -75,10 +75,9 @@ void World::end_act(const Fault& fault) {
     case FaultKind::copied_image:
       return partition(fault, false);
     case FaultKind::join_with_data:
-      return invite_founder(host);
+      return operator_.invite_founder(host);
     case FaultKind::leave:
-      leaving_ = host;
-      return prepare_removal();
+      return operator_.begin_removal(host);
     default:
       return;
   }
@@ -107,7 +106,7 @@ void World::put_image(const Fault& fault) {
   }
   auditor_.forget_past(host);
   settle_twins();
-  if (!cluster_.is_held(former)) retire(former);
+  if (!cluster_.is_held(former)) operator_.retire(former);
 }
 
 // Starts a second host with a copy of the disk while the first one runs.
@@ -189,7 +188,7 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 // former one.
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
   auditor_.excuse_purged(former_book);
-  separate_.erase(host);
+  operator_.forget_warnings(host);
   incidents_.twins.erase(host);
   auditor_.on_new_id(host, former_book);
   settle_twins();
@@ -200,8 +199,8 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
     return;
   }
   if (cluster_.is_held(former)) return;
-  retire(former);
-  timeline_.after(old_id_forgotten_after, [this] { forget_retired(); });
+  operator_.retire(former);
+  timeline_.after(old_id_forgotten_after, [this] { operator_.forget_retired(); });
 }
 
 // Ends the special treatment of a shared id when only one host still uses it.

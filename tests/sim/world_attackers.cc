@@ -38,8 +38,8 @@ void World::begin_attack(const Fault& fault) {
       incidents_.expelled.insert(host);
       if (fault.forgery) begin_forgery(fault);
       outsiders_.push_back({host, cluster_.at(host).id(), {}});
-      retire(cluster_.at(host).id());
-      forget_retired();
+      operator_.retire(cluster_.at(host).id());
+      operator_.forget_retired();
       return compare_rosters();
     case FaultKind::thief:
       return steal_key(fault);

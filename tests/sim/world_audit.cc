@@ -83,8 +83,8 @@ std::optional<core::Duration> World::await_equal() {
                              cluster_.what_differs().value_or("just now"))}});
   if (plan_.profile == Profile::overlapping) {
     for (int i = 0; i < recoveries_max; ++i) {
-      forget_retired();
-      recover();
+      operator_.forget_retired();
+      operator_.recover();
       if (becomes_equal() && await_withdrawals()) return timeline_.time() - healed;
     }
     logbook_.add(

@@ -4,10 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <format>
-#include <utility>
 
-#include "core/key.h"
 #include "core/limits.h"
 #include "sim/world.h"
 
@@ -15,9 +12,6 @@ namespace starling::sim {
 namespace {
 
 using namespace std::chrono_literals;
-
-constexpr core::Duration application_retries_after = 200ms;
-const core::Bytes setting_key = core::encode_key("setting");
 
 }
 
@@ -60,41 +54,6 @@ void World::wait_out_leads() {
     if (lead_ms <= core::limits::clock_close_ms) return;
     cluster_.skip(1ms * stability::end_of_lead_ms(lead_ms));
   }
-}
-
-// The operator stores the setting as soon as the cluster exists.
-void World::store_setting() {
-  if (const auto host = home()) {
-    clients_.put(*host, setting_key);
-  } else {
-    timeline_.after(application_retries_after, [this] { store_setting(); });
-  }
-}
-
-// Runs the application of a new host, provided that every member has the setting by now.
-void World::start_application(std::size_t host) {
-  const auto is_missing_setting = [this](const auto& member) {
-    return member->index() < plan_.hosts &&
-           !cluster_.contents_of(member->index()).contains(setting_key);
-  };
-  if (std::ranges::none_of(cluster_.hosts(), is_missing_setting)) store_default(host);
-}
-
-// Repeats the lookup for the rest of the faults, so it also follows each restart.
-void World::store_default(std::size_t host) {
-  if (timeline_.time() >= began_ + plan_.fault_period) return;
-  timeline_.after(application_retries_after, [this, host] { store_default(host); });
-  node::LocalCall call;
-  call.reply_to = cluster_.at(host).reply_to(operator_id, cluster_.next_ticket());
-  call.keys = {setting_key};
-  call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
-    if (records.get(setting_key) != nullptr) return {};
-    logbook_.add(
-        {{Invariant::new_host_finds_settings, std::format("but host {} stores a default", host)}});
-    timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
-    return {};
-  };
-  cluster_.at(host).deliver(std::move(call));
 }
 
 }

@@ -104,8 +104,8 @@ void World::end_forgery() {
 // expulsion spares those that its member knew, and the first expulsion may have been lost.
 void World::forget_forged_ids() {
   if (!attack_) return;
-  for (const auto& key : attack_->forger.keys()) retire(identity::id_of_key(key));
-  forget_retired();
+  for (const auto& key : attack_->forger.keys()) operator_.retire(identity::id_of_key(key));
+  operator_.forget_retired();
 }
 
 void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {

@@ -1,11 +1,15 @@
 // What the operator does: lets hosts in, and forgets ids that no host uses any more. The operator
 // sees what `starling status` and `starling members` show on each host, and types what they advise.
 
+#include "sim/operator.h"
+
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <deque>
 #include <format>
 #include <map>
+#include <memory>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -13,13 +17,39 @@
 #include <tuple>
 #include <utility>
 
+#include "core/context.h"
+#include "core/key.h"
 #include "sim/agreement.h"
-#include "sim/world.h"
+#include "sim/time_limits.h"
 
 namespace starling::sim {
 namespace {
 
 using namespace std::chrono_literals;
+
+constexpr core::Duration application_retries_after = 200ms;
+const core::Bytes setting_key = core::encode_key("setting");
+constexpr core::Duration space_comes_within = 60s;
+constexpr core::Duration full_disk_recovers_within = 30min;
+// A removed host must hear of its removal, take a new id, and compare all records.
+constexpr core::Duration absent_host_returns_within = 3min;
+constexpr std::size_t large_value_bytes = 100;
+
+bool has_full_disk(const std::unique_ptr<Host>& host) {
+  return host->is_up() && host->node().disk().is_full();
+}
+
+bool has_low_disk(const std::unique_ptr<Host>& host) {
+  return host->is_up() && host->node().disk().is_low_on_space();
+}
+
+// The space that a host needs, beyond that of `winner`, to store it in place of `held`. The loser
+// of a conflict must stay in the journal (P12), and under a conflict rule also as a sibling.
+std::uint64_t space_for_conflict(const core::Record& winner, const core::Record& held) {
+  if (winner.head.stamp == held.head.stamp || core::has_seen(winner, held.head.stamp)) return 0;
+  if (core::is_ruled(winner) || core::is_ruled(held)) return 2 * held.value.size();
+  return std::min(held.value.size(), winner.value.size());
+}
 
 constexpr core::Duration looks_every = 4s;
 constexpr core::Duration order_again_after = 2s;  // After a command that failed.
@@ -27,15 +57,30 @@ constexpr core::Duration meet_again_after = 8s;
 
 }
 
+Operator::Operator(const Plan& plan, Timeline& timeline, Network& network, Clients& clients,
+                   TypedClients& typed, Incidents& incidents, Logbook& logbook, Cluster& cluster,
+                   Auditor& auditor, Callbacks callbacks)
+    : plan_{plan},
+      timeline_{timeline},
+      network_{network},
+      clients_{clients},
+      typed_{typed},
+      incidents_{incidents},
+      logbook_{logbook},
+      cluster_{cluster},
+      auditor_{auditor},
+      callbacks_{std::move(callbacks)},
+      began_{timeline.time()} {}
+
 // An invitation must name an address that everybody can dial, in the cluster that is to remain.
-bool World::can_invite(std::size_t host) const {
+bool Operator::can_invite(std::size_t host) const {
   return plan_.is_open_to_all(host) && !founders_.contains(host) && leaving_ != host;
 }
 
 // A member of the cluster as the operator sees it: a host that is neither forgotten nor joining,
 // with a horizon if any has one (others do not know which deletes were purged), and with most
 // links.
-std::optional<std::size_t> World::home() const {
+std::optional<std::size_t> Operator::home() const {
   std::optional<std::size_t> best;
   std::tuple<bool, bool, bool, std::ptrdiff_t, std::size_t> most;
   for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
@@ -55,8 +100,8 @@ std::optional<std::size_t> World::home() const {
 }
 
 // The procedures of the manual for hosts that an accident has left apart or behind.
-void World::recover() {
-  forget_forged_ids();
+void Operator::recover() {
+  callbacks_.forget_forged_ids();
   invite_missing();
   adopt_fullest();
   unite_clocks();
@@ -64,7 +109,7 @@ void World::recover() {
 
 // All dates are right, but some nodes are still apart. Moving forward sets no write aside, so the
 // operator runs `starling node clock follow` on the hosts that are behind.
-void World::unite_clocks() {
+void Operator::unite_clocks() {
   timeline_.after(looks_every, [this] { unite_clocks(); });
   for (const auto& host : cluster_.hosts()) {
     const auto status = host->status();
@@ -85,7 +130,7 @@ void World::unite_clocks() {
 
 // A host with an empty disk joins before its first start, unless it is the first of all. It is,
 // too, if no host has data but those that nobody can dial: these join it later.
-bool World::invite(std::size_t host) {
+bool Operator::invite(std::size_t host) {
   const auto is_no_home = [this](const auto& one) {
     return one->is_blank() || !can_invite(one->index());
   };
@@ -101,7 +146,7 @@ bool World::invite(std::size_t host) {
   return true;
 }
 
-void World::invite_founder(std::size_t host) {
+void Operator::invite_founder(std::size_t host) {
   if (!founders_.contains(host)) return;
   const auto through = home();
   if (through && cluster_.is_ready(host) && network_.is_path_open(host, *through))
@@ -111,7 +156,7 @@ void World::invite_founder(std::size_t host) {
 
 // Each host lists the peers that it cannot link to, with what to type. Of two hosts that refuse
 // each other, the one that is not linked to home() joins again.
-void World::follow_advice() {
+void Operator::follow_advice() {
   timeline_.after(looks_every, [this] { follow_advice(); });
   const auto through = home();
   if (!through) return;
@@ -142,14 +187,14 @@ void World::follow_advice() {
 }
 
 // In a large cluster, `host` shows links to other members of the roster that `through` has.
-bool World::is_distant_member(std::size_t host, std::size_t through) {
+bool Operator::is_distant_member(std::size_t host, std::size_t through) {
   const auto ours = cluster_.at(host).status();
   return ours->is_large && !cluster_.at(host).node().neighbours().empty() &&
          ours->roster_hash == cluster_.at(through).status()->roster_hash;
 }
 
 // Whether `host` shows the other one as alive.
-bool World::sees(std::size_t host, std::size_t other) {
+bool Operator::sees(std::size_t host, std::size_t other) {
   const auto id = cluster_.at(other).id();
   const auto status = cluster_.at(host).status();
   return std::ranges::any_of(status->members, [&](const node::MemberStatus& member) {
@@ -159,7 +204,7 @@ bool World::sees(std::size_t host, std::size_t other) {
 
 // If every host that can be dialled has a new address, the operator expects problems, and looks for
 // the hosts to which no chain of links leads.
-std::set<std::size_t> World::stranded_hosts(std::size_t through) {
+std::set<std::size_t> Operator::stranded_hosts(std::size_t through) {
   std::map<core::NodeId, std::size_t> unreached;
   for (const auto& host : cluster_.hosts()) {
     if (!host->has_lived()) continue;
@@ -180,7 +225,7 @@ std::set<std::size_t> World::stranded_hosts(std::size_t through) {
 
 // Hosts that have other disks than before, or other addresses, may know no way to each other. The
 // operator misses them in `starling members`.
-void World::invite_missing() {
+void Operator::invite_missing() {
   const auto through = home();
   if (!through) return timeline_.after(meet_again_after, [this] { invite_missing(); });
   bool is_done = true;
@@ -215,7 +260,7 @@ void World::invite_missing() {
   if (!is_done) timeline_.after(meet_again_after, [this] { invite_missing(); });
 }
 
-void World::join_again(std::size_t host, std::size_t through) {
+void Operator::join_again(std::size_t host, std::size_t through) {
   // With --force, if `join` asks for it.
   if (!cluster_.at(host).join(cluster_.at(through))) return;
   auditor_.excuse_purged(cluster_.book_of(host));
@@ -223,7 +268,7 @@ void World::join_again(std::size_t host, std::size_t through) {
 }
 
 // Both sides warn of separate rosters. The hosts that are not on the side of `through` join it.
-void World::unite_rosters(std::size_t through) {
+void Operator::unite_rosters(std::size_t through) {
   // A joiner can carry an id to the other side. A current node refuses the `since` that it gets
   // there.
   const auto lists = [this](std::size_t one, std::size_t other) {
@@ -254,7 +299,7 @@ void World::unite_rosters(std::size_t through) {
 
 // Stops the applications of the leaving host, and repeats `starling check --all` until all members
 // have its writes. If the faults prevent that, run() removes the host once all hosts are equal.
-void World::prepare_removal() {
+void Operator::prepare_removal() {
   const auto host = *leaving_;
   clients_.stop_on(host);
   typed_.stop_on(host);
@@ -271,12 +316,12 @@ void World::prepare_removal() {
   });
 }
 
-void World::remove_leaving_host() {
+void Operator::remove_leaving_host() {
   const auto host = *std::exchange(leaving_, std::nullopt);
   logbook_.tell(std::format("host {} leaves", host));
   cluster_.expect_one_less();
   const auto remove = [this, host] {
-    take_down(host, FaultKind::stop);
+    callbacks_.take_down(host, FaultKind::stop);
     auditor_.note_discarded_disk(host);
     cluster_.at(host).decommission();
     departed_ = cluster_.at(host).id();
@@ -290,7 +335,7 @@ void World::remove_leaving_host() {
 }
 
 // Until no running host has an id in its roster that will never return.
-void World::forget_retired() {
+void Operator::forget_retired() {
   const auto knows = [&](std::size_t host, core::NodeId id) {
     return cluster_.is_ready(host) && auditor_.holdings().has_in_roster(cluster_.book_of(host), id);
   };
@@ -309,7 +354,7 @@ void World::forget_retired() {
     for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
-      if (is_out_of_reach(i)) continue;
+      if (callbacks_.is_out_of_reach(i)) continue;
       if (incidents_.retired.contains(cluster_.at(i).id()) && (has_member || !cluster_.is_away(id)))
         continue;
       cluster_.at(i).deliver(
@@ -322,7 +367,7 @@ void World::forget_retired() {
 }
 
 // A node tells who has joined with its key. The operator knows the hosts that were invited.
-void World::look_for_intruder(const std::string& notice) {
+void Operator::look_for_intruder(const std::string& notice) {
   constexpr std::string_view advice = "run starling cluster forget ";
   const auto at = notice.find(advice);
   if (at == notice.npos || !notice.contains("joined with a key of this node")) return;
@@ -337,7 +382,7 @@ void World::look_for_intruder(const std::string& notice) {
 // No member is current any more, because disks and ids were lost. The operator declares the host
 // with the most data complete. The last current host may still join again, so the operator looks
 // several times.
-void World::adopt_fullest(int looks) {
+void Operator::adopt_fullest(int looks) {
   if (looks > 1) timeline_.after(meet_again_after, [this, looks] { adopt_fullest(looks - 1); });
   std::optional<std::size_t> fullest;
   // A host that was left alone during its first sync is current, and may have purged since.
@@ -354,6 +399,160 @@ void World::adopt_fullest(int looks) {
   logbook_.tell(std::format("host {} is declared complete", *fullest));
   auditor_.on_adopted(*fullest);
   cluster_.order(*fullest, node::LocalAdmin::Act::adopt);
+}
+
+void Operator::begin_removal(std::size_t host) {
+  leaving_ = host;
+  prepare_removal();
+}
+
+void Operator::read_notice(std::size_t host, const core::Notice& notice) {
+  if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
+  if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
+    separate_.insert(host);
+  if (!cluster_.is_thief(host)) look_for_intruder(notice.text);
+}
+
+// One host after the other, also while hosts are down or cut off. That can lock a host out until it
+// is invited again, so in an ordinary run the operator waits until all hosts see each other.
+void Operator::change_keys() {
+  if (timeline_.time() >= began_ + plan_.fault_period) return;
+  const auto host = logbook_.stats().keys_changed % cluster_.hosts().size();
+  const bool is_due =
+      incidents_.closed.empty() || !clients_.are_resting();  // Long rests must stay cheap.
+  if (is_due && cluster_.is_ready(host) &&
+      (plan_.profile != Profile::ordinary || !cluster_.what_is_unsettled())) {
+    cluster_.at(host).change_key(operator_id, cluster_.next_ticket());
+    ++logbook_.stats().keys_changed;
+  }
+  timeline_.after(keys_last, [this] { change_keys(); });
+}
+
+// The operator stores the setting as soon as the cluster exists.
+void Operator::store_setting() {
+  if (const auto host = home()) {
+    clients_.put(*host, setting_key);
+  } else {
+    timeline_.after(application_retries_after, [this] { store_setting(); });
+  }
+}
+
+// Runs the application of a new host, provided that every member has the setting by now.
+void Operator::start_application(std::size_t host) {
+  const auto is_missing_setting = [this](const auto& member) {
+    return member->index() < plan_.hosts &&
+           !cluster_.contents_of(member->index()).contains(setting_key);
+  };
+  if (std::ranges::none_of(cluster_.hosts(), is_missing_setting)) store_default(host);
+}
+
+// Repeats the lookup for the rest of the faults, so it also follows each restart.
+void Operator::store_default(std::size_t host) {
+  if (timeline_.time() >= began_ + plan_.fault_period) return;
+  timeline_.after(application_retries_after, [this, host] { store_default(host); });
+  node::LocalCall call;
+  call.reply_to = cluster_.at(host).reply_to(operator_id, cluster_.next_ticket());
+  call.keys = {setting_key};
+  call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
+    if (records.get(setting_key) != nullptr) return {};
+    logbook_.add(
+        {{Invariant::new_host_finds_settings, std::format("but host {} stores a default", host)}});
+    timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
+    return {};
+  };
+  cluster_.at(host).deliver(std::move(call));
+}
+
+// The operator deletes large values on one host. That must be enough for all, except for values for
+// which that host had no space: these are deleted where they are.
+void Operator::delete_large_values() {
+  const auto first = home().value_or(0);
+  const auto known = cluster_.contents_of(first);
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (const auto& [key, record] : cluster_.contents_of(host)) {
+      if (record.value.size() < large_value_bytes || !cluster_.at(host).is_up()) continue;
+      if (is_typed(key)) continue;
+      const bool is_known = known.contains(key) && known.at(key).head >= record.head &&
+                            space_for_conflict(known.at(key), record) == 0;
+      if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});
+    }
+  }
+  timeline_.run_until(timeline_.time() + 2s);
+}
+
+// In runs with accidents, the operator frees disk space and then enlarges the disks.
+void Operator::free_disk_space() {
+  if (!plan_.may_run_out_of_space()) return;
+  // Sessions expire by themselves, and a host that is behind may be unable to purge them.
+  if (!plan_.knobs.sessions) {
+    const auto timeout = timeline_.time() + space_comes_within;
+    while (std::ranges::any_of(cluster_.hosts(), has_full_disk) && timeline_.time() < timeout)
+      delete_large_values();
+    if (std::ranges::any_of(cluster_.hosts(), has_full_disk))
+      logbook_.add({{Invariant::deletes_make_room, "but a disk is still full"}});
+  }
+  for (const auto& host : cluster_.hosts()) host->set_disk_size({});
+}
+
+// Whether every disk can hold the newest versions that have not expired, and resolve any conflict.
+bool Operator::does_live_data_fit() {
+  Contents newest;
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (auto& [key, record] : cluster_.contents_of(host)) {
+      if (auto& known = newest[key]; known.head < record.head) known = std::move(record);
+    }
+  }
+  std::uint64_t bytes = 0;
+  for (const auto& [key, record] : newest) {
+    if (record.head.is_live(auditor_.latest_time().ms()))
+      bytes += key.size() + record.value.size() + core::record_header_bytes_max;
+  }
+  std::uint64_t for_conflict = 0;
+  for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
+    for (const auto& [key, record] : cluster_.contents_of(host))
+      for_conflict = std::max(for_conflict, space_for_conflict(newest.at(key), record));
+  }
+  bytes += for_conflict;
+  return std::ranges::all_of(cluster_.hosts(),
+                             [bytes](const auto& host) { return host->can_hold(bytes); });
+}
+
+// In ordinary runs, the operator deletes values only while the live data does not fit. A run gets
+// extra time only if a disk is low or a host was removed, and only until the hosts agree.
+void Operator::await_recovery() {
+  const auto began = timeline_.time();
+  const auto make_live_data_fit = [&] {
+    if (!plan_.has(FaultKind::full_disks)) return;
+    while (timeline_.time() < began + space_comes_within && !does_live_data_fit())
+      delete_large_values();
+  };
+  make_live_data_fit();
+  const auto healed = timeline_.time();
+  // A disk may become low only when its host receives what it has missed.
+  core::Duration limit = plan_.may_run_out_of_space() ? space_comes_within : 0s;
+  if (plan_.has(FaultKind::closure) && !auditor_.holdings().absent().empty())
+    limit = absent_host_returns_within;
+  if (limit == 0s) return;
+  bool was_low = false;
+  while (std::ranges::any_of(cluster_.hosts(), has_full_disk) || !cluster_.is_equal()) {
+    was_low |= std::ranges::any_of(cluster_.hosts(), has_low_disk);
+    if (was_low) limit = full_disk_recovers_within;
+    if (timeline_.time() >= healed + limit) {
+      logbook_.add(
+          {{was_low ? Invariant::full_disks_recover_unaided : Invariant::hosts_recover_unaided,
+            std::format("not within {:.0f} s: {}", seconds_of(limit),
+                        cluster_.what_differs().value_or("a disk is full"))}});
+      break;
+    }
+    timeline_.run_until(timeline_.time() + 700ms);  // Not a multiple of any other period.
+    // The loser of a conflict may have stayed as a sibling.
+    make_live_data_fit();
+  }
+  logbook_.stats().recovered_after = timeline_.time() - began;
+  // The undo at the end of the run brings deleted values back.
+  if (plan_.may_run_out_of_space()) {
+    for (const auto& host : cluster_.hosts()) host->set_disk_size({});
+  }
 }
 
 }
