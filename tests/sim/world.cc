@@ -47,8 +47,8 @@ Clients::Callbacks World::callbacks_of_clients() {
 
 Operator::Callbacks World::callbacks_of_operator() {
   return {.take_down = [this](std::size_t host, FaultKind how) { take_down(host, how); },
-          .is_out_of_reach = [this](std::size_t host) { return is_out_of_reach(host); },
-          .forget_forged_ids = [this] { forget_forged_ids(); }};
+          .is_out_of_reach = [this](std::size_t host) { return attackers_.is_out_of_reach(host); },
+          .forget_forged_ids = [this] { attackers_.forget_forged_ids(); }};
 }
 
 Outcome World::run() {
@@ -152,8 +152,8 @@ void World::start(std::size_t host) {
   const auto former_contents = cluster_.contents_of(host);
   network_.host_up(host);
   cluster_.at(host).start();
-  check_still_forgotten(host, former_roster);
-  check_for_forged_keys(host, cluster_.at(host).roster());
+  attackers_.check_still_forgotten(host, former_roster);
+  attackers_.check_for_forged_keys(host, cluster_.at(host).roster());
   // The rules are fixed, so no change of a document outdates them.
   cluster_.at(host).deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
   if (!points_.empty()) cluster_.at(host).deliver(node::HistoryRules{points_, {}});
@@ -173,7 +173,7 @@ void World::start(std::size_t host) {
   typed_.book().set_behind(host, auditor_.holdings().is_behind(cluster_.book_of(host)));
   clients_.on_host_up(host);
   typed_.on_host_up(host);
-  note_who_knows();
+  attackers_.note_who_knows();
   auditor_.check_roster_at_start(host);
 }
 
@@ -204,13 +204,14 @@ void World::take_down(std::size_t host, FaultKind how) {
   clients_.on_host_down(host, left, has_lost_power);
   typed_.on_host_down(host, left);
   network_.host_down(host, !has_lost_power);
-  note_who_knows();
+  attackers_.note_who_knows();
 }
 
 void World::begin(const Fault& fault) {
   logbook_.tell(std::string{"begins: "} + name_of(fault.kind));
   if (is_act(fault.kind)) return begin_act(fault);
-  if (is_attack(fault.kind)) return begin_attack(fault);
+  if (is_attack(fault.kind))
+    return attackers_.can_begin(fault) ? attackers_.begin_attack(fault) : postpone(fault);
   const auto host = fault.hosts.front();
   switch (fault.kind) {
     case FaultKind::halves:
@@ -295,7 +296,7 @@ void World::postpone(const Fault& fault) {
 void World::end(const Fault& fault) {
   logbook_.tell(std::string{"ends: "} + name_of(fault.kind));
   if (is_act(fault.kind)) return end_act(fault);
-  if (is_attack(fault.kind)) return end_attack(fault);
+  if (is_attack(fault.kind)) return attackers_.end_attack(fault);
   const auto host = fault.hosts.front();
   switch (fault.kind) {
     case FaultKind::halves:
@@ -487,7 +488,7 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
   auto bytes = cluster_.at(host).pack(effect);
   if (!bytes) return logbook_.add(check_wire("a datagram does not fit", bytes.error().detail));
   if (!*bytes) return;
-  record_datagram(**bytes);
+  attackers_.record_datagram(**bytes);
   network_.send_datagram(host, to->second, **std::move(bytes));
 }
 
@@ -496,7 +497,7 @@ void World::on_send(std::size_t host, core::NodeId peer, const node::Frame& fram
   auditor_.check_sent(host, frame, bytes);
   const auto link = cluster_.links_of(host).find(peer);
   if (link == cluster_.links_of(host).end()) return;
-  check_sent_to_forger(host, link->second, frame);
+  attackers_.check_sent_to_forger(host, link->second, frame);
   // Frames count with their unpacked size. The timing of the pinned seeds depends on that.
   const auto size = wire::encode_frame(frame).size();
   network_.send_frame(host, link->second, core::Bytes{bytes}, size,
@@ -508,7 +509,7 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   auto frame = cluster_.at(to).decode(bytes);
   if (!frame) return logbook_.add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
-  forge(to, from, *frame);
+  attackers_.forge(to, from, *frame);
   auditor_.on_received(to, *frame);
   const auto sender = cluster_.linked_as(to, from);
   if (sender) cluster_.at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
@@ -519,9 +520,9 @@ bool World::is_link_admitted(std::size_t one, std::size_t other) {
     auto reason = node::LinkRefusal::other_cluster;
     if (cluster_.hear_hello(host, peer)) {
       const auto verdict = cluster_.at(host).judge(cluster_.at(peer));
-      check_verdict_on_copies(host, peer, verdict);
+      attackers_.check_verdict_on_copies(host, peer, verdict);
       if (verdict.act == node::Verdict::Reaction::link) {
-        check_link_to_outsider(host, peer);
+        attackers_.check_link_to_outsider(host, peer);
         continue;
       }
       reason = verdict.reason;
@@ -603,7 +604,7 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
 }
 
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
-  check_stored_rosters(host, everything);
+  attackers_.check_stored_rosters(host, everything);
   auditor_.on_stored(host, everything);
 }
 

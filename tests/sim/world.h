@@ -10,7 +10,6 @@
 //   undo:    with history, an operator takes a part of the run back
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -20,11 +19,10 @@
 #include <vector>
 
 #include "policy/corrector.h"
+#include "sim/attackers.h"
 #include "sim/auditor.h"
 #include "sim/clients.h"
 #include "sim/cluster.h"
-#include "sim/expulsion_book.h"
-#include "sim/forger.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
 #include "sim/incidents.h"
@@ -135,19 +133,6 @@ class World final : private Receiver, private Surroundings {
   void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
   void begin_sharing(const Fault& fault, std::size_t twin);
   void settle_twins();
-  // world_attackers.cc
-  void begin_attack(const Fault& fault);
-  void end_attack(const Fault& fault);
-  void record_datagram(const core::Bytes& bytes);
-  void pester(const Fault& fault);
-  void steal_key(const Fault& fault);
-  void start_thief(std::size_t thief);
-  void take_down_thief(std::size_t thief);
-  void compare_rosters();
-  void note_who_knows();
-  void check_link_to_outsider(std::size_t host, std::size_t peer);
-  void check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict);
-  void check_still_forgotten(std::size_t host, const membership::Roster& before);
   // world_audit.cc
   // Returns how long it took; none: too long.
   std::optional<core::Duration> await_equal();
@@ -165,22 +150,6 @@ class World final : private Receiver, private Surroundings {
   void begin_closure(const Fault& fault);
   void end_closure(const Fault& fault);
   void fill_disks();
-  // world_forger.cc
-  void begin_forgery(const Fault& fault);
-  void cut_off_deceived(bool is_cut_off);
-  // For the operator.
-  bool is_out_of_reach(std::size_t host) const;
-  // True for the expelled host and its accomplice, while the attack lasts.
-  bool is_forger(std::size_t host) const;
-  void start_forging();
-  void admit_accomplice();
-  void end_forgery();
-  void forget_forged_ids();
-  void forge(std::size_t to, std::size_t from, node::Frame& frame);
-  void check_for_forged_keys(std::size_t host, const membership::Roster& roster);
-  bool is_barred(std::size_t host, std::size_t peer);
-  void check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame);
-  void check_stored_rosters(std::size_t host, const ports::Batch& everything);
   // world_past.cc
   void plan_looks_at_past();
   void ask_for_past(std::size_t host);
@@ -231,30 +200,13 @@ class World final : private Receiver, private Surroundings {
     Holdings::Image held;
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
-  struct Outsider {
-    std::size_t host;
-    core::NodeId id;  // Of a member, or of a former one.
-    core::Bytes key;  // Replaced since; empty: the id was forgotten.
-  };
-  std::vector<Outsider> outsiders_;
-  struct Attack {
-    const Fault* fault;  // It has a forgery.
-    core::NodeId expelled;
-    Forger forger;
-    std::set<std::size_t> deceived{};  // The hosts that have received a forged roster.
-    bool is_cut_off = false;
-    bool has_ended = false;
-  };
-  std::optional<Attack> attack_;
   core::Prng attacks_;
   core::Prng past_ = prng_.fork("past");
   Witnesses witnesses_{core::Prng{past_}.fork("witnesses")};
   std::vector<core::Cut> points_;
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
-  std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
-  ExpulsionBook expulsions_;
   Trace trace_;
   Incidents incidents_;
   Logbook logbook_;
@@ -262,6 +214,8 @@ class World final : private Receiver, private Surroundings {
   Auditor auditor_{plan_, timeline_, network_, clients_, typed_, incidents_, logbook_, cluster_};
   Operator operator_{plan_,      timeline_, network_, clients_, typed_,
                      incidents_, logbook_,  cluster_, auditor_, callbacks_of_operator()};
+  Attackers attackers_{plan_,    timeline_, attacks_, network_, incidents_,
+                       logbook_, cluster_,  auditor_, operator_};
 };
 
 }

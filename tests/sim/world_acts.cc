@@ -175,8 +175,8 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
   timeline_.after(0s, [this, host] {
     if (!cluster_.at(host).is_up()) return;
     if (cluster_.is_thief(host)) {
-      take_down_thief(host);
-      return start_thief(host);
+      attackers_.take_down_thief(host);
+      return attackers_.start_thief(host);
     }
     take_down(host, FaultKind::kill);
     start(host);

@@ -10,7 +10,7 @@
 
 #include "identity/node_key.h"
 #include "membership/roster.h"
-#include "sim/world.h"
+#include "sim/attackers.h"
 
 namespace starling::sim {
 namespace {
@@ -21,7 +21,7 @@ constexpr core::Duration accomplice_tries_every = 500ms;
 
 }
 
-void World::begin_forgery(const Fault& fault) {
+void Attackers::begin_forgery(const Fault& fault) {
   const auto& forgery = *fault.forgery;
   const auto host = fault.hosts.front();
   const auto id = cluster_.at(host).id();
@@ -33,7 +33,7 @@ void World::begin_forgery(const Fault& fault) {
   timeline_.after(forgery.cut_off_for, [this] { cut_off_deceived(false); });
 }
 
-void World::cut_off_deceived(bool is_cut_off) {
+void Attackers::cut_off_deceived(bool is_cut_off) {
   const auto deceived = attack_->fault->forgery->deceived;
   attack_->is_cut_off = is_cut_off;
   logbook_.tell(
@@ -45,18 +45,18 @@ void World::cut_off_deceived(bool is_cut_off) {
   }
 }
 
-bool World::is_out_of_reach(std::size_t host) const {
+bool Attackers::is_out_of_reach(std::size_t host) const {
   if (is_forger(host)) return true;
   return attack_ && attack_->is_cut_off && attack_->fault->forgery->deceived == host;
 }
 
-bool World::is_forger(std::size_t host) const {
+bool Attackers::is_forger(std::size_t host) const {
   if (!attack_ || attack_->has_ended) return false;
   return host == attack_->fault->hosts.front() || host == attack_->fault->forgery->accomplice;
 }
 
 // The first member has expelled the host. New links make its node send its roster.
-void World::start_forging() {
+void Attackers::start_forging() {
   const auto host = attack_->fault->hosts.front();
   if (!is_forger(host)) return;
   logbook_.tell(std::format("host {} begins to forge", host));
@@ -65,7 +65,7 @@ void World::start_forging() {
   admit_accomplice();
 }
 
-void World::admit_accomplice() {
+void Attackers::admit_accomplice() {
   const auto& forgery = *attack_->fault->forgery;
   if (!is_forger(forgery.accomplice)) return;
   const bool is_by_expelled = forgery.voucher == Forgery::Voucher::expelled;
@@ -95,20 +95,20 @@ void World::admit_accomplice() {
   });
 }
 
-void World::end_forgery() {
+void Attackers::end_forgery() {
   attack_->has_ended = true;
   take_down_thief(attack_->fault->forgery->accomplice);
 }
 
 // The operator follows SECURITY.md, and checks that `starling members` lists no foreign host. An
 // expulsion spares those that its member knew, and the first expulsion may have been lost.
-void World::forget_forged_ids() {
+void Attackers::forget_forged_ids() {
   if (!attack_) return;
   for (const auto& key : attack_->forger.keys()) operator_.retire(identity::id_of_key(key));
   operator_.forget_retired();
 }
 
-void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {
+void Attackers::forge(std::size_t to, std::size_t from, node::Frame& frame) {
   auto* const introduction = std::get_if<membership::Introduction>(&frame.body);
   if (introduction == nullptr || !expulsions_.has_expulsion()) return;
   auto& forger = attack_->forger;
@@ -126,7 +126,7 @@ void World::forge(std::size_t to, std::size_t from, node::Frame& frame) {
 // ---- checks -------------------------------------------------------------------------------------
 
 // The host stores this roster, or starts with it.
-void World::check_for_forged_keys(std::size_t host, const membership::Roster& roster) {
+void Attackers::check_for_forged_keys(std::size_t host, const membership::Roster& roster) {
   if (!attack_ || is_forger(host) || cluster_.is_thief(host)) return;
   for (const auto& expulsion : roster.expulsions()) {
     if (expulsion.id != attack_->expelled || attack_->forger.has_feigned(expulsion)) continue;
@@ -138,7 +138,7 @@ void World::check_for_forged_keys(std::size_t host, const membership::Roster& ro
 
 // Whether `peer` is the expelled host or its accomplice, and `host` has stored an expulsion that
 // bars it.
-bool World::is_barred(std::size_t host, std::size_t peer) {
+bool Attackers::is_barred(std::size_t host, std::size_t peer) {
   if (!is_forger(peer) || is_forger(host) || cluster_.is_thief(host) || !cluster_.at(host).is_up())
     return false;
   const auto& roster = cluster_.at(host).node().roster();
@@ -146,7 +146,7 @@ bool World::is_barred(std::size_t host, std::size_t peer) {
   return expulsions_.bars(roster, cluster_.at(peer).key());
 }
 
-void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame) {
+void Attackers::check_sent_to_forger(std::size_t host, std::size_t peer, const node::Frame& frame) {
   const bool has_records =
       std::holds_alternative<gossip::Rumours>(frame.body) || !given_records(frame).empty();
   if (!has_records || !is_forger(peer) || !network_.has_link(host, peer)) return;
@@ -156,7 +156,7 @@ void World::check_sent_to_forger(std::size_t host, std::size_t peer, const node:
                  std::format("but host {} sends records to host {}", host, peer)}});
 }
 
-void World::check_stored_rosters(std::size_t host, const ports::Batch& everything) {
+void Attackers::check_stored_rosters(std::size_t host, const ports::Batch& everything) {
   if (cluster_.is_thief(host)) return;
   for (const auto& [meta, bytes] : everything.meta) {
     if (attack_ && meta == ports::Meta::roster)

@@ -1,12 +1,13 @@
 // Attackers: hosts that are no members, or no longer. Nothing that they do may change a member, and
 // from the moment at which all members know them, they read nothing that is written.
 
+#include "sim/attackers.h"
+
 #include <algorithm>
 #include <chrono>
 #include <format>
 
 #include "identity/node_key.h"
-#include "sim/world.h"
 
 namespace starling::sim {
 namespace {
@@ -28,7 +29,21 @@ bool is_former_key_of(const membership::Contact& member, const core::Bytes& key)
 
 }
 
-void World::begin_attack(const Fault& fault) {
+Attackers::Attackers(const Plan& plan, Timeline& timeline, core::Prng& attacks, Network& network,
+                     Incidents& incidents, Logbook& logbook, Cluster& cluster, Auditor& auditor,
+                     Operator& the_operator)
+    : plan_{plan},
+      timeline_{timeline},
+      attacks_{attacks},
+      network_{network},
+      incidents_{incidents},
+      logbook_{logbook},
+      cluster_{cluster},
+      auditor_{auditor},
+      operator_{the_operator},
+      began_{timeline.time()} {}
+
+void Attackers::begin_attack(const Fault& fault) {
   const auto host = fault.hosts.front();
   switch (fault.kind) {
     case FaultKind::stranger:
@@ -48,7 +63,7 @@ void World::begin_attack(const Fault& fault) {
   }
 }
 
-void World::end_attack(const Fault& fault) {
+void Attackers::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::stranger) return;
   const auto outsider = fault.hosts.back();
   for (const auto& each : outsiders_) {
@@ -65,7 +80,7 @@ void World::end_attack(const Fault& fault) {
 
 // ---- a host without invitation ------------------------------------------------------------------
 
-void World::record_datagram(const core::Bytes& bytes) {
+void Attackers::record_datagram(const core::Bytes& bytes) {
   if (!std::ranges::contains(plan_.faults, FaultKind::stranger, &Fault::kind)) return;
   recorded_.push_back(bytes);
   if (recorded_.size() > recorded_max) recorded_.pop_front();
@@ -73,7 +88,7 @@ void World::record_datagram(const core::Bytes& bytes) {
 
 // Greets a member as another one or as itself, and sends recorded datagrams again, some of them
 // changed.
-void World::pester(const Fault& fault) {
+void Attackers::pester(const Fault& fault) {
   if (timeline_.time() >= began_ + fault.from + fault.lasts) return;
   timeline_.after(attack_again_after, [this, &fault] { pester(fault); });
   const auto victim = attacks_.below(plan_.hosts);
@@ -98,11 +113,9 @@ void World::pester(const Fault& fault) {
 // ---- a stolen key -------------------------------------------------------------------------------
 
 // The attacker copies the disk of a host, which then changes its key.
-void World::steal_key(const Fault& fault) {
+void Attackers::steal_key(const Fault& fault) {
   const auto host = fault.hosts.front();
   const auto thief = fault.hosts.back();
-  // In the middle of a change the thief would get the new key, too.
-  if (!cluster_.is_ready(host) || cluster_.at(host).is_changing_key()) return postpone(fault);
   const auto loot = cluster_.at(host).image();
   cluster_.at(thief).put_image(&loot);
   auditor_.note_fork(thief);
@@ -112,7 +125,7 @@ void World::steal_key(const Fault& fault) {
   timeline_.after(fault.lasts / 4, [this, thief] { start_thief(thief); });
 }
 
-void World::start_thief(std::size_t thief) {
+void Attackers::start_thief(std::size_t thief) {
   if (std::ranges::none_of(outsiders_, [&](const auto& each) { return each.host == thief; })) {
     return;  // The attack has ended.
   }
@@ -126,7 +139,7 @@ void World::start_thief(std::size_t thief) {
   cluster_.at(thief).start();
 }
 
-void World::take_down_thief(std::size_t thief) {
+void Attackers::take_down_thief(std::size_t thief) {
   if (!cluster_.at(thief).is_up()) return;
   cluster_.at(thief).kill();
   cluster_.forget_links(thief);
@@ -135,13 +148,13 @@ void World::take_down_thief(std::size_t thief) {
 
 // ---- who knows them -----------------------------------------------------------------------------
 
-void World::compare_rosters() {
+void Attackers::compare_rosters() {
   if (outsiders_.empty()) return;
   note_who_knows();
   timeline_.after(compare_rosters_every, [this] { compare_rosters(); });
 }
 
-void World::note_who_knows() {
+void Attackers::note_who_knows() {
   for (const auto& [outsider, id, key] : outsiders_) {
     const auto knows = [&](const auto& host) {
       if (host->index() == outsider || !host->has_lived()) return true;
@@ -168,7 +181,7 @@ void World::note_who_knows() {
 }
 
 // `host` has accepted the hello of `peer`.
-void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
+void Attackers::check_link_to_outsider(std::size_t host, std::size_t peer) {
   if (is_barred(host, peer)) {
     logbook_.add({{Invariant::expelled_keys_get_no_link,
                    std::format("but host {} accepts host {}", host, peer)}});
@@ -180,7 +193,7 @@ void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
 }
 
 // `host` has judged the hello of `peer`, which is another host.
-void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict) {
+void Attackers::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict) {
   if (verdict.act == node::Verdict::Reaction::hang_up) {
     logbook_.add({{Invariant::own_copy_is_noticed, std::format("but not by host {}", host)}});
   }
@@ -192,7 +205,7 @@ void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Ve
 }
 
 // `host` has started. `before`: the roster that its disk had, perhaps under another id.
-void World::check_still_forgotten(std::size_t host, const membership::Roster& before) {
+void Attackers::check_still_forgotten(std::size_t host, const membership::Roster& before) {
   for (const auto outsider : incidents_.expelled) {
     const auto id = cluster_.at(outsider).id();
     if (!before.membership_history().is_forgotten(id)) continue;
@@ -200,6 +213,13 @@ void World::check_still_forgotten(std::size_t host, const membership::Roster& be
     logbook_.add(
         {{Invariant::forgotten_members_stay_known, std::format("but not on host {}", host)}});
   }
+}
+
+bool Attackers::can_begin(const Fault& fault) const {
+  if (fault.kind != FaultKind::thief) return true;
+  const auto host = fault.hosts.front();
+  // In the middle of a change the thief would get the new key, too.
+  return cluster_.is_ready(host) && !cluster_.at(host).is_changing_key();
 }
 
 }
