@@ -23,7 +23,7 @@
 #include "sim/auditor.h"
 #include "sim/clients.h"
 #include "sim/cluster.h"
-#include "sim/holdings.h"
+#include "sim/fault_injector.h"
 #include "sim/host.h"
 #include "sim/incidents.h"
 #include "sim/logbook.h"
@@ -91,7 +91,9 @@ class World final : private Receiver, private Surroundings {
   void on_new_key(std::size_t host) override { cluster_.on_new_key(host); }
   void on_reply(std::size_t host, node::ClientId client, std::uint64_t ticket,
                 node::LocalReply&& reply) override;
-  void on_restart_process(std::size_t host, const std::string& reason) override;
+  void on_restart_process(std::size_t host, const std::string& reason) override {
+    faults_.on_restart_process(host, reason);
+  }
   void on_notice(std::size_t host, const core::Notice& notice) override;
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t host) override { auditor_.on_synced(host); }
@@ -103,36 +105,13 @@ class World final : private Receiver, private Surroundings {
                const ports::Snapshot& store) override;
 
   // world.cc
-  void begin(const Fault& fault);
-  void end(const Fault& fault);
-  void partition(const Fault& fault, bool apart);
-  void set_ahead(const Fault& fault);
-  void connect_late(const Fault& fault);
-  void start(std::size_t host);
-  // Begins a graceful stop.
-  void stop(std::size_t host);
-  void take_down(std::size_t host, FaultKind how);
-  bool rot(std::size_t host);
-  // Begins an accident again shortly, because its host was not in a state to suffer it.
-  void postpone(const Fault& fault);
+  void wait_out_leads();
   // Every host judges itself, and corrects what it can (src/policy/).
   void keep_rules();
-  void heal();
   void run_calm();
   Clients::Callbacks callbacks_of_clients();
   Operator::Callbacks callbacks_of_operator();
-  // world_acts.cc
-  void begin_act(const Fault& fault);
-  void end_act(const Fault& fault);
-  void take_image(const Fault& fault);
-  void put_image(const Fault& fault);
-  void begin_clone(const Fault& fault, std::size_t host, std::size_t twin);
-  void start_copy(const Fault& fault, std::size_t host);
-  void begin_second_site(const Fault& fault);
-  void forget_other_site(const Fault& fault, std::size_t host);
-  void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
-  void begin_sharing(const Fault& fault, std::size_t twin);
-  void settle_twins();
+  FaultInjector::Callbacks callbacks_of_faults();
   // world_audit.cc
   // Returns how long it took; none: too long.
   std::optional<core::Duration> await_equal();
@@ -141,15 +120,6 @@ class World final : private Receiver, private Surroundings {
   bool is_equal_soon();
   void check_quiet();
   void check_comparison();
-  // world_days.cc
-  void begin_night(const Fault& fault);
-  void begin_suspend(const Fault& fault);
-  void boot_with_wrong_date(const Fault& fault);
-  void wait_out_leads();
-  // world_dead_data.cc
-  void begin_closure(const Fault& fault);
-  void end_closure(const Fault& fault);
-  void fill_disks();
   // world_past.cc
   void plan_looks_at_past();
   void ask_for_past(std::size_t host);
@@ -188,18 +158,12 @@ class World final : private Receiver, private Surroundings {
   Network network_;
   Clients clients_;
   TypedClients typed_;
-  std::set<std::size_t> doomed_;      // Hosts that lose power with their next reply.
   bool is_healthy_ = false;           // Under steady writes: no node may warn of its repairs.
   core::Duration longest_sending_{};  // The largest time_to_send() so far.
   std::optional<std::size_t> deprived_;
   std::optional<node::Holders> holders_;  // The answer to the operator's WAIT.
   std::optional<diff::Summary> comparison_;
   std::set<core::Bytes> listed_;  // By comparisons.
-  struct Image {
-    Host::Image data;
-    Holdings::Image held;
-  };
-  std::map<const Fault*, Image> images_;  // By the fault that will restore it.
   core::Prng attacks_;
   core::Prng past_ = prng_.fork("past");
   Witnesses witnesses_{core::Prng{past_}.fork("witnesses")};
@@ -216,6 +180,9 @@ class World final : private Receiver, private Surroundings {
                      incidents_, logbook_,  cluster_, auditor_, callbacks_of_operator()};
   Attackers attackers_{plan_,    timeline_, attacks_, network_, incidents_,
                        logbook_, cluster_,  auditor_, operator_};
+  FaultInjector faults_{
+      plan_,      timeline_, prng_,    network_, clients_,  typed_,     points_,
+      incidents_, logbook_,  cluster_, auditor_, operator_, attackers_, callbacks_of_faults()};
 };
 
 }

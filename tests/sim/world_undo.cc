@@ -192,8 +192,8 @@ void World::begin_undo(Undo& undo) {
   timeline_.run_until(timeline_.time() + 1ms * past_.below(20));
   ++logbook_.stats().undos_interrupted;
   undo.was_interrupted = true;
-  take_down(first, FaultKind::power_loss);
-  start(first);
+  faults_.take_down(first, FaultKind::power_loss);
+  faults_.start(first);
   run_undo(undo, first, {});
 }
 

@@ -6,7 +6,7 @@
 #include <format>
 #include <string>
 
-#include "sim/world.h"
+#include "sim/fault_injector.h"
 
 namespace starling::sim {
 namespace {
@@ -17,7 +17,7 @@ constexpr core::Duration old_id_forgotten_after = 2s;
 
 }
 
-void World::begin_act(const Fault& fault) {
+void FaultInjector::begin_act(const Fault& fault) {
   const auto host = fault.hosts.front();
   switch (fault.kind) {
     case FaultKind::forget:
@@ -58,7 +58,7 @@ void World::begin_act(const Fault& fault) {
   }
 }
 
-void World::end_act(const Fault& fault) {
+void FaultInjector::end_act(const Fault& fault) {
   const auto host = fault.hosts.front();
   switch (fault.kind) {
     case FaultKind::forget:
@@ -83,13 +83,13 @@ void World::end_act(const Fault& fault) {
   }
 }
 
-void World::take_image(const Fault& fault) {
+void FaultInjector::take_image(const Fault& fault) {
   const auto host = fault.hosts.front();
   images_.insert_or_assign(&fault, Image{cluster_.at(host).image(), auditor_.held_by(host)});
 }
 
 // Replaces the disk of the host by the image taken earlier.
-void World::put_image(const Fault& fault) {
+void FaultInjector::put_image(const Fault& fault) {
   const auto host = fault.hosts.front();
   take_down(host, FaultKind::kill);
   const auto former = cluster_.at(host).id();
@@ -110,7 +110,7 @@ void World::put_image(const Fault& fault) {
 }
 
 // Starts a second host with a copy of the disk while the first one runs.
-void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) {
+void FaultInjector::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) {
   // Corrupt records are copied, too.
   for (std::size_t i = 0; i < incidents_.rotten.size(); ++i) {
     if (incidents_.rotten[i].first == host)
@@ -127,7 +127,7 @@ void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) 
 }
 
 // Only a copy that passes the host check may write under its old id.
-void World::start_copy(const Fault& fault, std::size_t host) {
+void FaultInjector::start_copy(const Fault& fault, std::size_t host) {
   if (!fault.is_noticed || cluster_.at(host).is_blank()) {
     auditor_.on_unnoticed_copy(host);
     return start(host);
@@ -139,7 +139,7 @@ void World::start_copy(const Fault& fault, std::size_t host) {
     logbook_.add({{Invariant::copy_takes_new_id, std::format("but not host {}", host)}});
 }
 
-void World::begin_second_site(const Fault& fault) {
+void FaultInjector::begin_second_site(const Fault& fault) {
   const auto twin = fault.hosts.front();
   partition(fault, true);
   begin_clone(fault, 0, twin);
@@ -152,7 +152,7 @@ void World::begin_second_site(const Fault& fault) {
 }
 
 // One site consists of the hosts of the fault.
-void World::forget_other_site(const Fault& fault, std::size_t host) {
+void FaultInjector::forget_other_site(const Fault& fault, std::size_t host) {
   for (std::size_t other = 0; other < plan_.hosts; ++other) {
     if (std::ranges::contains(fault.hosts, other) == std::ranges::contains(fault.hosts, host))
       continue;
@@ -163,13 +163,13 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
 }
 
 // The disk of `twin` has the id of another host.
-void World::begin_sharing(const Fault& fault, std::size_t twin) {
+void FaultInjector::begin_sharing(const Fault& fault, std::size_t twin) {
   incidents_.twins.insert(twin);
   if (!fault.is_noticed || cluster_.at(twin).is_blank())
     incidents_.copied.insert(cluster_.at(twin).id());
 }
 
-void World::on_restart_process(std::size_t host, const std::string& reason) {
+void FaultInjector::on_restart_process(std::size_t host, const std::string& reason) {
   logbook_.tell(std::format("host {} restarts: {}", host, reason));
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
@@ -186,7 +186,7 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 
 // The host has a new id. The checkers continue under that id, and no host will write under the
 // former one.
-void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
+void FaultInjector::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
   auditor_.excuse_purged(former_book);
   operator_.forget_warnings(host);
   incidents_.twins.erase(host);
@@ -204,7 +204,7 @@ void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId forme
 }
 
 // Ends the special treatment of a shared id when only one host still uses it.
-void World::settle_twins() {
+void FaultInjector::settle_twins() {
   std::erase_if(incidents_.twins, [this](std::size_t twin) {
     if (cluster_.is_held_by_another(twin)) return false;
     auditor_.holdings().on_twin_left_alone(cluster_.book_of(twin));
