@@ -15,6 +15,9 @@
 //   generation  Data that expires together. Its TTL is a record of its own (crdt/generations.h).
 //   share       One member's increments of a number. A write of the number takes the increments
 //               that it has seen; the others are the share's gain, which is added to the value.
+//   cut         The end of a second. The history can show the data as it was at a kept cut.
+//   row         The history's copy of a version that was replaced or removed.
+//   young       Written or amended less than a minute ago (limits::young_ms).
 //   downsampled Under load, the history keeps only some cuts, and skips the versions in between.
 //
 // An expiry of 0 means that there is no TTL.
@@ -30,7 +33,7 @@ struct UndoTerms {
   const Circumstances& node;
   const Query& query;
   bool is_incomplete;  // The history of any key may have gaps: see Query::is_partial.
-  Selection selection = query.widened();
+  Selection selection = query.widened();  // Widened only by Query::even_changed_until.
 
   core::Hlc since() const { return core::end_of(selection.since); }
   // Whether the write, or the amendment that made this version of it, is selected.

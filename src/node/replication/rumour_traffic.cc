@@ -231,6 +231,7 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
                           replica::Merger::OnMerged done) {
   const replica::HeardWrites::Span span{rumours.follows, gossip::newest_of(rumours),
                                         rumours.coalesced.value_or(gossip::Coalesced{}).until};
+  // Sequence numbers begin at 1 with the writer's process, and not with each link.
   const bool is_first = rumours.route == gossip::Route::own && rumours.first_sequence == 1;
   // The elements are all here if no message of the writer is missing since the replacement began.
   auto records = std::move(rumours.records).take();
@@ -336,6 +337,7 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   if (is_saturated(peer)) forwarding_.on_complete(peer, bound);
   const auto* const known = heartbeats_.peer(peer);
   // A proof by repair leaves the link to further repairs. Only matching roots end that state.
+  // They reset `covered_at`, which otherwise is the cut at which the last such repair ended.
   const bool are_roots_equal = known != nullptr && known->covered_at == core::Cut{};
   if (are_roots_equal) resume(peer);
   waits_.on_held(peer, bound);

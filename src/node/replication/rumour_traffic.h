@@ -24,7 +24,8 @@
 //                   is *partial* if concurrent deletes or conflicts keep it from proving that the
 //                   nodes are in sync, so that it needs another one (stability/coverage.h).
 //
-// These states affect only when messages are sent. What counts as a proof is the same on any link.
+// These states affect only when messages are sent. What counts as a proof is the same on any link:
+// equal roots, or a repair after which each node holds all that the other held at its cut.
 
 #include <cstdint>
 #include <deque>
@@ -137,7 +138,8 @@ class RumourTraffic {
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
   void end_turn();
 
-  // Sends the rumours and acknowledgements that metered links have delayed. Writes have ended.
+  // Sends the delayed acknowledgements, and lets end_turn() send the delayed rumours, even on links
+  // that were left to repair. Call it once writes have ended, for a handover or a shutdown.
   void flush();
   // Saves how far each writer's rumours have arrived, so that a history gap that the next process
   // finds begins no earlier.

@@ -135,7 +135,6 @@ void Sessions::repair_now(core::NodeId peer) {
 }
 
 void Sessions::open_repair(core::NodeId peer) {
-  // A partial proof needs a cut after the end of its repair.
   const auto* const known = heartbeats_.peer(peer);
   // A repair that ran beside deletes or conflicts proves something only once the next one confirms
   // it, and that one must compare a cut after its end.
@@ -628,6 +627,7 @@ void Sessions::on_merged(const Batch& batch, const replica::Merger::Merged& merg
   if (merged.taken > 0) {
     // A node that has just started stays unready while its backlog is arriving without trouble.
     if (batch.has_backlog && merged.refused == 0) backlog_moved_at_ = clock_.uptime();
+    // An empty sender marks the records of a repair, which a spoke need not relay between hubs.
     forwarding_.on_repaired({}, batch.recent);
   }
   count_merged(counters_, batch.records, merged);
@@ -650,7 +650,7 @@ void Sessions::charge_merged(const Batch& batch, const replica::Merger::Merged& 
   }
 }
 
-// This node is behind, and has passed records that a current peer lacks. The members may have
+// This node is behind, and has old records that a current peer lacks. The members may have
 // deleted them, so they move to the rescue list, where an operator can decide. Each call moves a
 // few and then calls itself, because their values must be in memory.
 void Sessions::perform(reconcile::SetAside&& request) {
@@ -723,7 +723,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.has_fetched_all) on_fetched_all(ended.peer);
-  // Two nodes that are both behind may not exchange passed records.
+  // Two nodes that are both behind may not exchange old records.
   if (ended.needs_current_member) {
     note_sync_problem(ended.peer, SyncProblem::both_behind);
     seek_current_peer();

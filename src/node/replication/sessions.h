@@ -9,8 +9,11 @@
 // A *repair*, or session, finds and moves the records in which two nodes differ at a *cut*, the
 // end of one second. Either side may open it, with a probe. It runs under fixed *terms*: the
 // roster, and the *horizon* below which tombstones may be purged. A node is *current* if it holds
-// everything below the horizon. Otherwise it is *behind*, and may not send its *passed* records,
-// those below the horizon, because the members may have deleted them and purged the tombstones.
+// everything below the horizon. Otherwise it is *behind*, and may not send its *old* records, those
+// stamped up to the horizon, because the members may have deleted them and purged the tombstones.
+// A *passed* record is a tombstone or expired record that the horizon has taken out of the Merkle
+// tree. Two nodes *cover* each other at a cut if each durably holds all that the other held then,
+// or newer versions.
 //
 // Repairs that cannot succeed must not waste the link for ever. So this class notes each peer's
 // SyncProblem and the bytes spent in vain, backs off accordingly, and retries when the cause may
@@ -77,7 +80,8 @@ class Sessions {
   void on_disk_measured();
   // Holds repairs at the lowest rate, to leave the link and the disk to applications.
   void slow_down(bool is_slow);
-  // Does nothing if a repair with this peer is running, or none may run now.
+  // Does nothing if a repair with this peer is running, or none may run now. A saturated link waits
+  // for the end of its round instead, unless ask_if_current() has chosen this peer.
   void repair_now(core::NodeId peer);
   // Opens the next repair on links that carry no rumours. Call it once for each cut.
   void continue_repairs();
@@ -149,7 +153,7 @@ class Sessions {
   std::uint64_t space_for_backlog() const;
   void seek_current_peer();
   void mark_caught_up_from_peer(const reconcile::Ended& ended);
-  // This node is behind, and may hold passed records that no member has seen.
+  // This node is behind, and may hold old records that no member has seen.
   bool is_returning() const;
   void watch_early_purge(const membership::Membership& members);
   void on_fetched_all(core::NodeId peer);

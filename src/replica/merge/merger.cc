@@ -493,7 +493,8 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
 
   const auto change = change_of(incoming, stored, decision, records, clock_.hlc().ms());
   if (!is_admitted(work, change)) return false;
-  // The history must not keep a node out of sync. It pauses, as it does on a disk that is low.
+  // The history must not keep a node out of sync. It pauses, as it does on a disk that is low,
+  // until Replica::begin_event() turns it on again for the next event.
   if (!decision.wins &&
       !has_space_for_rows(storage_.disk_usage(), change, incoming.record.value.size()))
     storage_.records.recorder().set_now(clock_.hlc(), storage_.stability.horizon(), false);
@@ -903,6 +904,8 @@ bool Merger::is_admitted(Work& work, PeerChange change) {
     work.merged.is_short_of_space = true;
     return false;
   }
+  // The margin is the free space just above the reserve. A large value may borrow from the reserve
+  // what it needs only until the next compaction.
   if (admission == Admission::accept_into_reserve)
     storage_.disk.lend_reserve(change.peak_bytes() - change.growth());
   if (admission == Admission::accept_into_margin || admission == Admission::accept_into_reserve)

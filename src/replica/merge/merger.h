@@ -23,6 +23,11 @@
 //   stub       An expired record whose value was dropped (crdt/stub.h).
 //   share      One node's increments of a counter. Versions with the same stamp are joined.
 //   set aside  Moved to the rescue list, so that it no longer takes part in merges.
+//
+// A *placeholder* is no stub, but a tombstone that stands in for an element whose value is gone. A
+// *withdrawal* makes a write that has lost to another type expire at its own stamp. A TTL record is
+// *retired* when its string or field value is replaced. It is then purged like a tombstone, unless
+// increments still need it and it is *reinstated* (crdt/generations.h).
 
 #include <cstddef>
 #include <cstdint>
