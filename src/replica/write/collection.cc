@@ -109,8 +109,8 @@ std::optional<Element> Collection::find(Type type, core::BytesView name) {
 
 void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit visit) {
   if (entry_.of(type).count == 0) return;
-  // Calls do not scan dead records, which stay for the whole tombstone window. If there are many,
-  // the call waits for a sweep that builds the name index or reaps the expired fields.
+  // Dead records stay for the whole tombstone window. A call scans past a few. If there are many,
+  // it waits for a sweep that builds the name index or reaps the expired fields.
   if (open_.needs_name_index() || open_.has_many_expired())
     return transaction_.wait_for_count(key_);
   const auto kind = crdt::kind_of(type);
@@ -333,7 +333,8 @@ void Collection::replace(core::Record base) {
   } else {
     shares_.reset(shares_.range_with_gains());
   }
-  // TTL records are never removed here, so that concurrent writes still expire.
+  // TTL records stay, so that concurrent writes still expire. Those of former strings are retired,
+  // which lets them be purged once no such write can arrive.
   if (entry_.has_string)
     generations_.retire_ttl_records(
         core::range_beginning(core::begin_of_elements(key_, Kind::ttl)));

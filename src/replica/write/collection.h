@@ -7,9 +7,13 @@
 //
 // A key consists of a base record (a string, a tombstone or nothing), one record for each element,
 // shares (each node's increments to a number) and TTL records. The stamp of the base record is the
-// floor: elements at or below it are dead, so DEL writes one record, however large the key is. A
-// sweep (key_sweep.h) removes dead records later. The horizon is the time up to which all members
-// hold all writes, so that no concurrent write below it can still arrive.
+// floor: elements at or below it are dead, so DEL ends them all with one record. Shares are reset
+// one by one (shares.h). A sweep (key_sweep.h) removes dead records later. The horizon is the time
+// up to which all members hold all writes, so that no concurrent write below it can still arrive.
+//
+// A stub is an expired record without its value (crdt/stub.h). If hosts give a key different types,
+// one type hides the others, and a sweep then withdraws the hidden writes: it makes values expire
+// and resets shares (crdt/README.md, "Two types").
 //
 // After a cache miss, any function may behave as if the missing records did not exist. This is
 // harmless, because the run is discarded and retried. Callers need not check, but must terminate.
@@ -71,6 +75,7 @@ class Collection {
   // Transaction::collection() makes them. `base`: the encoded key. Takes the memory of `spare`.
   Collection(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
              core::BytesView base, OpenKey::Buffers& spare);
+  // Its members refer to each other, so it can be neither copied nor moved.
   Collection(const Collection&) = delete;
   Collection& operator=(const Collection&) = delete;
 
@@ -143,7 +148,7 @@ class Collection {
   // Whether some node may have dropped the value of this element, and its generation runs again.
   bool may_be_revived(const core::ElementKey& key, const core::Record& record);
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
-  // seen it, or if it was written after that TTL was over.
+  // seen it, or if it was lost to more than ordinary expiry (see journal_expired()).
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
   // Whether the record at this place, which ended_by() finds dead, was written during an absence,
   // and has expired by a TTL that the members may have changed since.
@@ -166,8 +171,7 @@ class Collection {
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
-  // ---- shortcuts: see OpenKey, Generations and Shares
-  // ---------------------------------------------
+  // ---- shortcuts: see OpenKey, Generations and Shares -------------------------------------------
   using FormerTtl = Generations::FormerTtl;
   bool has_ended(const core::Generation& generation) { return open_.has_ended(generation); }
   std::optional<core::RecordHead> longest_combined() { return generations_.longest_combined(); }

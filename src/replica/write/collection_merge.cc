@@ -109,7 +109,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
 
 void Collection::journal_dead(core::BytesView key, const core::Record& dead,
                               core::BytesView ender) {
-  // A share is never ended by a delete. If its ender is the base record, that string has expired.
+  // ended_by() names the base record for a share only if that string has expired.
   const bool is_deleted = !core::split_element(key).is_share && ender == key_;
   if (is_deleted) return journal_deleted(key, dead);
   journal_expired(key, dead, ender);
@@ -138,7 +138,7 @@ void Collection::journal_expired(core::BytesView key, const core::Record& dead,
 void Collection::journal_deleted(core::BytesView key, const core::Record& dead) {
   const auto& stability = open_.storage().stability;
   const auto& stamp = dead.head.stamp;
-  // The floor outlasts its base record, without which we cannot tell what the delete had seen.
+  // The floor may outlast its base record, without which we cannot tell what the delete had seen.
   if (!open_.base() || stamp >= open_.base()->stamp) return;
   if (dead.head.is_expired(now_ms_)) return;  // It would be gone anyway.
   // A context leaves out what all members hold. Such a write has met the delete on the node that

@@ -33,7 +33,8 @@ class Generations {
   // May write a TTL record. Writers call Collection::generation_to_write().
   core::Generation choose(crdt::Type type);
   core::Bytes field_generation_to_write(core::BytesView field);
-  // Further writes of this transaction name a new generation, which lasts as long as it may.
+  // Further writes of this transaction name a generation that lasts as long as the max_ttl allows.
+  // It is new, unless the key has one with that very end.
   void resume_in_new() { resumed_ = begin_generation(0); }
   bool is_resumed() const { return resumed_.has_value(); }
 
@@ -73,7 +74,8 @@ class Generations {
   void retire_ttl_records(const core::Range& range);
   // The TTL record of the value to which this share adds, if that record is retired.
   std::optional<ports::KeyedRecord> retired_ttl_of(const core::ElementKey& share);
-  // Writes a newer version with the same TTL. `kind` says whether it is retired.
+  // Writes a newer version with the same TTL. `kind`: replacement retires the record, and ttl_copy
+  // reinstates it.
   void amend_ttl_record(core::BytesView place, core::RecordHead head, core::ChangeKind kind);
 
  private:

@@ -79,7 +79,6 @@ void OpenKey::hand_over(Buffers& spare) {
 
 void OpenKey::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
 
-// Replaces the base record by running `store`, and leaves the shares as they are.
 void OpenKey::change_base(const core::Record& record, core::FunctionRef<void()> store) {
   // The generation of a string has the TTL of that string only while it is there.
   std::vector<std::pair<core::Stamp, crdt::End>> ends;
@@ -470,10 +469,11 @@ bool OpenKey::change_element(core::BytesView element, core::Hlc oldest,
   const auto after = read(element, mark, [this](const auto& part) { return add_part(part); });
   uncount(key, before);
   count(key, after);
+  // A stream has indexes of its own. collection() returns the one that owns this object.
   if (key.kind == Kind::entry)
     Stream{transaction_.collection(key_)}.on_changed(key, before.is_live, after);
   if (after.is_live && !before.is_live) set_name_entry(key, true);
-  // An expired field keeps its name entry for as long as it is counted.
+  // A field that was counted may have a name entry to remove, even if it had expired.
   if (!after.is_live && before.is_counted) set_name_entry(key, false);
   // The mark moves forward past many dead shares, and back if an older share may be live again.
   if (after.rows_to_mark > limits::dead_shares_max) mark = after.mark;

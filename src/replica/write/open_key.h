@@ -61,16 +61,19 @@ class OpenKey {
   // After writing the base record, call one of these two, and then one of the next two.
   void set_base(const core::RecordHead& head) { base_ = head; }
   void reload_base() { base_ = head_at(key_); }
-  // Apply the floor and the generations that have ended to the metadata.
+  // These apply the floor and the generations that have ended to the metadata. The second begins no
+  // recount, so that a call can still read the key that it has changed.
   void follow_base();
   void follow_base_within_call() { entry_.follow_within_call(base_, now_ms_, horizon()); }
+  // Does both steps itself, after `store` has written or staged `record`. Resets no shares.
   void change_base(const core::Record& record, core::FunctionRef<void()> store);
 
   // ---- the metadata entry -----------------------------------------------------------------------
   crdt::KeyMetadata& entry() { return entry_; }
   const crdt::KeyMetadata& entry() const { return entry_; }
   bool is_stored() const { return is_stored_; }
-  // Changes to entry() are stored only if this is called.
+  // Changes to entry() are stored only if it is marked. change_element() and note_ttl_record() mark
+  // it themselves.
   void mark_changed() { is_changed_ = true; }
   bool is_changed() const { return is_changed_; }
   // A dropped entry is removed from the store.
@@ -123,7 +126,7 @@ class OpenKey {
   // ---- counting ---------------------------------------------------------------------------------
   // Runs `change`, which changes records of this element, and updates the key metadata and the
   // indexes. Returns whether the element was live before. `oldest`: no share that sorts before this
-  // generation can come to life.
+  // generation can come to life. An element that a recount has yet to reach is treated as absent.
   bool change_element(core::BytesView element, core::Hlc oldest,
                       core::FunctionRef<void(const crdt::Reading& before)> change);
   // Its steps, which a recount uses too.
@@ -157,8 +160,8 @@ class OpenKey {
   bool is_changed_ = false;
   bool is_dropped_ = false;
   bool is_miscounted_ = false;
-  bool has_lost_last_expiry_ =
-      false;  // The field that expired last is gone; flush() finds the next.
+  // The field with the latest expiry has left the index; flush() finds the next.
+  bool has_lost_last_expiry_ = false;
   bool is_revived_ = false;
   bool needs_name_index_ = false;
   std::uint64_t field_weight_ = 0;

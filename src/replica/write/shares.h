@@ -7,7 +7,8 @@
 //
 // A replacement amends each share that it has seen, so increments that it has not seen survive, and
 // two concurrent replacements reset everything that either had seen. A share keeps the stamp of its
-// first increment; every later change is an amendment.
+// first increment; every later change is an amendment. Its key ends with a random number, the
+// series, which tells it from earlier shares of the same node and generation.
 
 #include <cstdint>
 
@@ -34,11 +35,13 @@ class Shares {
   bool are_kept() const { return are_kept_; }
 
   core::Range range_with_gains() const;
-  // Too many for this call to reset, so a sweep must do it. Uses up the call's budget for resets.
+  // Too many for this call to reset, so a sweep must do it. The rows that it counts are deducted
+  // from the call's budget for resets, so ask only once.
   bool has_many();
 
-  // These do not update the counts. Call them within OpenKey::change_element(), or when the whole
-  // key is replaced.
+  // These do not update the counts. Call them within OpenKey::change_element(), unless the shares
+  // are not counted: they have expired, or the whole key is replaced. reset() leaves out the shares
+  // whose first increment came after `begun_up_to`.
   void reset(const core::Range& range, core::Hlc begun_up_to = no_generation);
   void reset_element(core::BytesView element);
   // Peers journal a gain that was withdrawn after a type conflict, but not one that a command took.

@@ -172,7 +172,7 @@ class Transaction {
   }
   // The prefix contains a stamp of this run, so the store has no key with it.
   void note_unused(const core::Bytes& prefix);
-  // Drops this run. It is retried when the key has been swept.
+  // Drops this run. It is retried when the key has been swept. Does nothing for Role::upkeep.
   void wait_for_count(core::BytesView base);
   // The run commits, but its reply waits until a sweep has reset the key's shares.
   void answer_after_sweep(core::BytesView base);
