@@ -336,7 +336,7 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   // Do not spend a scarce link on forwarding what the peer has already.
   if (is_saturated(peer)) forwarding_.on_complete(peer, bound);
   const auto* const known = heartbeats_.peer(peer);
-  // A proof by repair leaves the link to further repairs. Only matching roots end that state.
+  // A proof by repair leaves the link to further repairs. Matching roots end that state early.
   // They reset `covered_at`, which otherwise is the cut at which the last such repair ended.
   const bool are_roots_equal = known != nullptr && known->covered_at == core::Cut{};
   if (are_roots_equal) resume(peer);

@@ -20,9 +20,10 @@
 //   saturated       For about a minute, runs end only with a *round* of five cuts, and roots are
 //                   compared only there. Repairs wait while a long backlog shrinks (*draining*).
 //                   Otherwise rumours and repairs take turns.
-//   left to repair  This node sends no rumours, and Sessions runs repairs back to back. A repair
-//                   is *partial* if concurrent deletes or conflicts keep it from proving that the
-//                   nodes are in sync, so that it needs another one (stability/coverage.h).
+//   left to repair  This node sends only rumours that a client waits for, and Sessions runs repairs
+//                   back to back. A repair is *partial* if concurrent deletes or conflicts keep it
+//                   from proving that the nodes are in sync, so that it needs another one
+//                   (stability/coverage.h).
 //
 // These states affect only when messages are sent. What counts as a proof is the same on any link:
 // equal roots, or a repair after which each node holds all that the other held at its cut.

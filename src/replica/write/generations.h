@@ -21,6 +21,8 @@ class Generations {
  public:
   // `open` must outlive this object.
   explicit Generations(OpenKey& open);
+  Generations(const Generations&) = delete;
+  Generations& operator=(const Generations&) = delete;
 
   // Of the concurrent strings that a conflict rule combines, the one that expires last. Returns
   // nullopt if there are no such strings.

@@ -45,6 +45,8 @@ class OpenKey {
   // `base`: the encoded key. Takes the memory of `spare`.
   OpenKey(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
           core::BytesView base, Buffers& spare);
+  OpenKey(const OpenKey&) = delete;
+  OpenKey& operator=(const OpenKey&) = delete;
 
   Storage& storage() const { return storage_; }
   Clock& clock() const { return clock_; }

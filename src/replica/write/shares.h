@@ -22,6 +22,8 @@ class Shares {
  public:
   // Both arguments must outlive this object.
   Shares(OpenKey& open, Generations& generations);
+  Shares(const Shares&) = delete;
+  Shares& operator=(const Shares&) = delete;
 
   // Adds to this node's share of the string (`name` is empty), field or score.
   void add(crdt::Type type, core::BytesView name, crdt::Amount amount,
