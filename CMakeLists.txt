@@ -6,6 +6,7 @@ include(tools/cmake/layers.cmake)
 
 # The layers of src/, lowest first. A folder includes lower layers only, never a neighbour.
 set(IS_PURE ON)  # The unit tests of these layers also run without sanitizers; see unit_test().
+layer(text)
 layer(core)
 layer(merkle pacing ports stability)
 layer(crdt)
@@ -15,6 +16,7 @@ layer(diff)
 layer(node)
 layer(policy)
 set(IS_PURE OFF)
+layer(api)
 layer(wire store net reports)
 layer(identity)
 layer(anchors)
@@ -38,6 +40,7 @@ owns(store PkgConfig::rocksdb)
 owns(net PkgConfig::libuv)
 owns(identity PkgConfig::openssl)
 owns(transport PkgConfig::zstd)
+owns(api PkgConfig::nlohmann_json)
 owns(reports PkgConfig::nlohmann_json)
 owns(resp PkgConfig::lua PkgConfig::lua_bitop PkgConfig::lua_cjson PkgConfig::lua_cmsgpack PkgConfig::lua_struct)
 owns(http PkgConfig::libmicrohttpd)
@@ -46,7 +49,7 @@ owns(telemetry PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
 
 # No read or write of an application passes through these.
-optimise_less(starling_config)
+optimise_less(starling_api starling_config)
 if(NOT STARLING_SANITIZE)
   optimise_less(starling_http starling_anchors starling_telemetry starling_reports)
 endif()
@@ -64,9 +67,8 @@ web_page(http src/http/page/index.html src/http/page/monitor.css src/http/page/m
 
 # Programs and tests. tools/cmake/programs.cmake defines these functions.
 daemon(starlingd src/app/starlingd_main.cc)
-client(starling tools/starling PkgConfig::hiredis PkgConfig::hiredis_ssl PkgConfig::openssl PkgConfig::nlohmann_json
-  CLI11::CLI11
-  ftxui::component ftxui::dom ftxui::screen)
+client(starling tools/starling starling_api PkgConfig::hiredis PkgConfig::hiredis_ssl PkgConfig::openssl
+  PkgConfig::nlohmann_json CLI11::CLI11 ftxui::component ftxui::dom ftxui::screen)
 samples(starling_cli tools/starling/assurance/samples.h deploy/specs)
 simulator(starling_sim tests/sim)
 suite(property)

@@ -29,23 +29,6 @@ BytesView trimmed(BytesView text) {
   return text.substr(begin, text.find_last_not_of(white_space) - begin + 1);
 }
 
-std::string to_base64(BytesView bytes) {
-  constexpr std::string_view letters =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string text;
-  for (std::size_t at = 0; at < bytes.size(); at += 3) {
-    const auto part = bytes.substr(at, 3);
-    std::uint32_t bits = 0;
-    for (std::size_t i = 0; i < 3; ++i) {
-      bits = bits << 8 | (i < part.size() ? static_cast<unsigned char>(part[i]) : 0u);
-    }
-    for (std::size_t i = 0; i < 4; ++i) {
-      text += i <= part.size() ? letters[bits >> (18 - 6 * i) & 63u] : '=';
-    }
-  }
-  return text;
-}
-
 bool equals_ignoring_case(BytesView text, std::string_view lower_case) {
   return std::ranges::equal(text, lower_case, {}, to_lower);
 }

@@ -39,9 +39,6 @@ std::vector<BytesView> split(BytesView text, char separator);
 // Without the spaces, tabs and line ends around it.
 BytesView trimmed(BytesView text);
 
-// With padding (RFC 4648, 4).
-std::string to_base64(BytesView bytes);
-
 // Changes ASCII letters only.
 constexpr char to_lower(char byte) {
   return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte + ('a' - 'A')) : byte;

@@ -5,6 +5,7 @@
 
 #include "core/byte_reader.h"
 #include "core/little_endian.h"
+#include "text/encoding.h"
 
 namespace starling::identity {
 namespace {
@@ -25,7 +26,7 @@ constexpr std::string_view letters =
 
 // base64url without padding (RFC 4648, 5).
 std::string to_letters(core::BytesView bytes) {
-  auto text = core::to_base64(bytes);
+  auto text = text::to_base64(bytes);
   text.resize(text.find_last_not_of('=') + 1);
   std::ranges::replace(text, '+', '-');
   std::ranges::replace(text, '/', '_');

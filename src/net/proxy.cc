@@ -6,6 +6,7 @@
 
 #include "core/bytes.h"
 #include "net/address.h"
+#include "text/encoding.h"
 
 namespace starling::net {
 namespace {
@@ -123,7 +124,7 @@ bool Proxy::applies_to(std::string_view target) const {
 std::string Proxy::request_for(const std::string& target) const {
   auto request = "CONNECT " + target + " HTTP/1.1\r\nHost: " + target + "\r\n";
   if (!credentials.empty()) {
-    request += "Proxy-Authorization: Basic " + core::to_base64(credentials) + "\r\n";
+    request += "Proxy-Authorization: Basic " + text::to_base64(credentials) + "\r\n";
   }
   return request + "\r\n";
 }

@@ -5,6 +5,7 @@
 #include "core/hex.h"
 #include "reports/element_texts.h"
 #include "reports/json_parts.h"
+#include "text/encoding.h"
 
 namespace starling::reports {
 namespace {
@@ -32,8 +33,8 @@ Json anchored_hours_json(const policy::AnchoredHours& hours) {
 Json signed_anchor_json(const char* type, const SignedAnchor& anchor) {
   Json json{{"type", type}, {"text", anchor.text}};
   if (anchor.signature.empty()) return json;
-  json["public_key"] = core::to_base64(anchor.public_key);
-  json["signature"] = core::to_base64(anchor.signature);
+  json["public_key"] = text::to_base64(anchor.public_key);
+  json["signature"] = text::to_base64(anchor.signature);
   return json;
 }
 

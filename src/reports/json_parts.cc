@@ -9,23 +9,9 @@
 #include "crdt/element.h"
 #include "crdt/stub.h"
 #include "reports/element_texts.h"
+#include "text/encoding.h"
 
 namespace starling::reports {
-namespace {
-
-bool is_utf8(core::BytesView bytes) {
-  try {
-    return !Json(std::string{bytes}).dump().empty();
-  } catch (const Json::exception&) {
-    return false;
-  }
-}
-
-}
-
-std::string dump(const Json& json) {
-  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
-}
 
 std::int64_t ms_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
@@ -41,10 +27,10 @@ std::string name_in(const MemberNames& names, core::NodeId id) {
 }
 
 void put_bytes(Json& json, const std::string& name, core::BytesView bytes) {
-  if (is_utf8(bytes)) {
+  if (text::is_utf8(bytes)) {
     json[name] = bytes;
   } else {
-    json[name + "_b64"] = core::to_base64(bytes);
+    json[name + "_b64"] = text::to_base64(bytes);
   }
 }
 

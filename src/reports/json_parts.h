@@ -2,9 +2,9 @@
 // Shared helpers that build JSON. Include this in sources only: nlohmann's header compiles slowly.
 
 #include <cstdint>
-#include <nlohmann/json.hpp>
 #include <string>
 
+#include "api/json.h"
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/record.h"
@@ -16,10 +16,9 @@
 
 namespace starling::reports {
 
-using Json = nlohmann::ordered_json;
+using api::dump;
+using api::Json;
 
-// The JSON text on one line. Bytes that are not UTF-8 are replaced.
-std::string dump(const Json& json);
 std::int64_t ms_of(core::Duration duration);
 // "<milliseconds>+<logical>"
 std::string text_of(core::Hlc hlc);

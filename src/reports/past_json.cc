@@ -10,6 +10,7 @@
 #include "history/limits.h"
 #include "reports/element_texts.h"
 #include "reports/json_parts.h"
+#include "text/encoding.h"
 
 namespace starling::reports {
 namespace {
@@ -40,7 +41,7 @@ void put_compact(Json& json, const std::string& name, core::BytesView bytes) {
       bytes, [](unsigned char byte) { return byte < ' ' || byte == '"' || byte == '\\'; });
   if (bytes.size() <= history::limits::preview_bytes || 15 * escapes <= std::ssize(bytes))
     return put_bytes(json, name, bytes);
-  json[name + "_b64"] = core::to_base64(bytes);
+  json[name + "_b64"] = text::to_base64(bytes);
 }
 
 // A score is a text, because JSON has no infinity.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "reports/json_parts.h"
+#include "text/encoding.h"
 
 namespace starling::reports {
 namespace {
@@ -104,8 +105,8 @@ std::string signature_json(core::BytesView public_key, core::BytesView signature
   return dump({{"type", "signature"},
                {"algorithm", "ML-DSA-65"},
                {"use", report_use},
-               {"public_key", core::to_base64(public_key)},
-               {"signature", core::to_base64(signature)}});
+               {"public_key", text::to_base64(public_key)},
+               {"signature", text::to_base64(signature)}});
 }
 
 }

@@ -6,6 +6,7 @@
 #include "core/range.h"
 #include "reports/json_parts.h"
 #include "reports/precedent_json.h"
+#include "text/encoding.h"
 
 namespace starling::reports {
 namespace {
@@ -275,12 +276,12 @@ std::string decisions_json(const std::deque<SignedDecision>& decisions,
   auto array = Json::array();
   for (const auto& decision : decisions) {
     auto json = decision_object(decision, status);
-    json["encoded_b64"] = core::to_base64(policy::encode(decision));
+    json["encoded_b64"] = text::to_base64(policy::encode(decision));
     json["use"] = policy::vote_use;
     for (const auto& [key, vote] : decision.votes) {
       json["signatures"].push_back({{"key", core::to_hex(key)},
                                     {"text", policy::vote_text(decision.hash, vote.is_by_hand)},
-                                    {"signed_text_b64", core::to_base64(vote.signed_text)}});
+                                    {"signed_text_b64", text::to_base64(vote.signed_text)}});
     }
     array.push_back(std::move(json));
   }

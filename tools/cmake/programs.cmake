@@ -59,7 +59,7 @@ function(daemon name main)
   use_jemalloc(${name})
 endfunction()
 
-# client(NAME FOLDER LIBRARY...): makes a program that uses no layers but these foreign libraries. Its main function is
+# client(NAME FOLDER LIBRARY...): makes a program that uses only these libraries. Its main function is
 # in FOLDER/<name>_main.cc, its unit tests are in tests/unit/cli.
 function(client name folder)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)

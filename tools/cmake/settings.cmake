@@ -86,7 +86,8 @@ function(precompile_standard_headers)
     if(NOT TARGET ${headers})
       add_library(${headers} OBJECT ${CMAKE_BINARY_DIR}/generated/headers.cc)
       target_precompile_headers(${headers} PRIVATE <algorithm> <array> <bitset> <chrono> <deque> <expected> <filesystem>
-        <format> <functional> <list> <map> <memory> <optional> <ranges> <set> <span> <string> <variant> <vector>)
+        <format> <functional> <list> <map> <memory> <optional> <ranges> <set> <span> <string> <variant> <vector>
+        <fmt/core.h>)
       # ccache needs the header without timestamps.
       target_compile_options(${headers} PRIVATE ${level} ${common}
         "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
@@ -110,6 +111,13 @@ foreach(pair xxhash:libxxhash capnp:capnp rocksdb:rocksdb libuv:libuv openssl:op
   list(GET pair 1 package)
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
+# Every folder may format its messages with fmt. Debian has no archive of it, so a release compiles it in.
+if(STARLING_FOR_RELEASE)
+  add_compile_definitions(FMT_HEADER_ONLY)
+else()
+  pkg_check_modules(fmt REQUIRED IMPORTED_TARGET fmt)
+  link_libraries(PkgConfig::fmt)
+endif()
 if(STARLING_FOR_RELEASE)
   add_link_options(-static-libstdc++)
   foreach(archives capnp:capnp:kj systemd:systemd:cap libuv:uv xxhash:xxhash hiredis:hiredis hiredis_ssl:hiredis_ssl:hiredis
@@ -120,7 +128,7 @@ if(STARLING_FOR_RELEASE)
     set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES "${archives}")
   endforeach()
   set_target_properties(PkgConfig::spdlog PROPERTIES INTERFACE_LINK_LIBRARIES ""
-                        INTERFACE_COMPILE_OPTIONS "-DSPDLOG_FMT_EXTERNAL;-DFMT_HEADER_ONLY")
+                        INTERFACE_COMPILE_OPTIONS -DSPDLOG_FMT_EXTERNAL)
 endif()
 # Lua as C++: its errors are exceptions, so they run the destructors of our functions. Static, because its libraries
 # would load the Lua that is C.

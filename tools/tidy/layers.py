@@ -7,10 +7,11 @@ OWNER_OF_LIBRARY = {  # Prefix of the include, and the one folder whose sources 
     "xxhash.h": "merkle", "capnp/": "wire", "kj/": "wire", "schema/": "wire", "rocksdb/": "store",
     "uv.h": "net", "openssl/": "identity", "nlohmann/": "reports", "lua5.1/": "resp", "microhttpd.h": "http",
     "toml": "config", "CLI/": "config", "prometheus/": "telemetry", "spdlog/": "telemetry",
-    "systemd/": "app", "jemalloc/": "app", "zstd.h": "transport"}
+    "systemd/": "app", "jemalloc/": "app", "zstd.h": "transport", "api/json.h": "reports"}
+SHARED_FOLDER_OF = {"nlohmann/json.hpp": "api", "api/json.h": "api"}  # It converts JSON for reports/ and for the CLI.
 PURE = set("""algorithm array bit bitset charconv chrono compare concepts cstddef cstdint cstring deque expected
     functional initializer_list iterator limits list map memory numeric optional queue ranges set span
-    string string_view tuple type_traits utility variant vector version""".split())
+    string string_view tuple type_traits utility variant vector version fmt/core.h""".split())
 OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other headers.
     r"\b(now|s?rand|getenv)\(|\b(thread_local|throw|catch|double|float|co_(await|yield|return))\b")
 # Scores of sorted sets are doubles. These files only add, scale and compare them, which IEEE 754 defines exactly.
@@ -65,7 +66,7 @@ def violations(root):
                 yield path, number, "write the full path from src/"
             owners = [owner for prefix, owner in OWNER_OF_LIBRARY.items() if target.startswith(prefix)]
             is_spread = path.suffix == ".h" and str(path.relative_to(root / "src")) not in inner
-            if owners and (folder not in owners or is_spread):
+            if owners and folder != SHARED_FOLDER_OF.get(target) and (folder not in owners or is_spread):
                 yield path, number, f"{target} belongs to src/{owners[0]}/*.cc only"
             if is_pure and include[1] == "<" and target not in PURE and not owners:
                 yield path, number, f"<{target}> touches the world, which pure layers may not"

@@ -8,6 +8,7 @@
 #include <ranges>
 #include <vector>
 
+#include "text/encoding.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/signature.h"
 #include "tools/starling/format/text.h"
@@ -189,8 +190,8 @@ class EvidenceReader {
   }
 
   Outcome<void> check_anchor(const AnchorText& anchor, bool needs_signature) {
-    const auto key = from_base64(text_field(line_, "public_key")).value_or("");
-    const auto signature = from_base64(text_field(line_, "signature")).value_or("");
+    const auto key = text::from_base64(text_field(line_, "public_key")).value_or("");
+    const auto signature = text::from_base64(text_field(line_, "signature")).value_or("");
     if (needs_signature && (hash_text(key) != anchor.word("witness") ||
                             !is_signed_by(key, anchor.text, anchor_use, signature)))
       return wrong("the signature does not match the anchor and its witness");

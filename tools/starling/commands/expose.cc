@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <ranges>
 
+#include "text/encoding.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
@@ -106,7 +107,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
                  static_cast<int>(secret.size())) != 1) {
     return failure("could not generate a random password");
   }
-  auto password = to_base64(secret);
+  auto password = text::to_base64(secret);
   std::erase_if(password, [](char byte) { return byte == '+' || byte == '/'; });  // For URLs.
   struct stat data{};
   const bool is_for_other = stat(data_dir.c_str(), &data) == 0 && data.st_uid != geteuid();
@@ -164,7 +165,7 @@ Outcome<Exit> run(const Expose& command, Context context) {
                        " is missing or invalid, or refers to files that this user cannot read",
                    "sudo starling doctor --config " + shell_word(command.config));
   }
-  if (!is_utf8(command.config)) return failure("the path must be UTF-8");
+  if (!text::is_utf8(command.config)) return failure("the path must be UTF-8");
   const bool had_password = !present["resp.password_file"].empty();
   const auto password = had_password
                             ? fs::path{present["resp.password_file"]}

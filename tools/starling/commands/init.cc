@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "text/encoding.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
@@ -43,8 +44,8 @@ Outcome<Places> places_of_service() {
 }
 
 bool is_name(const std::string& name) {
-  return !name.empty() && name.size() <= name_bytes_max && is_utf8(name) && escaped(name) == name &&
-         !name.contains('"') && !name.contains(' ');
+  return !name.empty() && name.size() <= name_bytes_max && text::is_utf8(name) &&
+         escaped(name) == name && !name.contains('"') && !name.contains(' ');
 }
 
 // A TOML string. JSON quoting is valid TOML here: names and paths contain no control characters.
@@ -99,7 +100,7 @@ Outcome<Places> places_of(const Init& command) {
   if (command.folder.empty()) return places_of_service();
   auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (!folder.has_filename()) folder = folder.parent_path();
-  if (error || !is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
+  if (error || !text::is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
     return failure("the path is not printable UTF-8: " + escaped(command.folder));
   }
   const Places places{.folder = folder};

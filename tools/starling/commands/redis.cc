@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "text/encoding.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
@@ -24,7 +25,8 @@ Json reply_json(const Reply& reply) {
   if (reply.kind == Reply::Kind::integer) return reply.integer;
   if (reply.kind == Reply::Kind::error) return {{"error", escaped(reply.text)}};
   if (reply.kind == Reply::Kind::text) {
-    return is_utf8(reply.text) ? Json(reply.text) : Json{{"b64", to_base64(reply.text)}};
+    return text::is_utf8(reply.text) ? Json(reply.text)
+                                     : Json{{"b64", text::to_base64(reply.text)}};
   }
   auto array = Json::array();
   for (const auto& element : reply.elements) array.push_back(reply_json(element));

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "src/core/result.h"
+#include "core/result.h"
 
 namespace starling::cli {
 

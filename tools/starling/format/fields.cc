@@ -3,28 +3,10 @@
 #include <algorithm>
 #include <vector>
 
+#include "text/encoding.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
-
-Json parse_json(std::string_view text) {
-  constexpr std::size_t depth_max = 64;  // Copying or printing a value calls itself for each level.
-  constexpr int names_max = 8192;        // Parsing an object with n names takes n² steps.
-  std::vector<int> names{0};             // For each open level.
-  bool is_quoted = false;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    const char byte = text[at];
-    if (byte == '\\') ++at;
-    if (byte == '"') is_quoted = !is_quoted;
-    if (is_quoted) continue;
-    if (byte == ':') ++names.back();
-    if (byte == '[' || byte == '{') names.push_back(0);
-    if (byte == ']' || byte == '}') names.pop_back();
-    if (names.empty() || names.size() > depth_max || names.back() > names_max)
-      return Json(Json::value_t::discarded);
-  }
-  return Json::parse(text, nullptr, false);
-}
 
 const Json& part(const Json& object, const char* name) {
   static const Json nothing;
@@ -60,10 +42,10 @@ std::string share_text(const Json& share) {
 }
 
 void put_bytes(Json& object, const std::string& name, std::string_view bytes) {
-  if (is_utf8(bytes)) {
+  if (text::is_utf8(bytes)) {
     object[name] = bytes;
   } else {
-    object[name + "_b64"] = to_base64(bytes);
+    object[name + "_b64"] = text::to_base64(bytes);
   }
 }
 
@@ -71,7 +53,7 @@ std::optional<std::string> bytes_field(const Json& object, const std::string& na
   if (object.contains(name)) return text_field(object, name.c_str());
   const auto encoded = name + "_b64";
   if (!object.contains(encoded)) return std::nullopt;
-  return from_base64(text_field(object, encoded.c_str()));
+  return text::from_base64(text_field(object, encoded.c_str()));
 }
 
 std::optional<std::string> key_field(const Json& object) { return bytes_field(object, "key"); }

@@ -3,21 +3,20 @@
 // empty. Include this only from source files, because the JSON library is slow to compile.
 
 #include <cstdint>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "api/json.h"
 #include "tools/starling/format/elements.h"
 #include "tools/starling/format/failure.h"
 #include "tools/starling/format/side.h"
 
 namespace starling::cli {
 
-using Json = nlohmann::ordered_json;
+using api::Json;
+using api::parse_json;
 
-// Returns a discarded value if `text` is not JSON, or is deeper or wider than any report.
-Json parse_json(std::string_view text);
 // Returns null if the field is missing, or if `object` is not an object.
 const Json& part(const Json& object, const char* name);
 std::string text_field(const Json& object, const char* name);

@@ -101,6 +101,11 @@ void Output::line(std::string_view text) {
   bytes((is_json() ? escaped_json(text) : std::string{text}) + "\n");
 }
 
+bool Output::printed_json(std::string_view json) {
+  if (is_json()) line(json);
+  return is_json();
+}
+
 void Output::value(std::string_view data) {
   if (is_plain() || isatty(STDOUT_FILENO) != 0) return line(escaped(data));
   bytes(data);

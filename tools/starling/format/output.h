@@ -34,6 +34,8 @@ class Output {
   // Ends the process if stdout cannot be written, for example because the pipe was closed.
   void bytes(std::string_view data);
   void line(std::string_view text);
+  // With --json, prints this line and returns true, which leaves the command nothing else to print.
+  bool printed_json(std::string_view json);
   // Writes a value byte for byte. On a terminal and with --plain: escaped, with a newline.
   void value(std::string_view bytes);
   // Ends the process if any write to stdout has failed.

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "text/encoding.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/signature.h"
 #include "tools/starling/format/text.h"
@@ -276,8 +277,8 @@ Outcome<std::string> signer_of(const SignedReport& report) {
     return failure("its signature is missing because the file was truncated");
   }
   const auto signature = parse_json(report.signature);
-  const auto public_key = from_base64(text_field(signature, "public_key"));
-  const auto bytes = from_base64(text_field(signature, "signature"));
+  const auto public_key = text::from_base64(text_field(signature, "public_key"));
+  const auto bytes = text::from_base64(text_field(signature, "signature"));
   if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
     return failure("its signature does not match its data, so one of them was changed");
   }
@@ -285,8 +286,8 @@ Outcome<std::string> signer_of(const SignedReport& report) {
   const Json again{{"type", "signature"},
                    {"algorithm", "ML-DSA-65"},
                    {"use", signed_for},
-                   {"public_key", to_base64(*public_key)},
-                   {"signature", to_base64(*bytes)}};
+                   {"public_key", text::to_base64(*public_key)},
+                   {"signature", text::to_base64(*bytes)}};
   if (again.dump() != report.signature) return failure("its signature line was changed");
   return hash_text(*public_key);
 }

@@ -6,6 +6,8 @@
 #include <charconv>
 #include <cstdio>
 
+#include "text/encoding.h"
+
 namespace starling::cli {
 namespace {
 
@@ -19,35 +21,6 @@ bool is_within_edits(std::string_view a, std::string_view b, std::size_t edits) 
   };
   const bool is_swap = a.size() > 1 && b.size() > 1 && a[0] == b[1] && a[1] == b[0];
   return skipping(1, 1) || skipping(1, 0) || skipping(0, 1) || (is_swap && skipping(2, 2));
-}
-
-// Length and value of a UTF-8 character; length 0 if the bytes are not valid UTF-8.
-struct Character {
-  std::size_t length = 0;
-  char32_t value = 0;
-};
-
-bool is_continuation(char byte) { return (static_cast<unsigned char>(byte) & 0xc0u) == 0x80u; }
-
-Character first_character(std::string_view bytes) {
-  const auto lead = static_cast<unsigned char>(bytes.front());
-  if (lead < 0x80) return {1, lead};
-  const std::size_t length = lead >= 0xf5   ? 0
-                             : lead >= 0xf0 ? 4
-                             : lead >= 0xe0 ? 3
-                             : lead >= 0xc2 ? 2
-                                            : 0;
-  if (length == 0 || length > bytes.size()) return {};
-  char32_t value = lead & (0x7fu >> length);
-  for (std::size_t at = 1; at < length; ++at) {
-    if (!is_continuation(bytes[at])) return {};
-    value = value << 6 | (static_cast<unsigned char>(bytes[at]) & 0x3fu);
-  }
-  // Refuses overlong encodings, surrogates, and values above the last code point.
-  constexpr std::array<char32_t, 5> least{0, 0, 0x80, 0x800, 0x10000};
-  const bool is_surrogate = value >= 0xd800 && value <= 0xdfff;
-  if (value < least[length] || is_surrogate || value > 0x10ffff) return {};
-  return {length, value};
 }
 
 // Control characters, characters that change the direction of writing, and invisible ones.
@@ -67,7 +40,7 @@ void append_hexadecimal(std::string& text, std::string_view bytes) {
 
 // Removes the first character from `bytes` and returns it escaped.
 std::string take_shown(std::string_view& bytes) {
-  const auto character = first_character(bytes);
+  const auto character = text::first_character(bytes);
   const auto length = character.length == 0 ? 1 : character.length;
   const auto taken = bytes.substr(0, length);
   bytes.remove_prefix(length);
@@ -80,9 +53,6 @@ std::string take_shown(std::string_view& bytes) {
   append_hexadecimal(text, taken);
   return text;
 }
-
-constexpr std::string_view base64_letters =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 template <typename... T>
 std::string format(const char* pattern, T... values) {
@@ -155,7 +125,7 @@ std::string escaped_json(std::string_view json) {
     text += json.substr(0, plain);
     json.remove_prefix(plain);
     if (json.empty()) return text;
-    const auto [length, value] = first_character(json);
+    const auto [length, value] = text::first_character(json);
     const auto taken = json.substr(0, std::max<std::size_t>(length, 1));
     const bool steers = length != 0 && steers_a_terminal(value);
     text += steers ? format("\\u%04x", static_cast<unsigned>(value)) : std::string{taken};
@@ -196,53 +166,8 @@ std::string shortened_key(const std::string& space, std::string_view key) {
 }
 
 std::size_t columns_of(std::string_view shown) {
-  return shown.size() - static_cast<std::size_t>(std::ranges::count_if(shown, is_continuation));
-}
-
-bool is_utf8(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const auto length = first_character(bytes).length;
-    if (length == 0) return false;
-    bytes.remove_prefix(length);
-  }
-  return true;
-}
-
-std::string to_base64(std::string_view bytes) {
-  std::string text;
-  for (std::size_t at = 0; at < bytes.size(); at += 3) {
-    const auto part = bytes.substr(at, 3);
-    std::uint32_t bits = 0;
-    for (std::size_t i = 0; i < 3; ++i) {
-      bits = bits << 8 | (i < part.size() ? static_cast<unsigned char>(part[i]) : 0u);
-    }
-    for (std::size_t i = 0; i < 4; ++i) {
-      text += i <= part.size() ? base64_letters[bits >> (18 - 6 * i) & 63u] : '=';
-    }
-  }
-  return text;
-}
-
-std::optional<std::string> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  std::size_t padding = 0;
-  while (padding < 2 && text.ends_with('=')) {
-    text.remove_suffix(1);
-    ++padding;
-  }
-  std::string bytes;
-  std::uint32_t bits = 0;
-  std::size_t held = 0;
-  for (const char letter : text) {
-    const auto value = base64_letters.find(letter);
-    if (value == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(value);
-    held += 6;
-    if (held < 8) continue;
-    held -= 8;
-    bytes += static_cast<char>(bits >> held & 0xffu);
-  }
-  return bytes;
+  return shown.size() -
+         static_cast<std::size_t>(std::ranges::count_if(shown, text::is_continuation));
 }
 
 std::string pattern_of_prefix(std::string_view prefix) {

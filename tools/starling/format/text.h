@@ -34,10 +34,6 @@ inline constexpr std::size_t origin_columns_max = 24;
 std::string shortened_key(const std::string& space, std::string_view key);
 
 std::string upper_case(std::string_view text);
-bool is_utf8(std::string_view bytes);
-std::string to_base64(std::string_view bytes);
-// None if `text` is not base64.
-std::optional<std::string> from_base64(std::string_view text);
 
 // The glob pattern of SCAN that matches all keys with this prefix.
 std::string pattern_of_prefix(std::string_view prefix);

@@ -5,6 +5,7 @@
 #include <array>
 #include <sstream>
 
+#include "text/encoding.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
@@ -21,7 +22,8 @@ std::string fingerprint_of(const Watched::Contents& contents) {
   const auto& value = contents.bytes;
   std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
   EVP_Digest(value.data(), value.size(), hash.data(), nullptr, EVP_sha256(), nullptr);
-  return to_base64({reinterpret_cast<const char*>(hash.data()), fingerprint_bytes}) + contents.type;
+  return text::to_base64({reinterpret_cast<const char*>(hash.data()), fingerprint_bytes}) +
+         contents.type;
 }
 
 }
@@ -94,7 +96,7 @@ void Watched::forget_changes() {
 std::string Watched::to_text() const {
   std::string text;
   const auto add = [&text](const std::string& first, const std::string& second) {
-    text += first + " " + to_base64(second) + "\n";
+    text += first + " " + text::to_base64(second) + "\n";
   };
   add(node_word, node);
   if (has_more_) add(more_word, "");
@@ -110,7 +112,7 @@ Outcome<Watched> Watched::from_text(const std::string& text) {
   std::istringstream lines{text};
   for (std::string line; std::getline(lines, line);) {
     const auto space = line.find(' ');
-    const auto key = from_base64(space == std::string::npos ? "?" : line.substr(space + 1));
+    const auto key = text::from_base64(space == std::string::npos ? "?" : line.substr(space + 1));
     if (!key || space == 0) return failure("a line is damaged");
     const auto word = line.substr(0, space);
     if (word == node_word) {

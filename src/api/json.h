@@ -1,0 +1,165 @@
+#pragma once
+// Converts the structs of the operator API to JSON and back; see `fields.h`. Include this in
+// sources only, because the JSON library is slow to compile.
+//
+// Decoding tolerates other releases. It ignores unknown fields, and a field that is missing or has
+// another type keeps its default. An element of another type is dropped from its array.
+
+#include <concepts>
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "api/fields.h"
+
+namespace starling::api {
+
+using Json = nlohmann::ordered_json;
+
+// The JSON text on one line. Bytes that are not UTF-8 are replaced.
+std::string dump(const Json& json);
+// Returns a discarded value if `text` is not JSON, or is deeper or wider than any report.
+Json parse_json(std::string_view text);
+
+template <typename T>
+Json encode(const T& value);
+// None if `json` has another type than T.
+template <typename T>
+std::optional<T> decode(const Json& json);
+
+template <typename T>
+std::string to_line(const T& report) {
+  return dump(encode(report));
+}
+
+template <typename T>
+std::optional<T> parse(std::string_view line) {
+  return decode<T>(parse_json(line));
+}
+
+namespace detail {
+
+template <typename T, template <typename...> typename Template>
+inline constexpr bool is_a = false;
+template <template <typename...> typename Template, typename... Arguments>
+inline constexpr bool is_a<Template<Arguments...>, Template> = true;
+
+// Removes the first name from a list such as "id, name, default_".
+std::string take_name(std::string_view& names);
+void put_field(Json& object, const std::string& name, const Binary& field);
+void get_field(const Json& object, const std::string& name, Binary& field);
+
+template <typename T>
+void put_field(Json& object, const std::string& name, const T& field) {
+  if constexpr (is_a<T, Flat>) {
+    object.update(encode(field));
+  } else if constexpr (is_a<T, Omittable>) {
+    if (field) object[name] = encode(*field);
+  } else {
+    object[name] = encode(field);
+  }
+}
+
+template <typename T>
+void get_field(const Json& object, const std::string& name, T& field) {
+  if constexpr (is_a<T, Flat>) {
+    field = *decode<T>(object);
+  } else if (const auto found = object.find(name); found == object.end()) {
+    return;
+  } else if constexpr (is_a<T, Omittable>) {
+    field = decode<typename T::value_type>(*found);
+  } else if (auto value = decode<T>(*found)) {
+    field = *std::move(value);
+  }
+}
+
+template <typename... Alternatives>
+bool get_alternative(const Json& json, std::variant<Alternatives...>& variant) {
+  const auto keep = [&](auto value) {
+    if (value) variant = *std::move(value);
+    return value.has_value();
+  };
+  return (keep(decode<Alternatives>(json)) || ...);
+}
+
+}
+
+template <typename T>
+Json encode(const T& value) {
+  if constexpr (std::is_arithmetic_v<T> || std::same_as<T, std::string>) {
+    return value;
+  } else if constexpr (std::same_as<T, std::monostate>) {
+    return nullptr;
+  } else if constexpr (detail::is_a<T, Code>) {
+    return value.text;
+  } else if constexpr (detail::is_a<T, std::optional>) {
+    return value ? encode(*value) : Json();
+  } else if constexpr (detail::is_a<T, std::variant>) {
+    return std::visit([](const auto& held) { return encode(held); }, value);
+  } else if constexpr (detail::is_a<T, std::vector>) {
+    auto array = Json::array();
+    for (const auto& element : value) array.push_back(encode(element));
+    return array;
+  } else if constexpr (detail::is_a<T, Named>) {
+    auto object = Json::object();
+    for (const auto& [name, field] : value) object[name] = encode(field);
+    return object;
+  } else {
+    auto object = Json::object();
+    value.each_field([&](std::string_view names, const auto&... fields) {
+      (detail::put_field(object, detail::take_name(names), fields), ...);
+    });
+    return object;
+  }
+}
+
+template <typename T>
+std::optional<T> decode(const Json& json) {
+  T value{};
+  if constexpr (std::same_as<T, bool>) {
+    if (!json.is_boolean()) return std::nullopt;
+    value = json.get<bool>();
+  } else if constexpr (std::integral<T>) {
+    if (!json.is_number_integer()) return std::nullopt;
+    const bool fits = json.is_number_unsigned() ? std::in_range<T>(json.get<std::uint64_t>())
+                                                : std::in_range<T>(json.get<std::int64_t>());
+    if (!fits) return std::nullopt;
+    value = json.get<T>();
+  } else if constexpr (std::same_as<T, double>) {
+    if (!json.is_number()) return std::nullopt;
+    value = json.get<double>();
+  } else if constexpr (std::same_as<T, std::string> || detail::is_a<T, Code>) {
+    if (!json.is_string()) return std::nullopt;
+    value = T{json.get_ref<const std::string&>()};
+  } else if constexpr (std::same_as<T, std::monostate>) {
+    if (!json.is_null()) return std::nullopt;
+  } else if constexpr (detail::is_a<T, std::optional>) {
+    value = decode<typename T::value_type>(json);
+  } else if constexpr (detail::is_a<T, std::variant>) {
+    if (!detail::get_alternative(json, value)) return std::nullopt;
+  } else if constexpr (detail::is_a<T, std::vector>) {
+    if (!json.is_array()) return std::nullopt;
+    for (const auto& element : json) {
+      if (auto one = decode<typename T::value_type>(element)) value.push_back(*std::move(one));
+    }
+  } else if constexpr (detail::is_a<T, Named>) {
+    if (!json.is_object()) return std::nullopt;
+    for (const auto& [name, field] : json.get_ref<const Json::object_t&>()) {
+      if (auto one = decode<typename T::value_type::second_type>(field))
+        value.emplace_back(name, *std::move(one));
+    }
+  } else {
+    if (!json.is_object()) return std::nullopt;
+    value.each_field([&](std::string_view names, auto&... fields) {
+      (detail::get_field(json, detail::take_name(names), fields), ...);
+    });
+  }
+  return std::optional<T>{std::in_place, std::move(value)};
+}
+
+}
