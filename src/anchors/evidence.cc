@@ -9,22 +9,32 @@
 #include "anchors/limits.h"
 #include "anchors/table.h"
 #include "anchors/tally.h"
+#include "api/anchors.h"
 #include "core/hex.h"
+#include "reports/anchors_json.h"
+#include "reports/element_texts.h"
 
 namespace starling::anchors {
 namespace {
 
 using policy::Anchor;
 
-reports::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner) {
-  const auto [database, key, type, element] = name_at(position);
-  return {database, key, crdt::name_of(type), element, core::Bytes{inner}};
+api::EvidenceName evidence_name(const ItemName& item) {
+  api::EvidenceName name{.database = item.database,
+                         .key = item.key,
+                         .key_type = std::string{crdt::name_of(item.type)}};
+  if (item.type != crdt::Type::string) name.element = item.element;
+  return name;
+}
+
+api::EvidenceItem hashed_item(core::BytesView position, core::BytesView inner) {
+  return {.name = evidence_name(name_at(position)), .hash = core::to_hex(inner)};
 }
 
 // Takes all leaves in order. Collects the largest aligned subtrees on both sides of those shown.
 class RangeProof {
  public:
-  RangeProof(LeafHasher& hasher, reports::EvidenceHead& head) : hasher_{hasher}, head_{head} {}
+  RangeProof(LeafHasher& hasher, api::EvidenceHead& head) : hasher_{hasher}, head_{head} {}
 
   void add(core::BytesView position, core::BytesView inner, bool is_shown) {
     const auto leaf = hasher_.leaf(position, inner);
@@ -48,11 +58,12 @@ class RangeProof {
 
  private:
   void add_to_path(const identity::HashTree& tree) {
-    for (const auto& hash : tree.subtrees()) head_.path.emplace_back(identity::bytes_of(hash));
+    for (const auto& hash : tree.subtrees())
+      head_.path.push_back(core::to_hex(identity::bytes_of(hash)));
   }
 
   LeafHasher& hasher_;
-  reports::EvidenceHead& head_;
+  api::EvidenceHead& head_;
   identity::HashTree whole_ = hasher_.make_tree();
   identity::HashTree right_ = hasher_.make_tree();
   bool has_shown_ = false;
@@ -74,8 +85,8 @@ class EvidenceMaker {
     bytes_ = anchor_lines.size();
     STARLING_TRY(read_leaves());
     // After a change of cluster the masks are lost, and with them all that needs a value.
-    summary_.is_compared = chain_.front().cluster == source_.cluster;
-    if (summary_.is_compared) {
+    summary_.compared = chain_.front().cluster == source_.cluster;
+    if (summary_.compared) {
       STARLING_TRY(read_values());
     }
     auto lines = reports::evidence_line(summary_) + reports::evidence_line(head_) + anchor_lines;
@@ -176,10 +187,10 @@ class EvidenceMaker {
     if (!request_.has_values || found == items_.end() || found->second.inner != inner ||
         std::exchange(found->second.has_value, true))
       return;
-    auto shown = hashed_item(one.position, inner);
-    shown.mask = identity::bytes_of(hasher_.mask(one.position));
-    shown.long_name = long_name_of(one);
-    shown.value = value_of(one);
+    api::EvidenceItem shown{.name = evidence_name(name_at(one.position)),
+                            .value = value_of(one),
+                            .mask = core::to_hex(identity::bytes_of(hasher_.mask(one.position)))};
+    if (const auto name = long_name_of(one); !name.empty()) shown.long_name = core::Bytes{name};
     set_line(found->second, shown);
     ++summary_.with_value;
   }
@@ -188,13 +199,20 @@ class EvidenceMaker {
                    std::optional<core::Cut> up_to = {}) {
     if (before == after) return;
     ++(before.empty() ? summary_.added : summary_.changed);
-    if (summary_.changes.size() == limits::changes_named_max) return;
+    if (!summary_.changes) summary_.changes.emplace();
+    if (summary_.changes->size() == limits::changes_named_max) return;
+    auto item = name_at(position);
+    // The names of these elements are binary, and the summary is for people.
+    if (item.type == crdt::Type::list || item.type == crdt::Type::stream)
+      item.element = reports::element_label(item.type, item.element, {});
     const auto later = up_to ? std::ranges::lower_bound(covered_, *up_to) : covered_.end();
-    summary_.changes.push_back({hashed_item(position, {}),
-                                before.empty()  ? "added"
-                                : after.empty() ? "removed"
-                                                : "changed",
-                                *std::prev(later), up_to});
+    api::EvidenceChange change{.type = before.empty()  ? "added"
+                                       : after.empty() ? "removed"
+                                                       : "changed",
+                               .name = evidence_name(item),
+                               .after_ms = std::prev(later)->second * 1000};
+    if (up_to) change.up_to_ms = up_to->second * 1000;
+    summary_.changes->push_back(std::move(change));
   }
 
   Item& item_at(const core::Bytes& position, core::BytesView inner) {
@@ -203,7 +221,7 @@ class EvidenceMaker {
     return found->second;
   }
 
-  void set_line(Item& item, const reports::EvidenceItem& shown) {
+  void set_line(Item& item, const api::EvidenceItem& shown) {
     bytes_ -= item.line.size();
     item.line = reports::evidence_line(shown);
     bytes_ += item.line.size();
@@ -216,8 +234,8 @@ class EvidenceMaker {
   const core::Range range_ = core::range_of_prefix(request_.prefix, request_.database);
   std::vector<core::Cut> covered_;  // The hours of the chain, as long as they have the range.
   LeafHasher hasher_{source_.secret};
-  reports::EvidenceHead head_{request_.database, request_.prefix};
-  reports::EvidenceSummary summary_{hour_};
+  api::EvidenceHead head_{.database = request_.database, .prefix = request_.prefix};
+  api::EvidenceSummary summary_{.hour_ms = hour_.second * 1000};
   std::map<core::Bytes, Item> items_;  // By position.
   std::size_t bytes_ = 0;
   bool goes_on_ = true;
@@ -228,20 +246,21 @@ core::Result<std::string> lines_of_anchors(const ports::Store& store,
                                            std::span<const Anchor> chain) {
   std::string lines;
   for (const auto& anchor : chain) {
-    std::optional shown = reports::SignedAnchor{anchor.text()};
+    std::optional shown = api::SignedAnchor{.text = anchor.text()};
     if (&anchor == &chain.front() || &anchor == &chain.back())
       shown = find_signed(store, anchor.hour, anchor.witness, hash_text(anchor.text()));
     if (!shown) return core::fail(core::Errc::refused, "this node no longer has that anchor");
-    lines += reports::evidence_line("anchor", *shown);
+    lines += reports::evidence_line(*shown);
   }
   auto hours = STARLING_TRY(read_hours(*store.snapshot()));
   const auto& own = chain.front();
   for (const auto& [witness, said] : hours[own.hour].witnesses) {
     if (witness == own.witness || !said.agrees_with({own.items, own.root, {}})) continue;
-    const auto other = find_signed(store, own.hour, witness, said.anchor);
+    auto other = find_signed(store, own.hour, witness, said.anchor);
     const auto anchor = other ? Anchor::parse(other->text) : std::nullopt;
-    if (anchor && anchor->excluded == own.excluded && anchor->prefixes == own.prefixes)
-      lines += reports::evidence_line("confirmation", *other);
+    if (!anchor || anchor->excluded != own.excluded || anchor->prefixes != own.prefixes) continue;
+    other->type = api::EvidenceLine::confirmation;
+    lines += reports::evidence_line(*other);
   }
   return lines;
 }

@@ -7,6 +7,8 @@
 #include "core/hex.h"
 #include "core/hybrid_clock.h"
 #include "identity/signed_text.h"
+#include "reports/anchors_json.h"
+#include "text/encoding.h"
 
 namespace starling::anchors {
 namespace {
@@ -34,16 +36,18 @@ core::Bytes read_document(const ports::Store& store, core::Cut hour, const std::
   return is_usable(whole) ? whole->record.value : core::Bytes{};
 }
 
-std::optional<reports::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
-                                                 const std::string& witness,
-                                                 const std::string& anchor_hash) {
+std::optional<api::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
+                                             const std::string& witness,
+                                             const std::string& anchor_hash) {
   for (const auto& bytes : {read_document(store, hour, witness),
                             read_own_signed(*store.snapshot(), hour).value_or("")}) {
     const std::string text{identity::text_of_signed(bytes)};
     if (hash_text(text) != anchor_hash || !verified(bytes, hour, witness)) continue;
-    return reports::SignedAnchor{
-        text, bytes.substr(1, identity::public_key_bytes),
-        bytes.substr(1 + identity::public_key_bytes, identity::signature_bytes)};
+    const auto public_key = bytes.substr(1, identity::public_key_bytes);
+    const auto signature = bytes.substr(1 + identity::public_key_bytes, identity::signature_bytes);
+    return api::SignedAnchor{.text = text,
+                             .public_key = text::to_base64(public_key),
+                             .signature = text::to_base64(signature)};
   }
   return std::nullopt;
 }
@@ -65,14 +69,13 @@ core::Result<std::string> signed_hours_since(const ports::Store& store, core::Wa
                                              std::size_t signature_bytes_max) {
   auto hours = STARLING_TRY(read_hours(*store.snapshot()));
   hours.erase(hours.begin(), hours.lower_bound(core::cut_of(core::hlc_of(since))));
-  std::vector<reports::SignedAnchor> signatures;
+  std::vector<api::SignedAnchor> signatures;
   std::size_t bytes = 0;
   for (const auto& [hour, tally] : hours | std::views::reverse) {
     for (const auto& [witness, testimony] : tally.witnesses) {
       auto found = bytes < signature_bytes_max ? find_signed(store, hour, witness, testimony.anchor)
                                                : std::nullopt;
-      if (found &&
-          (bytes += reports::evidence_line("anchor", *found).size()) <= signature_bytes_max)
+      if (found && (bytes += reports::evidence_line(*found).size()) <= signature_bytes_max)
         signatures.push_back(*std::move(found));
     }
   }

@@ -7,11 +7,11 @@
 #include <span>
 #include <string>
 
+#include "api/anchors.h"
 #include "core/time.h"
 #include "policy/anchors.h"
 #include "policy/specification.h"
 #include "ports/store.h"
-#include "reports/anchors_json.h"
 
 namespace starling::anchors {
 
@@ -20,9 +20,9 @@ core::Bytes read_document(const ports::Store& store, core::Cut hour, const std::
 
 // Finds a testimony's anchor in its document or the local table. Returns none if both copies are
 // missing or corrupt.
-std::optional<reports::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
-                                                 const std::string& witness,
-                                                 const std::string& anchor_hash);
+std::optional<api::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
+                                             const std::string& witness,
+                                             const std::string& anchor_hash);
 
 // Adds the witnesses' anchors that are missing from `tally`. Returns whether any were added.
 bool accept_anchors(const ports::Store& store, core::ClusterId cluster,

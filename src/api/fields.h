@@ -12,9 +12,11 @@
 //   struct, std::vector                     object, array
 //   std::optional                           null if it is empty
 //   std::variant                            its alternative; std::monostate is null
-//   Omittable, Binary, Flat, Named, Code    see below
+//   the templates and structs below         see there
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +36,7 @@ struct Omittable : std::optional<T> {
 // `_b64`. Left out if it is empty, and read as empty if the base64 is invalid.
 struct Binary : Omittable<std::string> {
   using Omittable::Omittable;
+  bool prefers_base64 = false;  // Even for UTF-8, whose escapes can take more space.
 };
 
 // A struct whose fields appear directly in the enclosing object.
@@ -41,6 +44,20 @@ template <typename T>
 struct Flat : T {
   Flat() = default;
   Flat(T fields) : T{std::move(fields)} {}
+  // All its fields are left out, so that a reader finds their defaults.
+  Flat(std::nullopt_t) : is_omitted{true} {}
+
+  bool is_omitted = false;
+};
+
+// A struct that remembers the JSON from which it was decoded, so that it can be passed on with the
+// fields that this release does not know. Encoding ignores `json`.
+template <typename T>
+struct Verbatim : T {
+  std::string json{};
+
+  Verbatim() = default;
+  Verbatim(T fields) : T{std::move(fields)} {}
 };
 
 // An object whose names are data, in their order.
@@ -61,6 +78,18 @@ struct Code {
   explicit Code(std::string_view spelling) : text{spelling} {}
 
   bool operator==(const Code&) const = default;
+};
+
+// An object with a number for each spelling of a Code.
+template <typename Enum>
+struct Counts {
+  std::array<std::uint64_t, spellings(Enum{}).size()> numbers{};
+
+  std::uint64_t operator[](Enum value) const { return numbers.at(std::to_underlying(value)); }
+  void each_field(this auto& self, auto&& visitor) {
+    for (std::size_t at = 0; at < self.numbers.size(); ++at)
+      visitor(spellings(Enum{})[at], self.numbers[at]);
+  }
 };
 
 }

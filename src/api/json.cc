@@ -29,6 +29,10 @@ Json parse_json(std::string_view text) {
   return Json::parse(text, nullptr, false);
 }
 
+void put_bytes(Json& object, const std::string& name, std::string_view bytes) {
+  detail::put_field(object, name, Binary{bytes});
+}
+
 namespace detail {
 
 std::string take_name(std::string_view& names) {
@@ -40,7 +44,7 @@ std::string take_name(std::string_view& names) {
 
 void put_field(Json& object, const std::string& name, const Binary& field) {
   if (!field) return;
-  if (text::is_utf8(*field)) {
+  if (!field.prefers_base64 && text::is_utf8(*field)) {
     object[name] = *field;
   } else {
     object[name + "_b64"] = text::to_base64(*field);

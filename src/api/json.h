@@ -25,6 +25,8 @@ using Json = nlohmann::ordered_json;
 std::string dump(const Json& json);
 // Returns a discarded value if `text` is not JSON, or is deeper or wider than any report.
 Json parse_json(std::string_view text);
+// Sets `name`, or `<name>_b64` if `bytes` are not UTF-8.
+void put_bytes(Json& object, const std::string& name, std::string_view bytes);
 
 template <typename T>
 Json encode(const T& value);
@@ -42,6 +44,14 @@ std::optional<T> parse(std::string_view line) {
   return decode<T>(parse_json(line));
 }
 
+// For a reply that mixes several kinds of lines. None unless `json` has the same `type` field as T.
+template <typename T>
+std::optional<T> decode_line(const Json& json) {
+  const auto type = json.find("type");
+  if (type == json.end() || *type != T{}.type) return std::nullopt;
+  return decode<T>(json);
+}
+
 namespace detail {
 
 template <typename T, template <typename...> typename Template>
@@ -57,7 +67,7 @@ void get_field(const Json& object, const std::string& name, Binary& field);
 template <typename T>
 void put_field(Json& object, const std::string& name, const T& field) {
   if constexpr (is_a<T, Flat>) {
-    object.update(encode(field));
+    if (!field.is_omitted) object.update(encode(field));
   } else if constexpr (is_a<T, Omittable>) {
     if (field) object[name] = encode(*field);
   } else {
@@ -112,6 +122,8 @@ Json encode(const T& value) {
   } else {
     auto object = Json::object();
     value.each_field([&](std::string_view names, const auto&... fields) {
+      // An object that grows copies all its members.
+      object.get_ref<Json::object_t&>().reserve(sizeof...(fields));
       (detail::put_field(object, detail::take_name(names), fields), ...);
     });
     return object;
@@ -158,6 +170,7 @@ std::optional<T> decode(const Json& json) {
     value.each_field([&](std::string_view names, auto&... fields) {
       (detail::get_field(json, detail::take_name(names), fields), ...);
     });
+    if constexpr (detail::is_a<T, Verbatim>) value.json = dump(json);
   }
   return std::optional<T>{std::in_place, std::move(value)};
 }

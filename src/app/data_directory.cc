@@ -94,7 +94,8 @@ core::Result<void> DataDirectory::prepare_identity() {
               evidence +
                   ", so this node is taking a new id. If the original node is no longer running, "
                   "run: " +
-                  "starling cluster forget " + core::to_text(stored->id)});
+                  "starling cluster forget " + core::to_text(stored->id),
+              core::Notice::Kind::other, stored->id});
     }
     return renew_identity(*store_);
   });

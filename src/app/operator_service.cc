@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "anchors/tally.h"
+#include "api/report.h"
 #include "app/data_dir/backup.h"
 #include "reports/report_json.h"
 #include "reports/rules_json.h"
@@ -232,7 +233,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportReques
           annexes["anchors"] = *std::move(hours);
         }
         const auto text = reports::finish_report(begun, observed, annexes);
-        const auto signature = key.sign(text, reports::report_use);
+        const auto signature = key.sign(text, api::report_use);
         if (!signature) return node::AdminResult{false, signature.error().detail};
         return node::AdminResult{
             true, text + "\n" + reports::signature_json(key.public_key(), *signature)};

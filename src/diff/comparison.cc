@@ -29,7 +29,7 @@ Comparison::Lane Comparison::make_lane(const core::Bytes& prefix) {
 }
 
 void Comparison::advance() {
-  if (conversation_.is_broken) fail("the peer's reply does not match the request");
+  if (conversation_.is_broken) fail({"the peer's reply does not match the request"});
   if (has_ended_) return;
   const auto& host = conversation_.host;
   if (!conversation_.is_either_frozen()) {
@@ -176,7 +176,7 @@ bool Comparison::has_page() const {
          page_bytes_ >= limits::page_bytes_max;
 }
 
-void Comparison::fail(std::string failure) {
+void Comparison::fail(Failure failure) {
   if (!std::exchange(has_ended_, true)) failure_ = std::move(failure);
 }
 
@@ -184,13 +184,14 @@ Page Comparison::take_page() {
   Page page{.keys = keys_, .records = conversation_.records};
   if (has_ended_) {
     for (auto& entry : std::exchange(invisible_, {})) show(std::move(entry));
-    page.summary = Summary{.failure = failure_,
+    page.summary = Summary{.failure = failure_.text,
                            .groups = overview_.groups(),
                            .in_flight = in_flight_,
                            .bytes = conversation_.bytes,
                            .questions = conversation_.questions,
                            .is_a_frozen = conversation_.host.state().is_frozen,
-                           .is_b_frozen = conversation_.theirs.is_frozen};
+                           .is_b_frozen = conversation_.theirs.is_frozen,
+                           .failure_cause = failure_.cause};
   }
   page.entries = std::exchange(page_, {});
   page_bytes_ = 0;

@@ -34,7 +34,7 @@ class Comparison {
   // Returns the entries found so far. The caller fills in the node names in the final summary.
   Page take_page();
   // Ends the comparison early.
-  void fail(std::string failure);
+  void fail(Failure failure);
 
  private:
   // One of the three key spaces that hold the records of a key.
@@ -72,7 +72,7 @@ class Comparison {
   std::vector<Entry> invisible_;  // Shown last, if the list is short enough.
   Overview overview_;
   bool has_ended_ = false;
-  std::string failure_;
+  Failure failure_{"", FailureCause::unknown};
 };
 
 }

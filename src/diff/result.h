@@ -88,6 +88,14 @@ struct Group {
   friend bool operator==(const Group&, const Group&) = default;
 };
 
+// Peers exchange only the text of a failure, so the cause of one that a peer reports is unknown.
+enum class FailureCause : std::uint8_t { unknown, no_link, other };
+
+struct Failure {
+  std::string text;
+  FailureCause cause = FailureCause::other;
+};
+
 struct Summary {
   std::string failure{};  // Why the comparison ended early; the rest is then partial.
   std::string a_name{};
@@ -98,6 +106,7 @@ struct Summary {
   std::uint64_t questions = 0;
   bool is_a_frozen = false;
   bool is_b_frozen = false;
+  FailureCause failure_cause = FailureCause::unknown;
 
   bool is_equal() const { return failure.empty() && groups.empty(); }
   friend bool operator==(const Summary&, const Summary&) = default;

@@ -82,6 +82,7 @@ Status Node::status(core::Now now, Members members) {
   status.is_index_loaded = storage_.is_loaded();
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
+  status.write_refusal = refusal;
   if (refusal) status.refuses_writes = reason_of(*refusal);
   status.is_disk_low = storage_.disk.is_low_on_space();
   status.is_disk_full = storage_.disk.is_full();

@@ -193,7 +193,7 @@ constexpr Metric total(std::string_view name, Series series, std::string_view he
   return {name, true, Unit::count, help, series.family, series.label, read};
 }
 
-constexpr Metric rows[] = {
+constexpr Metric all_metrics[] = {
     gauge("uptime", Unit::duration, "Time since the process started.", status<&Status::uptime>),
     gauge("ready", Unit::flag,
           "1 if the node is ready; 0 while it is starting or catching up, or once it learns that "
@@ -682,6 +682,6 @@ const Metric& metric_called(std::string_view name) {
   return *found;
 }
 
-std::span<const Metric> catalogue() { return rows; }
+std::span<const Metric> catalogue() { return all_metrics; }
 
 }

@@ -106,11 +106,12 @@ HealthFinding writes(const Status& status) {
             "wait; starling status shows when it is ready"};
   }
   if (!status.refuses_writes.empty()) {
-    const std::string_view why = status.refuses_writes;
+    const auto why = status.write_refusal;
     return {"node", Level::failure, status.name + " is refusing writes: " + status.refuses_writes,
-            why.contains("disk")    ? "see the disk check"
-            : why.contains("rules") ? "starling health --spec"
-                                    : "wait; starling status shows when it accepts writes"};
+            why == replica::Refusal::disk_full ? "see the disk check"
+            : why == replica::Refusal::rules
+                ? "starling health --spec"
+                : "wait; starling status shows when it accepts writes"};
   }
   if (status.is_catching_up()) {
     return {"node", Level::warning, status.name + " is not ready yet: " + status.why_not_ready(),
@@ -490,9 +491,9 @@ void refused(const Status& status, Findings& findings) {
     if (++shown > rows_max) break;
     const auto name = peer.name.empty() ? "" : peer.name + " at ";
     // This node needs no link to a host that has left or was removed.
-    const bool is_needed =
-        peer.was_dialled && !peer.reason.starts_with("it claims an id that was forgotten");
-    const bool rejoins = peer.reason.contains("will rejoin automatically");
+    const bool is_forgotten = peer.code == node::LinkRefusal::forgotten && !peer.is_by_peer;
+    const bool is_needed = peer.was_dialled && !is_forgotten;
+    const bool rejoins = peer.code == node::LinkRefusal::return_later;
     findings.push_back(
         {"refused", is_needed ? Level::failure : Level::warning,
          "no link to " + name + peer.address + ": " + peer.reason,

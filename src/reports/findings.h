@@ -9,12 +9,13 @@
 #include <utility>
 #include <vector>
 
+#include "api/monitor.h"
 #include "policy/pop_permissions.h"
 #include "reports/monitor_json.h"
 
 namespace starling::reports {
 
-enum class Level : std::uint8_t { ok, warning, failure };
+using api::Level;
 
 struct HealthFinding {
   std::string_view topic;  // One stable word.

@@ -55,18 +55,4 @@ std::string adopted_json(const node::Adopted& adopted);
 std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now,
                      Values values);
 
-struct ConflictSummary {
-  std::uint64_t shown = 0;
-  bool has_more = false;     // The journal has more entries.
-  bool is_restored = false;  // The last loser shown was written again.
-  std::string failure{};     // Why it was not restored; empty: no error.
-  // Rules that would have given the same result: see verdict_on().
-  std::vector<std::string> rules{};
-  // When testing a conflict rule: the number of conflicts replayed, and the number for which a
-  // value is no longer available.
-  std::uint64_t tested = 0;
-  std::uint64_t unknown = 0;
-};
-std::string conflict_summary_json(const ConflictSummary& summary);
-
 }

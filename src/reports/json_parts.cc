@@ -9,12 +9,15 @@
 #include "crdt/element.h"
 #include "crdt/stub.h"
 #include "reports/element_texts.h"
-#include "text/encoding.h"
 
 namespace starling::reports {
 
 std::int64_t ms_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+
+std::uint64_t ms_since(core::Hlc then, core::Hlc now) {
+  return now.ms() - std::min(now.ms(), then.ms());
 }
 
 std::string text_of(core::Hlc hlc) {
@@ -26,39 +29,25 @@ std::string name_in(const MemberNames& names, core::NodeId id) {
   return name == names.end() ? core::to_text(id) : name->second;
 }
 
-void put_bytes(Json& json, const std::string& name, core::BytesView bytes) {
-  if (text::is_utf8(bytes)) {
-    json[name] = bytes;
-  } else {
-    json[name + "_b64"] = text::to_base64(bytes);
-  }
-}
-
-void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core::BytesView value) {
+api::Key reported_key(core::BytesView encoded, const MemberNames& names, core::BytesView value) {
   const auto key = core::decode_key(encoded);
-  put_bytes(json, "key", key ? core::BytesView{*key} : encoded);
-  const auto space = key ? core::space_of(core::key_for_users(encoded)) : core::Space{0};
-  if (space == core::documents) {
-    json["space"] = "documents";
-  } else if (space != 0) {
-    json["space"] = "db" + std::to_string(space);
-  }
-  if (!key || !core::is_element(encoded)) return;
+  if (!key) return {.key = core::Bytes{encoded}};
+  api::Key report{.key = *key};
+  const auto space = core::space_of(core::key_for_users(encoded));
+  if (space != 0)
+    report.space = space == core::documents ? "documents" : "db" + std::to_string(space);
+  if (!core::is_element(encoded)) return report;
   const auto element = core::split_element(encoded);
-  if (element.is_ttl) json["ttl_of"] = text_of(element.first_generation().hlc);
-  if (element.kind == core::Kind::ttl) return;
+  if (element.is_ttl) report.ttl_of = text_of(element.first_generation().hlc);
+  if (element.kind == core::Kind::ttl) return report;
   const auto type = crdt::type_of(element.kind);
-  json["key_type"] = crdt::name_of(type);
+  report.key_type = std::string{crdt::name_of(type)};
   if (element.kind != core::Kind::number)
-    put_bytes(json, "element", element_label(type, crdt::name_of(element, value), names));
+    report.element = element_label(type, crdt::name_of(element, value), names);
   if (element.is_share)
-    json["share_of"] = name_in(
+    report.share_of = name_in(
         names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
-}
-
-void hide_element(Json& json) {
-  json.erase("element");
-  json.erase("element_b64");
+  return report;
 }
 
 core::Bytes readable_value(core::BytesView key, const core::Record& record) {
@@ -77,22 +66,21 @@ core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   return is_scored ? crdt::score_text(gain.score) : gain.decimal.text();
 }
 
-Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,
-                 const MemberNames& names, core::Hlc now) {
+api::Version reported_version(core::BytesView key, const core::RecordHead& head,
+                              std::uint64_t bytes, const MemberNames& names, core::Hlc now) {
   const bool is_ttl = core::is_ttl_record(key);
   if (core::is_element(key) && !core::is_share(key))
     bytes -= std::min<std::uint64_t>(bytes, core::generation_bytes_min);
   const auto& stamp = is_ttl || core::is_share(key) ? head.made() : head.stamp;
-  const auto age = now.ms() > stamp.hlc.ms() ? now.ms() - stamp.hlc.ms() : 0;
-  Json side{{"hlc", text_of(stamp.hlc)},
-            {"origin", name_in(names, stamp.origin)},
-            {"age_ms", age},
-            {"bytes", bytes},
-            {"tombstone", head.tombstone},
-            {"expiry", head.expiry_ms}};
-  if (head.is_amended()) side["amended"] = text_of(head.amended.hlc);
-  if (is_ttl) side["ttl_only"] = true;
-  return side;
+  api::Version version{.hlc = text_of(stamp.hlc),
+                       .origin = name_in(names, stamp.origin),
+                       .age_ms = ms_since(stamp.hlc, now),
+                       .tombstone = head.tombstone,
+                       .expiry = head.expiry_ms};
+  version.bytes.emplace(bytes);
+  if (head.is_amended()) version.amended = text_of(head.amended.hlc);
+  if (is_ttl) version.ttl_only = true;
+  return version;
 }
 
 }

@@ -1,28 +1,34 @@
 #include "reports/monitor_json.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <string_view>
+#include <optional>
 #include <tuple>
 #include <utility>
 
+#include "api/monitor.h"
 #include "core/hybrid_clock.h"
 #include "reports/findings.h"
 #include "reports/json.h"
 #include "reports/json_parts.h"
+#include "reports/rules_json.h"
 
 namespace starling::reports {
 namespace {
 
+using api::SyncVerdict;
 using membership::MemberState;
 using node::MemberStatus;
 
-std::int64_t ms_since(core::Cut cut, core::WallTime now) {
+std::int64_t ms_since_cut(core::Cut cut, core::WallTime now) {
   return std::max<std::int64_t>(now.ms - static_cast<std::int64_t>(cut.second) * 1000, 0);
 }
 
-std::string_view verdict_of(const MemberStatus& member) {
-  if (member.is_equal()) return "equal";
-  return member.state == MemberState::alive && member.differs ? "differs" : "unknown";
+SyncVerdict verdict_of(const MemberStatus& member) {
+  if (member.is_equal()) return SyncVerdict::equal;
+  return member.state == MemberState::alive && member.differs ? SyncVerdict::differs
+                                                              : SyncVerdict::unknown;
 }
 
 // Smaller: needs more attention.
@@ -30,8 +36,8 @@ auto urgency(const MemberStatus& member) {
   const auto verdict = verdict_of(member);
   const int rank = member.state == MemberState::dead           ? 0
                    : member.state == MemberState::suspect      ? 1
-                   : verdict == "differs"                      ? 2
-                   : verdict == "unknown"                      ? 3
+                   : verdict == SyncVerdict::differs           ? 2
+                   : verdict == SyncVerdict::unknown           ? 3
                    : member.is_frozen || member.condition != 0 ? 4
                    : member.is_distant                         ? 6
                                                                : 5;
@@ -67,53 +73,44 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
          (all == 1 ? "" : "s");
 }
 
-Json difference_object(const Difference& difference, const std::string& a, const std::string& b,
-                       core::Now now) {
-  auto sample = Json::array();
+api::MemberDifference member_difference(const Difference& difference, const std::string& a,
+                                        const std::string& b, core::Now now) {
+  api::MemberDifference report{.keys = difference.keys,
+                               .invisible = difference.invisible,
+                               .partial = difference.is_partial,
+                               .compared_ago_ms = ms_of(now.instant - difference.compared_at),
+                               .cells = {difference.by_place.begin(), difference.by_place.end()}};
+  if (!difference.sample.empty())
+    report.oldest_ms = ms_since(difference.oldest, core::hlc_of(now.wall));
   for (const auto& entry : difference.sample) {
-    Json one = Json::object();
-    put_key(one, entry.key);
     const auto& winner = entry.winner == diff::Winner::a ? a : b;
-    one["what"] = kind_text(entry, a, b) + "; " +
-                  (entry.winner == diff::Winner::merged ? "will be merged" : winner + " wins");
-    sample.push_back(std::move(one));
+    const auto outcome = entry.winner == diff::Winner::merged ? "will be merged" : winner + " wins";
+    report.sample.push_back({.key = reported_key(entry.key),
+                             .what = fmt::format("{}; {}", kind_text(entry, a, b), outcome)});
   }
-  const auto wall_ms = core::hlc_of(now.wall).ms();
-  Json json{{"keys", difference.keys},
-            {"invisible", difference.invisible},
-            {"partial", difference.is_partial}};
-  json["oldest_ms"] = difference.sample.empty()
-                          ? Json()
-                          : Json(wall_ms - std::min(wall_ms, difference.oldest.ms()));
-  json["compared_ago_ms"] = ms_of(now.instant - difference.compared_at);
-  json["cells"] = difference.by_place;
-  json["sample"] = std::move(sample);
-  return json;
+  return report;
 }
 
-Json member_row(const MemberStatus& member, const Measurements& from, const Sights& sights,
-                const MemberNames& names, core::Now now) {
-  // `now.wall` is in the time of stamps.
-  auto json = member_json(member);
-  put_link_cost(json, member.id, from.daemon);
-  json["verdict"] = verdict_of(member);
-  json["long_gone"] = is_long_gone(member, from.node);
-  const bool is_apart = !member.is_equal() && member.equal_at.has_value();
-  json["unequal_ms"] = is_apart ? Json(ms_since(*member.equal_at, now.wall)) : Json();
-  json["invited_by"] = member.inviter ? Json(name_in(names, member.inviter)) : Json();
+// `now.wall` is in the time of stamps.
+api::MonitoredMember member_row(const MemberStatus& member, const Measurements& from,
+                                const Sights& sights, const MemberNames& names, core::Now now) {
+  api::MonitoredMember row{.member = member_of(member, from.daemon),
+                           .verdict = verdict_of(member),
+                           .long_gone = is_long_gone(member, from.node)};
+  if (member.inviter) row.member.invited_by = name_in(names, member.inviter);
+  if (!member.is_equal() && member.equal_at)
+    row.unequal_ms = ms_since_cut(*member.equal_at, now.wall);
   const auto round_trip = from.daemon.round_trips.find(member.id);
-  json["rtt_ms"] = round_trip == from.daemon.round_trips.end()
-                       ? Json()
-                       : Json(std::max<std::int64_t>(ms_of(round_trip->second), 1));
+  if (round_trip != from.daemon.round_trips.end())
+    row.rtt_ms = std::max<std::int64_t>(ms_of(round_trip->second), 1);
   const auto difference = sights.differences.find(member.id);
-  json["difference"] =
-      difference == sights.differences.end()
-          ? Json()
-          : difference_object(difference->second, from.node.name, member.name, now);
-  return json;
+  if (difference != sights.differences.end())
+    row.difference = member_difference(difference->second, from.node.name, member.name, now);
+  return row;
 }
 
-Json members_object(const Measurements& from, const Sights& sights, core::Now now) {
+api::MonitoredMembers monitored_members(const Measurements& from, const Sights& sights,
+                                        core::Now now) {
   const auto& all = from.node.members;
   const auto names = names_of(from.node);
   std::vector<const MemberStatus*> others;
@@ -124,7 +121,7 @@ Json members_object(const Measurements& from, const Sights& sights, core::Now no
   std::ranges::partial_sort(others, others.begin() + static_cast<std::ptrdiff_t>(shown), {},
                             [](const MemberStatus* member) { return urgency(*member); });
   others.resize(shown);
-  auto worst = Json::array();
+  std::vector<api::MonitoredMember> worst;
   for (const auto* member : others) {
     worst.push_back(
         member_row(*member, from, sights, names, {now.instant, from.node.in_stamps(now.wall)}));
@@ -132,57 +129,39 @@ Json members_object(const Measurements& from, const Sights& sights, core::Now no
   const auto count = [&](MemberState state) {
     return std::ranges::count(all, state, &MemberStatus::state);
   };
-  return {{"total", all.size()},
-          {"alive", count(MemberState::alive)},
-          {"suspect", count(MemberState::suspect)},
-          {"dead", count(MemberState::dead)},
-          {"left", count(MemberState::left)},
-          {"equal", std::ranges::count_if(all, &MemberStatus::is_equal)},
-          {"differ", std::ranges::count(all, "differs", verdict_of)},
-          {"worst", std::move(worst)}};
+  return {.total = std::ssize(all),
+          .alive = count(MemberState::alive),
+          .suspect = count(MemberState::suspect),
+          .dead = count(MemberState::dead),
+          .left = count(MemberState::left),
+          .equal = std::ranges::count_if(all, &MemberStatus::is_equal),
+          .differ = std::ranges::count(all, SyncVerdict::differs, verdict_of),
+          .worst = std::move(worst)};
 }
 
-// Null until a member that differs was compared.
-Json difference_of_all(const Measurements& from, const Sights& sights) {
-  if (sights.differences.empty() &&
-      std::ranges::count(from.node.members, "differs", verdict_of) > 0) {
-    return {};
-  }
-  Cells most{};
-  std::uint64_t keys = 0;
+std::optional<api::LargestDifference> largest_difference(const api::MonitoredMembers& members,
+                                                         const Sights& sights) {
+  if (sights.differences.empty() && members.differ > 0) return std::nullopt;
+  api::LargestDifference most{.cells = std::vector<std::uint32_t>(cells)};
   for (const auto& [id, difference] : sights.differences) {
-    keys = std::max(keys, difference.keys);
+    most.keys = std::max(most.keys, difference.keys);
     for (std::size_t at = 0; at < cells; ++at) {
-      most[at] = std::max(most[at], difference.by_place[at]);
+      most.cells[at] = std::max(most.cells[at], difference.by_place[at]);
     }
   }
-  return {{"keys", keys}, {"cells", most}};
+  return most;
 }
 
-std::string_view name_of(Level level) {
-  return level == Level::ok ? "ok" : level == Level::warning ? "warning" : "failure";
-}
-
-Json findings_array(const Measurements& from, const Sights& sights, core::Now now) {
-  auto array = Json::array();
-  for (const auto& [topic, level, text, fix] : findings_of(from, sights, now)) {
-    array.push_back({{"topic", topic}, {"level", name_of(level)}, {"text", text}, {"fix", fix}});
-  }
-  return array;
-}
-
-Json conflicts_array(const Sights& sights, const MemberNames& names) {
-  auto array = Json::array();
+std::vector<api::RecentConflict> recent_conflicts(const Sights& sights, const MemberNames& names) {
+  std::vector<api::RecentConflict> rows;
   for (const auto& conflict : sights.conflicts) {
-    Json row = Json::object();
-    put_key(row, conflict.key, names);
-    hide_element(row);  // The page needs no password.
-    row["found_ms"] = conflict.found.ms();
-    row["lost_origin"] = name_in(names, conflict.record.head.stamp.origin);
-    row["won_origin"] = name_in(names, conflict.winner.head.stamp.origin);
-    array.push_back(std::move(row));
+    rows.push_back({.key = reported_key(conflict.key, names),
+                    .found_ms = conflict.found.ms(),
+                    .lost_origin = name_in(names, conflict.record.head.stamp.origin),
+                    .won_origin = name_in(names, conflict.winner.head.stamp.origin)});
+    rows.back().key.element.reset();  // The page needs no password.
   }
-  return array;
+  return rows;
 }
 
 }
@@ -190,34 +169,37 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
 std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now,
                          KeyNames names) {
   const auto& node = from.node;
-  Json json{{"type", "monitor"}, {"time_ms", now.wall.ms}};
-  json["node"] = {{"id", core::to_text(node.id)},
-                  {"name", node.name},
-                  {"version", from.daemon.version},
-                  {"uptime_ms", ms_of(node.uptime)},
-                  {"ready", node.is_ready()},
-                  {"why_not_ready", node.why_not_ready()},
-                  {"frozen", node.is_frozen},
-                  {"current", node.is_current},
-                  {"refuses_writes", node.refuses_writes}};
-  json["findings"] = findings_array(from, sights, now);
-  json["figures"] = gauges(from);
-  json["counters"] = counters(from);
-  json["members"] = members_object(from, sights, now);
-  json["difference"] = difference_of_all(from, sights);
-  json["horizon_held_by"] = holder_json(node);
-  json["rejoining"] = node.is_joiner;
-  json["refused_peers"] = refused_peers_json(node);
-  json["conflicts"] = conflicts_array(sights, names_of(node));
-  json["assurance"] = assurance_lines(from);
-  json["rules"] = sights.rules == nullptr ? Json() : rules_summary(*sights.rules, now.instant);
+  api::Monitor report{.time_ms = now.wall.ms,
+                      .node = {.id = core::to_text(node.id),
+                               .name = node.name,
+                               .version = from.daemon.version,
+                               .uptime_ms = ms_of(node.uptime),
+                               .ready = node.is_ready(),
+                               .why_not_ready = node.why_not_ready(),
+                               .frozen = node.is_frozen,
+                               .current = node.is_current,
+                               .refuses_writes = node.refuses_writes},
+                      .members = monitored_members(from, sights, now),
+                      .horizon_held_by = holder_of(node),
+                      .rejoining = node.is_joiner,
+                      .refused_peers = refused_peers_of(node),
+                      .conflicts = recent_conflicts(sights, names_of(node)),
+                      .assurance = assurance_lines(from)};
+  report.difference = largest_difference(report.members, sights);
+  for (const auto& [topic, level, text, fix] : findings_of(from, sights, now))
+    report.findings.push_back(
+        {.topic = std::string{topic}, .level = level, .text = text, .fix = fix});
+  if (sights.rules != nullptr) report.rules = rules_summary(*sights.rules, now.instant);
   if (names == KeyNames::hidden) {
-    json["conflicts"].clear();
-    for (auto& member : json["members"]["worst"]) {
-      if (auto& difference = member["difference"]; difference.is_object())
-        difference["sample"].clear();
+    report.conflicts.clear();
+    for (auto& member : report.members.worst) {
+      if (member.difference) member.difference->sample.clear();
     }
   }
+  // The struct names only the metrics that the CLI reads, so the whole catalogue takes their place.
+  auto json = api::encode(report);
+  json["figures"] = gauges(from);
+  json["counters"] = counters(from);
   return dump(json);
 }
 

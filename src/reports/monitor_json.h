@@ -1,7 +1,6 @@
 #pragma once
 // The JSON object behind the live page and `starling top`: the node's metrics, the members that
-// need attention, the keys that differ, and the most recent lost writes. Field names must not
-// change.
+// need attention, the keys that differ, and the most recent lost writes. See api/monitor.h.
 
 #include <array>
 #include <cstddef>

@@ -1,7 +1,10 @@
 // Forecasts, and the lines and findings about specifications that live views and reports share.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
+#include "api/forecast.h"
 #include "policy/outlook.h"
 #include "reports/findings.h"
 #include "reports/json_parts.h"
@@ -39,72 +42,71 @@ std::string scores_text(const policy::Outlook::Followed& standing) {
          permille_text(standing.in_an_hour.proven) + " in an hour";
 }
 
-Json forecast_object(const policy::Forecast& forecast) {
-  return {{"now", forecast.present},
-          {"in_an_hour", forecast.in_an_hour},
-          {"days_scored", forecast.days_scored},
-          {"error", forecast.error ? Json(static_cast<double>(*forecast.error) / 1000) : Json()}};
+api::MetricForecast metric_forecast(const policy::Forecast& forecast) {
+  api::MetricForecast report{.now = forecast.present,
+                             .in_an_hour = forecast.in_an_hour,
+                             .days_scored = forecast.days_scored};
+  if (forecast.error) report.error = static_cast<double>(*forecast.error) / 1000;
+  return report;
 }
 
-Json ahead_object(const policy::Outlook::Followed& standing, core::WallTime now) {
-  auto json = compliance_json(standing.specification, standing.in_an_hour);
-  json["text"] = scores_text(standing);
+api::ExpectedCompliance expected_compliance(const policy::Outlook::Followed& standing,
+                                            core::WallTime now) {
+  auto compliance = compliance_report(standing.specification, standing.in_an_hour);
   for (std::size_t at = 0; at < standing.in_an_hour.findings.size(); ++at) {
     const auto& finding = standing.in_an_hour.findings[at];
     const bool grows =
         finding.check == policy::Check::scrub || finding.check == policy::Check::horizon;
     const auto left_ms = policy::hour_ms - (finding.value - standing.specification.rules[at].bound);
     if (grows && finding.result == policy::Result::fail && left_ms > 0)
-      json["checks"][at]["fails_at_ms"] = now.ms + left_ms;
+      compliance.checks[at].fails_at_ms = static_cast<std::uint64_t>(now.ms + left_ms);
   }
-  return json;
+  return {.compliance = std::move(compliance), .text = scores_text(standing)};
 }
 
 }
 
 std::string forecast_json(const Measurements& from, core::WallTime now) {
-  Json json{{"type", "forecast"}, {"specifications", Json::array()}};
-  if (from.daemon.outlook == nullptr) return dump(json);
+  api::Forecast report;
+  if (from.daemon.outlook == nullptr) return api::to_line(report);
   const auto& outlook = *from.daemon.outlook;
   for (const auto& standing : outlook.standings)
-    json["specifications"].push_back(ahead_object(standing, now));
-  auto disk = forecast_object(outlook.disk_used);
-  disk["total"] = from.node.disk_total_bytes;
-  disk["slope_known"] = outlook.knows_disk_slope;
+    report.specifications.push_back(expected_compliance(standing, now));
+  report.disk = api::DiskForecast{.used = metric_forecast(outlook.disk_used),
+                                  .total = from.node.disk_total_bytes,
+                                  .slope_known = outlook.knows_disk_slope};
   if (const auto& left = outlook.disk_full_in) {
-    disk["full_in_hours_min"] = left->least;
-    if (left->most) disk["full_in_hours_max"] = *left->most;
+    report.disk->full_in_hours_min = left->least;
+    report.disk->full_in_hours_max = left->most;
   }
-  json["disk"] = std::move(disk);
-  json["keys"] = forecast_object(outlook.keys);
-  json["deletes"] = forecast_object(outlook.deletes);
+  report.keys = metric_forecast(outlook.keys);
+  report.deletes = api::DeletesForecast{.bytes = metric_forecast(outlook.deletes)};
   if (from.node.held_by && outlook.deletes_per_day > 0) {
-    json["deletes"]["held_by"] = from.node.held_by->name;
-    json["deletes"]["per_day"] = *outlook.deletes_per_day;
+    report.deletes->held_by = from.node.held_by->name;
+    report.deletes->per_day = *outlook.deletes_per_day;
   }
-  return dump(json);
+  return api::to_line(report);
 }
 
-Json assurance_lines(const Measurements& from) {
-  auto lines = Json::array();
+std::vector<api::AssuranceLine> assurance_lines(const Measurements& from) {
+  std::vector<api::AssuranceLine> lines;
   const auto add = [&](const std::string& label, const std::string& text) {
-    lines.push_back({{"label", label}, {"text", text}});
+    lines.push_back({.label = label, .text = text});
   };
   if (const auto* const outlook = from.daemon.outlook) {
     for (const auto& standing : outlook->standings)
       add(standing.specification.id, scores_text(standing));
     if (!outlook->standings.empty() || outlook->violations > 0) {
-      add("Violations, 24 h", std::to_string(outlook->violations) + ", of which " +
-                                  std::to_string(outlook->violations_corrected) +
-                                  " resolved after a correction");
+      add("Violations, 24 h", fmt::format("{}, of which {} resolved after a correction",
+                                          outlook->violations, outlook->violations_corrected));
     }
   }
   const auto part_of = [](std::uint64_t part, std::uint64_t all) {
-    return std::to_string(part) + " / " + std::to_string(all);
+    return fmt::format("{} / {}", part, all);
   };
   if (const auto& voters = from.daemon.voters)
     add("Voters alive, by weight",
-        part_of(voters->alive, voters->total) + ", " + std::to_string(voters->needed) + " needed");
+        fmt::format("{} / {}, {} needed", voters->alive, voters->total, voters->needed));
   if (const auto& pairs = from.daemon.pairs) {
     const auto share = [](std::optional<double> ratio) {
       return ratio ? permille_text(static_cast<std::uint64_t>(*ratio * 1000 + 1e-9)) : "?";

@@ -1,5 +1,5 @@
 #pragma once
-// The replies to `STARLING PAST` and `STARLING UNDO`. Field names must not change.
+// The replies to `STARLING PAST` and `STARLING UNDO`; see api/past.h.
 
 #include <string>
 #include <vector>

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "api/json.h"
+#include "api/rules.h"
 #include "core/hex.h"
 #include "core/key.h"
 #include "reports/combine.h"
@@ -118,31 +120,29 @@ policy::Verdict verdict_on(const ports::Kept& conflict, const std::optional<core
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,
                             std::uint64_t now_ms) {
   const auto names = names_of(status);
-  auto precedents = Json::array();
+  api::ConflictRules report;
   for (const auto& [id, precedent] : documents.precedents) {
-    Json one{{"id", id}, {"rule", core::name_of(precedent.rule.kind)}};
-    put_bytes(one, "prefix", precedent.prefix);
-    one["database"] = precedent.database;
-    one["prefer"] = Json::array();
-    for (const auto node : precedent.rule.preferred) one["prefer"].push_back(name_in(names, node));
-    one["in_force"] = precedent.is_in_force(now_ms);
-    one["approved_ms"] = precedent.written.hlc.ms();
-    one["approved_on"] = name_in(names, precedent.written.origin);
-    if (!precedent.after.empty()) put_bytes(one, "after", precedent.after);
-    one["until_ms"] = precedent.until_ms;
-    one["revoked_ms"] = precedent.revoked_ms;
-    precedents.push_back(std::move(one));
+    api::ConflictRule one{.id = id,
+                          .rule = std::string{core::name_of(precedent.rule.kind)},
+                          .prefix = precedent.prefix,
+                          .database = precedent.database,
+                          .in_force = precedent.is_in_force(now_ms),
+                          .approved_ms = precedent.written.hlc.ms(),
+                          .approved_on = name_in(names, precedent.written.origin),
+                          .until_ms = precedent.until_ms,
+                          .revoked_ms = precedent.revoked_ms};
+    for (const auto node : precedent.rule.preferred) one.prefer.push_back(name_in(names, node));
+    if (!precedent.after.empty()) one.after = precedent.after;
+    report.rules.push_back(std::move(one));
   }
-  auto advice = Json::array();
   for (const auto& one : policy::advise(documents.verdicts, documents.precedents, now_ms)) {
-    Json row{{"rule", one.rule}, {"hits", one.hits}, {"decisions", one.decisions}};
-    put_bytes(row, "prefix", one.prefix);
-    row["database"] = one.database;
-    advice.push_back(std::move(row));
+    report.advice.push_back({.rule = one.rule,
+                             .hits = one.hits,
+                             .decisions = one.decisions,
+                             .prefix = one.prefix,
+                             .database = one.database});
   }
-  return dump({{"type", "conflict_rules"},
-               {"rules", std::move(precedents)},
-               {"advice", std::move(advice)}});
+  return api::to_line(report);
 }
 
 }

@@ -4,24 +4,25 @@
 #include <ranges>
 #include <utility>
 
+#include "api/report.h"
 #include "reports/json_parts.h"
+#include "reports/rules_json.h"
 #include "text/encoding.h"
 
 namespace starling::reports {
 namespace {
 
-Json members_of(const Evidence& evidence) {
-  auto members = Json::array();
+std::vector<api::ReportedMember> reported_members(const Evidence& evidence) {
+  std::vector<api::ReportedMember> members;
   for (const auto& member : evidence.measured.node.members) {
-    auto row = member_json(member);
+    api::ReportedMember row{.member = member_of(member)};
     const auto told = evidence.documents.members.find(member.id);
-    row["version"] = {};
     if (member.is_self) {
-      row["version"] = evidence.measured.daemon.version;
+      row.version = evidence.measured.daemon.version;
     } else if (told != evidence.documents.members.end()) {
-      row["version"] = told->second.program;
+      row.version = told->second.program;
     } else if (!member.version.release.empty()) {
-      row["version"] = member.version.release;
+      row.version = member.version.release;
     }
     members.push_back(std::move(row));
   }
@@ -46,15 +47,16 @@ void put_rows(Json& report, const char* name, const auto& entries, const auto& r
 std::string begin_report(const Evidence& evidence, std::size_t minutes, core::Now now) {
   const auto& [measured, history, documents, enforcer] = evidence;
   const auto& node = measured.node;
-  const auto begin_ms = now.wall.ms - static_cast<std::int64_t>(minutes) * 60'000;
-  Json json{{"type", "report"}, {"begin_ms", begin_ms}, {"end_ms", now.wall.ms}};
-  json["node"] = {{"id", core::to_text(node.id)},
-                  {"name", node.name},
-                  {"version", measured.daemon.version},
-                  {"started_ms", now.wall.ms - ms_of(node.uptime)}};
-  json["members"] = members_of(evidence);
-  json["specifications"] = specifications_json(documents, enforcer, node, now);
-  json["assurance"] = assurance_lines(measured);
+  auto json = api::encode(api::AuditReport{
+      .begin_ms = now.wall.ms - static_cast<std::int64_t>(minutes) * 60'000,
+      .end_ms = now.wall.ms,
+      .node = {.id = core::to_text(node.id),
+               .name = node.name,
+               .version = std::string{measured.daemon.version},
+               .started_ms = now.wall.ms - ms_of(node.uptime)},
+      .members = reported_members(evidence),
+      .specifications = rules_report(documents, enforcer, node, now).specifications,
+      .assurance = assurance_lines(measured)});
   json["figures"] = gauges(measured);
   json["counters"] = counters(measured);
   json["history"] = Json::parse(history.json(std::min(minutes, History::minutes)));
@@ -66,20 +68,21 @@ std::string finish_report(const std::string& begun, const policy::Observations& 
   auto json = Json::parse(begun);
   const auto started_ms = json["node"]["started_ms"].get<std::int64_t>();
   put_rows(json, "violations", observed.violations, [&](std::int64_t ms, const auto& one) {
-    return Json{{"specification", one.specification},
-                {"check", policy::kind_of(one.check).name},
-                {"from_ms", ms},
-                {"until_ms", one.until ? Json(one.until->ms) : Json()},
-                {"interrupted", !one.until && ms < started_ms},
-                {"evidence", one.evidence}};
+    return api::encode(
+        api::ReportedViolation{.specification = one.specification,
+                               .check = std::string{policy::kind_of(one.check).name},
+                               .from_ms = ms,
+                               .until_ms = one.until ? std::optional{one.until->ms} : std::nullopt,
+                               .interrupted = !one.until && ms < started_ms,
+                               .evidence = one.evidence});
   });
   put_rows(json, "corrections", observed.corrections,
-           [](std::int64_t, const auto& act) { return correction_json(act); });
+           [](std::int64_t, const auto& act) { return api::encode(correction_report(act)); });
   put_rows(json, "events", observed.events, [](std::int64_t ms, const std::string& what) {
-    return Json{{"at_ms", ms}, {"text", what}};
+    return api::encode(api::ReportedEvent{.at_ms = ms, .text = what});
   });
   put_rows(json, "hours", observed.hours, [](std::int64_t ms, const policy::HourMetrics& one) {
-    Json row{{"from_ms", ms}, {"until_ms", one.until.ms}};
+    auto row = api::encode(api::ReportedHour{.from_ms = ms, .until_ms = one.until.ms});
     for (const auto& [name, value] : one.values) row[name] = value;
     return row;
   });
@@ -93,20 +96,18 @@ std::string finish_report(const std::string& begun, const policy::Observations& 
 }
 
 std::string verification_json(const node::Verified& totals, core::WallTime ended) {
-  return dump({{"sound", totals.corrupt + totals.leaves_wrong + totals.counts_wrong == 0},
-               {"ended_ms", ended.ms},
-               {"records", totals.records},
-               {"corrupt", totals.corrupt},
-               {"leaves_wrong", totals.leaves_wrong},
-               {"counts_wrong", totals.counts_wrong}});
+  return api::to_line(api::ReportedVerification{
+      .sound = totals.corrupt + totals.leaves_wrong + totals.counts_wrong == 0,
+      .ended_ms = ended.ms,
+      .records = totals.records,
+      .corrupt = totals.corrupt,
+      .leaves_wrong = totals.leaves_wrong,
+      .counts_wrong = totals.counts_wrong});
 }
 
 std::string signature_json(core::BytesView public_key, core::BytesView signature) {
-  return dump({{"type", "signature"},
-               {"algorithm", "ML-DSA-65"},
-               {"use", report_use},
-               {"public_key", text::to_base64(public_key)},
-               {"signature", text::to_base64(signature)}});
+  return api::to_line(api::ReportSignature{.public_key = text::to_base64(public_key),
+                                           .signature = text::to_base64(signature)});
 }
 
 }

@@ -16,9 +16,6 @@
 
 namespace starling::reports {
 
-// The `use` (domain separation label) under which the node's key signs a report.
-inline constexpr auto report_use = "starling/report/v1";
-
 struct Evidence {
   const Measurements& measured;
   const History& history;

@@ -3,14 +3,26 @@
 // names must not change.
 
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "api/rules.h"
 #include "node/api/status.h"
 #include "policy/documents.h"
 #include "policy/enforcer.h"
 #include "reports/measurements.h"
 
 namespace starling::reports {
+
+api::Compliance compliance_report(const policy::Specification& specification,
+                                  const policy::Compliance& compliance);
+api::Correction correction_report(const policy::CorrectionEntry& act);
+// The specification under which this node has the lowest score; none if it follows none.
+std::optional<api::RulesSummary> rules_summary(const policy::Enforcer& enforcer, core::Instant now);
+// All specifications, with their documents and the compliance of every member.
+api::Rules rules_report(const policy::Documents& documents, const policy::Enforcer& enforcer,
+                        const node::Status& status, core::Now now);
 
 // For `starling policy spec` and `starling health --spec`.
 std::string rules_json(const policy::Documents& documents, const policy::Enforcer& enforcer,

@@ -1,5 +1,8 @@
 // The values that a node adjusts by itself.
 
+#include <fmt/core.h>
+
+#include "api/forecast.h"
 #include "reconcile/limits.h"
 #include "replica/limits.h"
 #include "reports/json_parts.h"
@@ -9,99 +12,92 @@
 namespace starling::reports {
 namespace {
 
-struct Tuned {
-  const char* name;
-  const char* unit;
-  Json value;  // Null: there is none at present.
-  Json least;
-  Json most;
-  std::string cause;
-  Json setting = nullptr;
-};
-
-Tuned tuned_repair_rate(const Measurements& from) {
-  const auto rate = from.node.repair_rate;
-  return {"repair rate",
-          "bytes/s",
-          rate,
-          from.daemon.is_repair_slowed ? core::limits::repair_rate_slow
-                                       : core::limits::repair_rate_least,
-          core::limits::repair_rate_most,
-          from.daemon.is_repair_slowed     ? "the slow-repair correction"
-          : from.daemon.is_repair_rate_set ? "the setting"
-          : from.daemon.turn_in_repair
-              ? "longest loop iteration in the last repair step: " +
-                    std::to_string(ms_of(*from.daemon.turn_in_repair)) + " ms"
-              : "no repair has been measured yet",
-          "[peers] repair_rate"};
+api::TunedValue tuned_repair_rate(const Measurements& from) {
+  const auto& daemon = from.daemon;
+  return {.name = "repair rate",
+          .unit = "bytes/s",
+          .value = from.node.repair_rate,
+          .min = daemon.is_repair_slowed ? core::limits::repair_rate_slow
+                                         : core::limits::repair_rate_least,
+          .max = core::limits::repair_rate_most,
+          .cause = daemon.is_repair_slowed     ? "the slow-repair correction"
+                   : daemon.is_repair_rate_set ? "the setting"
+                   : daemon.turn_in_repair
+                       ? fmt::format("longest loop iteration in the last repair step: {} ms",
+                                     ms_of(*daemon.turn_in_repair))
+                       : "no repair has been measured yet",
+          .setting = "[peers] repair_rate"};
 }
 
-Tuned tuned_anchor_pace(const policy::AnchorMetrics& anchors) {
+api::TunedValue tuned_repair_batch(std::uint64_t bytes) {
+  return {.name = "repair batch",
+          .unit = "bytes",
+          .value = bytes > 0 ? std::optional{bytes} : std::nullopt,
+          .min = reconcile::limits::batch_bytes_least,
+          .max = core::limits::batch_bytes_max,
+          .cause = bytes > 0 ? "throughput of the fastest repair" : "no repair is running"};
+}
+
+api::TunedValue tuned_rumour_trees(const node::Status& status) {
+  return {.name = "rumour trees",
+          .unit = "trees",
+          .value = status.rumour_trees,
+          .min = 0,
+          .max = status.roster_members,
+          .cause = fmt::format("{} duplicate messages", status.counters.rumours_twice)};
+}
+
+api::TunedValue tuned_horizon_step(const node::Status& status) {
+  const auto steps = status.roster_members / stability::limits::members_per_horizon_step;
+  return {.name = "horizon step",
+          .unit = "s",
+          .value = status.horizon_step_seconds,
+          .min = replica::limits::horizon_step_seconds_if_disk_low,
+          .max = core::limits::horizon_step_seconds * std::max<std::size_t>(steps, 1),
+          .cause = fmt::format("{} members; the disk {}", status.roster_members,
+                               status.is_disk_low ? "is low on space" : "has enough space")};
+}
+
+api::TunedValue tuned_anchor_pace(const policy::AnchorMetrics& anchors) {
   const auto& pace = anchors.items_per_second;
-  return {"anchor pace",
-          "items/s",
-          pace ? Json(*pace) : Json(),
-          policy::anchor_pace_least,
-          policy::anchor_pace_most,
-          pace ? "client latency while computing anchors" : "this node does not compute anchors"};
+  return {.name = "anchor pace",
+          .unit = "items/s",
+          .value = pace,
+          .min = policy::anchor_pace_least,
+          .max = policy::anchor_pace_most,
+          .cause = pace ? "client latency while computing anchors"
+                        : "this node does not compute anchors"};
 }
 
-Tuned tuned_partner(const node::Status& status) {
+api::TunedValue tuned_partner(const node::Status& status) {
   const auto partner = status.pairs.partner;
-  return {"partner",
-          "",
-          partner ? Json(name_in(names_of(status), partner)) : Json(),
-          {},
-          {},
-          partner ? "site and round trip: see starling cluster pairs plan"
-                  : "no connected member can confirm writes"};
+  if (!partner) return {.name = "partner", .cause = "no connected member can confirm writes"};
+  return {.name = "partner",
+          .value = name_in(names_of(status), partner),
+          .cause = "site and round trip: see starling cluster pairs plan"};
 }
 
-Tuned tuned_history_step(const node::HistoryStatus& history) {
-  return {"history step",
-          "s",
-          history.is_on ? Json(history.step_seconds) : Json(),
-          1,
-          history::hour_seconds,
-          !history.is_on             ? "the history is off"
-          : history.step_seconds > 1 ? "recent records are often overwritten"
-                                     : "recent records are rarely overwritten"};
+api::TunedValue tuned_history_step(const node::HistoryStatus& history) {
+  return {.name = "history step",
+          .unit = "s",
+          .value = history.is_on ? std::optional{history.step_seconds} : std::nullopt,
+          .min = 1,
+          .max = history::hour_seconds,
+          .cause = !history.is_on             ? "the history is off"
+                   : history.step_seconds > 1 ? "recent records are often overwritten"
+                                              : "recent records are rarely overwritten"};
 }
 
 }
 
 std::string tuning_json(const Measurements& from) {
   const auto& node = from.node;
-  const auto count = [](std::uint64_t number) { return std::to_string(number); };
-  const std::vector<Tuned> all{
-      tuned_repair_rate(from),
-      {"repair batch", "bytes",
-       node.repair_batch_bytes > 0 ? Json(node.repair_batch_bytes) : Json(),
-       reconcile::limits::batch_bytes_least, core::limits::batch_bytes_max,
-       node.repair_batch_bytes > 0 ? "throughput of the fastest repair" : "no repair is running"},
-      {"rumour trees", "trees", node.rumour_trees, 0, node.roster_members,
-       count(node.counters.rumours_twice) + " duplicate messages"},
-      {"horizon step", "s", node.horizon_step_seconds,
-       replica::limits::horizon_step_seconds_if_disk_low,
-       core::limits::horizon_step_seconds *
-           std::max<std::size_t>(node.roster_members / stability::limits::members_per_horizon_step,
-                                 1),
-       count(node.roster_members) + " members; the disk " +
-           (node.is_disk_low ? "is low on space" : "has enough space")},
-      tuned_history_step(node.history),
-      tuned_anchor_pace(from.daemon.anchors.value_or(policy::AnchorMetrics{})),
-      tuned_partner(node)};
-  auto rows = Json::array();
-  for (const auto& [name, unit, value, least, most, cause, setting] : all) {
-    rows.push_back({{"name", name},
-                    {"unit", unit},
-                    {"value", value},
-                    {"min", least},
-                    {"max", most},
-                    {"cause", cause},
-                    {"setting", setting}});
-  }
-  return dump({{"type", "tuning"}, {"values", std::move(rows)}});
+  const auto anchors = from.daemon.anchors.value_or(policy::AnchorMetrics{});
+  return api::to_line(
+      api::Tuning{.values = {tuned_repair_rate(from), tuned_repair_batch(node.repair_batch_bytes),
+                             tuned_rumour_trees(node), tuned_horizon_step(node),
+                             tuned_history_step(node.history), tuned_anchor_pace(anchors),
+                             tuned_partner(node)}});
 }
 
 }

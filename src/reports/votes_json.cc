@@ -1,7 +1,11 @@
 #include "reports/votes_json.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
+#include "api/json.h"
+#include "api/votes.h"
 #include "core/hex.h"
 #include "core/range.h"
 #include "reports/json_parts.h"
@@ -11,6 +15,7 @@
 namespace starling::reports {
 namespace {
 
+using api::ProposalState;
 using policy::SignedDecision;
 using policy::VoterList;
 
@@ -83,22 +88,15 @@ std::map<std::string, std::string> decision_contents(const policy::Decision& dec
   return contents;
 }
 
-Json weights_json(const VoterList& list) {
-  return {{"total", policy::total_weight(list)},
-          {"approval", policy::persons_weight(list)},
-          {"quorum", policy::quorum_weight(list)}};
+api::VoteWeights weights_of(const VoterList& list) {
+  return {.total = policy::total_weight(list),
+          .approval = policy::persons_weight(list),
+          .quorum = policy::quorum_weight(list)};
 }
 
 // The list whose persons must approve the proposal.
 const VoterList& approving_list(const SignedDecision& proposal, const FollowedDecision& followed) {
   return followed && !proposal.is_first() ? followed->voters : proposal.voters;
-}
-
-std::string_view proposal_state(const SignedDecision& proposal, const FollowedDecision& followed) {
-  if (followed && followed->hash == proposal.hash) return "in force";
-  if (proposal.is_first()) return proposal.is_carried() ? "passed" : "proposed";
-  return policy::has_persons(proposal.persons(), approving_list(proposal, followed)) ? "approved"
-                                                                                     : "proposed";
 }
 
 // For whom an approved proposal waits, and what to type if they are gone.
@@ -129,32 +127,30 @@ std::string awaited_text(const SignedDecision& proposal, const VoterList& in_for
   return "it needs two thirds of each voter list" + missing + advice;
 }
 
-Json decision_object(const SignedDecision& decision, const node::Status& status) {
+api::Decision decision_report(const SignedDecision& decision, const node::Status& status) {
   const auto alive = alive_keys(status);
-  auto voters = Json::array();
+  api::Decision report{.number = decision.number,
+                       .hash = decision.hash,
+                       .first = decision.is_first(),
+                       .weights = weights_of(decision.voters)};
   for (const auto& [key, weight] : decision.voters) {
     const auto vote = decision.votes.find(key);
-    voters.push_back({{"name", voter_name(key, status)},
-                      {"key", core::to_hex(key)},
-                      {"weight", weight},
-                      {"alive", alive.contains(key)},
-                      {"signed", vote == decision.votes.end() ? "no"
-                                 : vote->second.is_by_hand    ? "by hand"
-                                                              : "by itself"}});
+    report.voters.push_back({.name = voter_name(key, status),
+                             .key = core::to_hex(key),
+                             .weight = weight,
+                             .alive = alive.contains(key),
+                             .signed_ = vote == decision.votes.end() ? "no"
+                                        : vote->second.is_by_hand    ? "by hand"
+                                                                     : "by itself"});
   }
-  return {{"number", decision.number},
-          {"hash", decision.hash},
-          {"first", decision.is_first()},
-          {"voters", std::move(voters)},
-          {"weights", weights_json(decision.voters)}};
+  return report;
 }
 
-Json proposal_object(const SignedDecision& proposal, const FollowedDecision& followed,
-                     const node::Status& status) {
-  auto json = decision_object(proposal, status);
-  json["state"] = proposal_state(proposal, followed);
-  json["text"] = progress_text(proposal, followed, status);
-  return json;
+api::Proposal proposal_report(const SignedDecision& proposal, const FollowedDecision& followed,
+                              const node::Status& status) {
+  return {.decision = decision_report(proposal, status),
+          .state = proposal_state(proposal, followed),
+          .text = progress_text(proposal, followed, status)};
 }
 
 // For a reader who has not asked for this proposal, and may not know who has made it.
@@ -179,6 +175,15 @@ std::string listed_text(const SignedDecision& proposal, const FollowedDecision& 
 
 }
 
+api::Code<ProposalState> proposal_state(const SignedDecision& proposal,
+                                        const FollowedDecision& followed) {
+  using enum ProposalState;
+  if (followed && followed->hash == proposal.hash) return in_force;
+  if (proposal.is_first()) return proposal.is_carried() ? passed : proposed;
+  return policy::has_persons(proposal.persons(), approving_list(proposal, followed)) ? approved
+                                                                                     : proposed;
+}
+
 policy::Keys alive_keys(const node::Status& status) {
   policy::Keys keys;
   for (const auto& member : status.members) {
@@ -190,51 +195,49 @@ policy::Keys alive_keys(const node::Status& status) {
 
 std::string progress_text(const SignedDecision& proposal, const FollowedDecision& followed,
                           const node::Status& status, const std::string& replaced) {
-  using std::to_string;
   const auto& list = approving_list(proposal, followed);
   const auto state = proposal_state(proposal, followed);
-  const auto head = proposal.title() + " is " + std::string{state};
+  const auto head = proposal.title() + " is " + state.text;
   const auto hash = proposal.hash.substr(0, policy::safe_hash_digits);
-  const auto share = ": " + to_string(policy::weight_of(proposal.signers(), list)) + " of " +
-                     to_string(policy::total_weight(list));
-  if (state == "in force") return head + share;
-  if (state == "passed")
-    return head + share + ". next, on every member: starling policy voters trust " + hash;
-  if (state == "approved")
-    return head + share + " have signed; " + awaited_text(proposal, list, status);
+  const auto tally = fmt::format("{}: {} of {}", head, policy::weight_of(proposal.signers(), list),
+                                 policy::total_weight(list));
+  if (state == ProposalState::in_force) return tally;
+  if (state == ProposalState::passed)
+    return fmt::format("{}. next, on every member: starling policy voters trust {}", tally, hash);
+  if (state == ProposalState::approved)
+    return fmt::format("{} have signed; {}", tally, awaited_text(proposal, list, status));
   const auto needed =
       proposal.is_first() ? policy::quorum_weight(list) : policy::persons_weight(list);
-  return head + " and signed by hand with weight " +
-         to_string(policy::weight_of(proposal.persons(), list)) +
-         "; it needs at least two people, with a total weight of " + to_string(needed) +
-         (replaced.empty() ? "" : ". It replaces " + replaced + ", even if that passes") +
-         ". next, on another voter: starling policy approve " + hash;
+  return fmt::format(
+      "{} and signed by hand with weight {}; it needs at least two people, with a total weight of "
+      "{}{}. next, on another voter: starling policy approve {}",
+      head, policy::weight_of(proposal.persons(), list), needed,
+      replaced.empty() ? "" : ". It replaces " + replaced + ", even if that passes", hash);
 }
 
 std::string voters_json(const FollowedDecision& followed,
                         const policy::Voting::Proposals& proposals, const node::Status& status) {
-  Json json{{"type", "voters"}, {"decision", nullptr}, {"proposals", Json::array()}};
+  api::Voters report;
   if (followed) {
-    auto& decision = json["decision"] = proposal_object(*followed, followed, status);
-    decision["guarded"] = followed->guarded;
-    auto& permits = decision["permits"] = Json::array();
+    report.decision =
+        api::DecisionInForce{.proposal = proposal_report(*followed, followed, status),
+                             .guarded = {followed->guarded.begin(), followed->guarded.end()}};
     for (const auto& [command, node, until_ms] : followed->permits) {
-      permits.push_back(
-          {{"command", command}, {"on", name_in(names_of(status), node)}, {"until_ms", until_ms}});
+      report.decision->permits.push_back(
+          {.command = command, .on = name_in(names_of(status), node), .until_ms = until_ms});
     }
   }
   for (const auto& [hash, proposal] : proposals) {
-    json["proposals"].push_back(proposal_object(proposal, followed, status));
-    json["proposals"].back()["text"] = listed_text(proposal, followed, proposals, status);
+    report.proposals.push_back(proposal_report(proposal, followed, status));
+    report.proposals.back().text = listed_text(proposal, followed, proposals, status);
   }
-  return dump(json);
+  return api::to_line(report);
 }
 
 std::string proposal_json(const SignedDecision& proposal, const FollowedDecision& followed,
                           const std::map<core::Bytes, std::string>& objections,
                           const node::Status& status) {
-  Json json{{"type", "decision"}};
-  json.update(proposal_object(proposal, followed, status));
+  api::ProposalDetails report{.proposal = proposal_report(proposal, followed, status)};
   auto before = decision_contents(followed.value_or(SignedDecision{}), status);
   auto after = decision_contents(proposal, status);
   for (const auto& [topic, text] : before) after.try_emplace(topic);
@@ -244,48 +247,49 @@ std::string proposal_json(const SignedDecision& proposal, const FollowedDecision
     const auto topic = "document " + key;
     if (before[topic] == after[topic]) after[topic] += "\n(with different timestamps)";
   }
-  json["changes"] = json["refusals"] = Json::array();
   for (const auto& [topic, text] : after) {
     if (before[topic] != text)
-      json["changes"].push_back({{"topic", topic}, {"before", before[topic]}, {"after", text}});
+      report.changes.push_back({.topic = topic, .before = before[topic], .after = text});
   }
   for (const auto& [key, why] : objections) {
     if (!proposal.votes.contains(key))
-      json["refusals"].push_back({{"name", voter_name(key, status)}, {"why", why}});
+      report.refusals.push_back({.name = voter_name(key, status), .why = why});
   }
-  return dump(json);
+  return api::to_line(report);
 }
 
 std::string voter_plan_json(const std::vector<policy::Candidate>& voters) {
   VoterList list;
-  auto rows = Json::array();
+  api::VoterPlan report;
   for (const auto& [member, minutes, weight] : voters) {
     list[member->key] = weight;
-    rows.push_back({{"name", member->name},
-                    {"id", core::to_text(member->id)},
-                    {"site", member->site},
-                    {"in_order", static_cast<double>(minutes.per_thousand()) / 1000},
-                    {"minutes", minutes.seen},
-                    {"weight", weight}});
+    report.voters.push_back({.name = member->name,
+                             .id = core::to_text(member->id),
+                             .site = member->site,
+                             .in_order = static_cast<double>(minutes.per_thousand()) / 1000,
+                             .minutes = minutes.seen,
+                             .weight = weight});
   }
-  return dump({{"type", "plan"}, {"voters", std::move(rows)}, {"weights", weights_json(list)}});
+  report.weights = weights_of(list);
+  return api::to_line(report);
 }
 
 std::string decisions_json(const std::deque<SignedDecision>& decisions,
                            const node::Status& status) {
-  auto array = Json::array();
+  std::vector<api::SignedDecision> reports;
   for (const auto& decision : decisions) {
-    auto json = decision_object(decision, status);
-    json["encoded_b64"] = text::to_base64(policy::encode(decision));
-    json["use"] = policy::vote_use;
+    api::SignedDecision one{.decision = decision_report(decision, status),
+                            .encoded_b64 = text::to_base64(policy::encode(decision)),
+                            .use = std::string{policy::vote_use}};
+    if (!decision.votes.empty()) one.signatures.emplace();
     for (const auto& [key, vote] : decision.votes) {
-      json["signatures"].push_back({{"key", core::to_hex(key)},
-                                    {"text", policy::vote_text(decision.hash, vote.is_by_hand)},
-                                    {"signed_text_b64", text::to_base64(vote.signed_text)}});
+      one.signatures->push_back({.key = core::to_hex(key),
+                                 .text = policy::vote_text(decision.hash, vote.is_by_hand),
+                                 .signed_text_b64 = text::to_base64(vote.signed_text)});
     }
-    array.push_back(std::move(json));
+    reports.push_back(std::move(one));
   }
-  return dump(array);
+  return api::to_line(reports);
 }
 
 }

@@ -2,6 +2,7 @@
 // JSON for voters, proposals and decisions, used by `starling policy voters`, `starling policy
 // approve` and reports. Field names must not change.
 
+#include "api/votes.h"
 #include "policy/attendance.h"
 #include "policy/voting.h"
 
@@ -9,6 +10,8 @@ namespace starling::reports {
 
 using FollowedDecision = std::optional<policy::SignedDecision>;
 
+api::Code<api::ProposalState> proposal_state(const policy::SignedDecision& proposal,
+                                             const FollowedDecision& followed);
 policy::Keys alive_keys(const node::Status& status);
 
 // Describes a proposal's progress and what to run next. The text begins with "decision ".

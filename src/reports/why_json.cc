@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <set>
-#include <string_view>
+#include <string>
 #include <utility>
 
 #include "core/conflict_rules.h"
@@ -16,46 +16,50 @@ namespace starling::reports {
 namespace {
 
 using Contact = node::WhyRow::Contact;
+using api::MergeRule;
+using api::WhyAnswer;
+using api::WhyKind;
+using api::WhyVerdict;
 using node::Holding;
 
 bool is_holding(const node::WhyRow& row, Holding holding) {
   return row.contact == Contact::answered && row.finding.holding == holding;
 }
 
-std::string_view answer_of(const node::WhyRow& row) {
+WhyAnswer answer_of(const node::WhyRow& row) {
   switch (row.contact) {
     case Contact::unlinked:
-      return "unlinked";
+      return WhyAnswer::unlinked;
     case Contact::omitted:
-      return "omitted";
+      return WhyAnswer::omitted;
     case Contact::asked:
     case Contact::silent:
-      return "silent";
+      return WhyAnswer::silent;
     case Contact::answered:
       break;
   }
   switch (row.finding.holding) {
     case Holding::found:
-      return "found";
+      return WhyAnswer::found;
     case Holding::absent:
-      return "absent";
+      return WhyAnswer::absent;
     case Holding::corrupt:
-      return "corrupt";
+      return WhyAnswer::corrupt;
     case Holding::loading:
-      return "loading";
+      return WhyAnswer::loading;
     case Holding::busy:
-      return "busy";
+      return WhyAnswer::busy;
   }
-  return "silent";
+  return WhyAnswer::silent;
 }
 
 // Compares the fields in the order in which the merge does. The first that differs decides.
-std::string_view rule_between(const core::RecordHead& winner, const core::RecordHead& loser) {
-  if (winner.stamp.hlc != loser.stamp.hlc) return "hlc";
-  if (winner.stamp.origin != loser.stamp.origin) return "origin";
-  if (winner.amended != loser.amended) return "amended";
-  if (winner.value_hash != loser.value_hash) return "value_hash";
-  return "flags";
+MergeRule rule_between(const core::RecordHead& winner, const core::RecordHead& loser) {
+  if (winner.stamp.hlc != loser.stamp.hlc) return MergeRule::hlc;
+  if (winner.stamp.origin != loser.stamp.origin) return MergeRule::origin;
+  if (winner.amended != loser.amended) return MergeRule::amended;
+  if (winner.value_hash != loser.value_hash) return MergeRule::value_hash;
+  return MergeRule::flags;
 }
 
 class Judgement {
@@ -69,7 +73,7 @@ class Judgement {
     }
     is_equal_ = std::ranges::all_of(report.rows, [this](const node::WhyRow& row) {
       const auto verdict = verdict_of(row);
-      return verdict == "wins" || verdict == "agrees";
+      return verdict == WhyVerdict::wins || verdict == WhyVerdict::agrees;
     });
     for (const auto& row : report.rows) {
       if (is_holding(row, Holding::found) && !is_deleted(row) && row.finding.head != winner_) {
@@ -87,19 +91,23 @@ class Judgement {
            row.finding.head->stamp <= floor_;
   }
 
-  std::string_view verdict_of(const node::WhyRow& row) const {
+  WhyVerdict verdict_of(const node::WhyRow& row) const {
     if (is_deleted(row)) {
-      return row.finding.head->stamp <= row.finding.floor && may_be_purged() ? "agrees" : "loses";
+      return row.finding.head->stamp <= row.finding.floor && may_be_purged() ? WhyVerdict::agrees
+                                                                             : WhyVerdict::loses;
     }
-    if (is_holding(row, Holding::found)) return row.finding.head == winner_ ? "wins" : "loses";
-    if (is_holding(row, Holding::absent)) return may_be_purged() ? "agrees" : "missing";
-    return is_holding(row, Holding::corrupt) ? "corrupt" : "unknown";
+    if (is_holding(row, Holding::found))
+      return row.finding.head == winner_ ? WhyVerdict::wins : WhyVerdict::loses;
+    if (is_holding(row, Holding::absent))
+      return may_be_purged() ? WhyVerdict::agrees : WhyVerdict::missing;
+    return is_holding(row, Holding::corrupt) ? WhyVerdict::corrupt : WhyVerdict::unknown;
   }
 
   // The rule that decided between the winner and the next largest version.
-  std::string_view rule() const {
-    if (!winner_) return has_deleted_ ? "deleted" : is_equal_ ? "no_record" : "unknown";
-    return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
+  MergeRule rule() const {
+    if (winner_) return runner_up_ ? rule_between(*winner_, *runner_up_) : MergeRule::only;
+    if (has_deleted_) return MergeRule::deleted;
+    return is_equal_ ? MergeRule::no_record : MergeRule::unknown;
   }
   bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }
 
@@ -149,32 +157,32 @@ bool is_decided_by_rule(const node::WhyReport& report) {
 }
 
 // Replaces the verdict on a member's record with what the member makes of the concurrent writes.
-void put_rule_verdict(Json& json, const node::WhyRow& row) {
+void put_rule_verdict(api::Holder& holder, const node::WhyRow& row) {
   const auto& finding = row.finding;
   const bool has_only_siblings = is_holding(row, Holding::absent) && finding.siblings > 0;
   if (!is_holding(row, Holding::found) && !has_only_siblings) return;
-  json["verdict"] = "ruled";
-  json.erase("because");
-  json["conflict_rule"] = core::name_of(finding.conflict_rule);
-  json["siblings"] = std::uint64_t{finding.siblings};
-  if (finding.type != crdt::Type::none) json["reads_hash"] = core::to_hex(finding.values_hash);
+  holder.verdict = WhyVerdict::ruled;
+  holder.because.reset();
+  holder.conflict_rule = std::string{core::name_of(finding.conflict_rule)};
+  holder.siblings = std::uint64_t{finding.siblings};
+  if (finding.type != crdt::Type::none) holder.reads_hash = core::to_hex(finding.values_hash);
 }
 
-// How the members that have answered differ, in the words of a comparison. Empty: they do not.
-std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
-                                core::Hlc now) {
+// How the members that have answered differ, in the words of a comparison. None: they do not.
+std::optional<WhyKind> kind_of_report(const node::WhyReport& report, const Judgement& judgement,
+                                      core::Hlc now) {
   std::set<crdt::Type> read_types;
   std::set<std::uint64_t> values;
   std::set<std::uint64_t> ttls;
   std::set<std::uint64_t> digests;  // Of elements, shares and siblings.
   std::set<core::ConflictRule::Kind> rules;
   bool differs = !are_elements_equal(report).value_or(true);
-  bool is_deleted = judgement.rule() == "deleted";
+  bool is_deleted = judgement.rule() == MergeRule::deleted;
   for (const auto& row : report.rows) {
     const auto verdict = judgement.verdict_of(row);
-    if (verdict == "unknown") continue;
-    differs |= verdict != "wins" && verdict != "agrees";
-    is_deleted |= verdict == "wins" && row.finding.type == crdt::Type::none &&
+    if (verdict == WhyVerdict::unknown) continue;
+    differs |= verdict != WhyVerdict::wins && verdict != WhyVerdict::agrees;
+    is_deleted |= verdict == WhyVerdict::wins && row.finding.type == crdt::Type::none &&
                   !row.finding.head->is_live(now.ms());
     read_types.insert(row.finding.type);
     values.insert(row.finding.values_hash);
@@ -183,50 +191,46 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
     if (row.finding.siblings > 0) rules.insert(row.finding.conflict_rule);
   }
   if (read_types.size() > 1) {
-    if (!read_types.contains(crdt::Type::none)) return "type";
+    if (!read_types.contains(crdt::Type::none)) return WhyKind::type;
     // A delete that all members hold is older than what some of them read.
-    return is_deleted && !judgement.is_equal() ? "deleted" : "missing";
+    return is_deleted && !judgement.is_equal() ? WhyKind::deleted : WhyKind::missing;
   }
-  if (values.size() > 1) return "value";
-  if (ttls.size() > 1) return "ttl";
-  return differs || digests.size() > 1 || rules.size() > 1 ? "invisible" : "";
+  if (values.size() > 1) return WhyKind::value;
+  if (ttls.size() > 1) return WhyKind::ttl;
+  if (differs || digests.size() > 1 || rules.size() > 1) return WhyKind::invisible;
+  return std::nullopt;
 }
 
-Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
-                const MemberNames& names, core::Hlc now) {
-  Json json{{"name", row.name},
-            {"id", core::to_text(row.id)},
-            {"self", row.is_self},
-            {"answer", answer_of(row)},
-            {"verdict", judgement.verdict_of(row)}};
+api::Holder holder_of(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
+                      const MemberNames& names, core::Hlc now) {
+  api::Holder holder{.name = row.name,
+                     .id = core::to_text(row.id),
+                     .self = row.is_self,
+                     .answer = answer_of(row),
+                     .verdict = judgement.verdict_of(row)};
   const auto& finding = row.finding;
-  if (row.contact != Contact::answered) return json;
+  if (row.contact != Contact::answered) return holder;
   if (finding.head) {
-    json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
+    holder.record = reported_version(key, *finding.head, finding.value_bytes, names, now);
     if (!core::is_element(key) && crdt::is_string_stub(*finding.head, finding.value_bytes))
-      json["bytes"] = nullptr;
-    json["hash"] = core::to_hex(finding.head->value_hash);
-    json["expired"] = finding.head->is_expired(now.ms());
-    if (judgement.verdict_of(row) == "loses") {
-      json["because"] =
-          judgement.is_deleted(row) ? "deleted" : rule_between(*judgement.winner(), *finding.head);
+      holder.record.bytes.emplace(std::nullopt);
+    holder.hash = core::to_hex(finding.head->value_hash);
+    holder.expired = finding.head->is_expired(now.ms());
+    if (holder.verdict == WhyVerdict::loses) {
+      holder.because = judgement.is_deleted(row) ? MergeRule::deleted
+                                                 : rule_between(*judgement.winner(), *finding.head);
     }
   }
   if (finding.elements > 0) {
-    json["elements"] = finding.elements;
-    json["elements_hash"] = core::to_hex(finding.elements_hash);
+    holder.elements = finding.elements;
+    holder.elements_hash = core::to_hex(finding.elements_hash);
   }
-  if (finding.type != crdt::Type::none) json["reads_type"] = crdt::name_of(finding.type);
-  if (!finding.sum.empty()) json["sum"] = finding.sum;
-  json["rescued"] = finding.is_rescued;
-  json["frozen"] = finding.is_frozen;
-  json["behind"] = !finding.is_current;
-  return json;
-}
-
-// `elements_hash` stays, because it is keyed with the cluster's secret.
-void hide_values(Json& row) {
-  for (const auto* const name : {"hash", "reads_hash", "sum"}) row.erase(name);
+  if (finding.type != crdt::Type::none)
+    holder.reads_type = std::string{crdt::name_of(finding.type)};
+  if (!finding.sum.empty()) holder.sum = finding.sum;
+  holder.state = api::HolderState{
+      .rescued = finding.is_rescued, .frozen = finding.is_frozen, .behind = !finding.is_current};
+  return holder;
 }
 
 }
@@ -234,30 +238,26 @@ void hide_values(Json& row) {
 std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now,
                      Values values) {
   const Judgement judgement{report};
-  Json json{{"type", "why"}};
-  put_key(json, report.key, names);
-  const auto elements_equal = are_elements_equal(report);
   const bool is_partial = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
     return row.finding.elements >= core::limits::key_report_elements_max;
   });
   const auto kind = kind_of_report(report, judgement, now);
-  json["equal"] = judgement.is_equal() && kind.empty() && !is_partial;
-  if (elements_equal) {
-    json["elements_equal"] = *elements_equal;
-    json["elements_partial"] = is_partial;
-  }
   const bool is_ruled = is_decided_by_rule(report);
-  json["rule"] = is_ruled ? std::string_view{"conflict_rule"} : judgement.rule();
-  json["below_horizon"] = judgement.is_below_horizon();
-  json["horizon"] = text_of(report.horizon);
-  json["members"] = Json::array();
+  api::WhyReport why{.subject = reported_key(report.key, names),
+                     .equal = judgement.is_equal() && !kind && !is_partial,
+                     .elements_equal = are_elements_equal(report),
+                     .rule = is_ruled ? MergeRule::conflict_rule : judgement.rule(),
+                     .below_horizon = judgement.is_below_horizon(),
+                     .horizon = text_of(report.horizon)};
+  if (why.elements_equal.has_value()) why.elements_partial = is_partial;
   for (const auto& row : report.rows) {
-    json["members"].push_back(row_object(report.key, row, judgement, names, now));
-    if (is_ruled) put_rule_verdict(json["members"].back(), row);
-    if (values == Values::hidden) hide_values(json["members"].back());
+    auto& holder = why.members.emplace_back(holder_of(report.key, row, judgement, names, now));
+    if (is_ruled) put_rule_verdict(holder, row);
+    // `elements_hash` stays, because it is keyed with the cluster's secret.
+    if (values == Values::hidden) holder.hash = holder.reads_hash = holder.sum = std::nullopt;
   }
-  if (!kind.empty() && !is_partial) json["kind"] = kind;
-  return dump(json);
+  if (kind && !is_partial) why.kind = *kind;
+  return api::to_line(why);
 }
 
 }

@@ -112,11 +112,12 @@ std::string format_line(const LogOptions& options, core::WallTime at, core::Seve
   return is_json ? line + "}" : line;
 }
 
-std::string with_names(const std::string& text, const MemberLookup& members) {
+std::string with_names(const std::string& text, const MemberLookup& members,
+                       core::NodeId to_forget) {
   constexpr std::size_t id_digits = 16;
   return with_words_replaced(text, [&](const std::string& word) {
     const auto id = word.size() == id_digits ? core::from_hex(word) : std::nullopt;
-    if (!id || text.contains("(" + word) || text.contains("forget " + word)) return word;
+    if (!id || *id == to_forget.value || text.contains("(" + word)) return word;
     const auto name = members.name_of({*id});
     return name.empty() ? word : name;
   });
@@ -194,7 +195,8 @@ void Log::write(const core::Notice& notice, core::Now now, const MemberLookup& m
       notice.severity == core::Severity::alarm || options_.least == core::Severity::debug;
   const auto kind = std::string{name_of(notice.severity)} + " " + notice.topic + " " +
                     (keeps_numbers ? notice.text : without_numbers(notice.text, members));
-  const core::Notice named{notice.severity, notice.topic, with_names(notice.text, members)};
+  const core::Notice named{notice.severity, notice.topic,
+                           with_names(notice.text, members, notice.to_forget)};
   if (repeats_.admit(kind, named, now)) {
     write(named.severity, named.text, {{"topic", named.topic}}, now.wall);
   } else {
@@ -211,9 +213,11 @@ void Log::write_sums(core::WallTime at) {
 }
 
 void Log::write(const RepeatFilter::Sum& sum, core::WallTime at) {
-  const auto& [severity, topic, text] = sum.last;
-  write(severity, text,
-        {{"topic", topic}, {"repeated", std::to_string(sum.count)}, {"last", text_of(sum.at)}}, at);
+  write(sum.last.severity, sum.last.text,
+        {{"topic", sum.last.topic},
+         {"repeated", std::to_string(sum.count)},
+         {"last", text_of(sum.at)}},
+        at);
 }
 
 void Log::write(core::Severity severity, const std::string& message, const LogFields& fields,

@@ -47,9 +47,10 @@ struct MemberLookup {
   std::function<bool(std::string_view)> is_name = [](std::string_view) { return false; };
 };
 
-// Replaces member ids with names. An id is kept if it appears in brackets after its name, or as the
-// argument of a forget command, because names need not be unique.
-std::string with_names(const std::string& text, const MemberLookup& members);
+// Replaces member ids with names. An id is kept if it appears in brackets after its name, or if it
+// is `to_forget`, because names need not be unique.
+std::string with_names(const std::string& text, const MemberLookup& members,
+                       core::NodeId to_forget = {});
 // Strips counts and measurements from the text. Digits in names and addresses are kept.
 std::string without_numbers(std::string_view text, const MemberLookup& members);
 

@@ -4,6 +4,7 @@
 #include "sim/operator.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -161,13 +162,16 @@ void Operator::follow_advice() {
   const auto through = home();
   if (!through) return;
   unite_rosters(*through);
+  constexpr std::array cured_by_join{node::LinkRefusal::other_cluster, node::LinkRefusal::stranger,
+                                     node::LinkRefusal::other_key, node::LinkRefusal::forgotten};
   std::set<std::size_t> refused;
   for (std::size_t i = 0; i < cluster_.hosts().size(); ++i) {
     const auto status = cluster_.at(i).status();
     if (!status) continue;
     for (const auto& peer : status->refused_peers) {
       const auto known = cluster_.host_of_address().find(peer.address);
-      if (known == cluster_.host_of_address().end() || !peer.reason.contains("starling join"))
+      if (known == cluster_.host_of_address().end() ||
+          !std::ranges::contains(cured_by_join, peer.code))
         continue;
       refused.insert({i, known->second});
     }
@@ -367,13 +371,9 @@ void Operator::forget_retired() {
 }
 
 // A node tells who has joined with its key. The operator knows the hosts that were invited.
-void Operator::look_for_intruder(const std::string& notice) {
-  constexpr std::string_view advice = "run starling cluster forget ";
-  const auto at = notice.find(advice);
-  if (at == notice.npos || !notice.contains("joined with a key of this node")) return;
-  const auto id = core::from_hex(notice.substr(at + advice.size(), 16));
-  if (!id || cluster_.is_held({*id})) return;
-  retire({*id});
+void Operator::expel_if_intruder(core::NodeId id) {
+  if (cluster_.is_held(id)) return;
+  retire(id);
   timeline_.after(order_again_after, [this] { forget_retired(); });
 }
 
@@ -407,10 +407,12 @@ void Operator::begin_removal(std::size_t host) {
 }
 
 void Operator::read_notice(std::size_t host, const core::Notice& notice) {
-  if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
-  if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
+  using Kind = core::Notice::Kind;
+  if (notice.kind == Kind::separate_rosters) separate_.insert(host);
+  if (notice.kind == Kind::clock_blocks_join && plan_.profile == Profile::overlapping)
     separate_.insert(host);
-  if (!cluster_.is_thief(host)) look_for_intruder(notice.text);
+  if (notice.kind == Kind::joined_with_own_key && !cluster_.is_thief(host))
+    expel_if_intruder(notice.to_forget);
 }
 
 // One host after the other, also while hosts are down or cut off. That can lock a host out until it

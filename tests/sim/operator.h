@@ -65,7 +65,7 @@ class Operator {
   bool is_distant_member(std::size_t host, std::size_t through);
   bool sees(std::size_t host, std::size_t other);
   void prepare_removal();
-  void look_for_intruder(const std::string& notice);
+  void expel_if_intruder(core::NodeId id);
   void adopt_fullest(int looks = 4);
 
   const Plan& plan_;

@@ -174,9 +174,12 @@ node::AdminResult VoteJob::carry_out(const policy::VoteOrder& order) {
   // A decision may have arrived since the last step.
   if (order.act == Act::propose || order.act == Act::approve)
     voting_.step(*this, around_.now.instant);
+  if (order.act == Act::propose) {
+    const auto result = propose(order);
+    return result ? *result : node::AdminResult{false, result.error().detail};
+  }
   const auto text = order.act == Act::show      ? show(order.hash)
                     : order.act == Act::plan    ? plan()
-                    : order.act == Act::propose ? propose(order)
                     : order.act == Act::approve ? approve(order)
                                                 : trust(order);
   return {text.has_value(), text ? *text : text.error().detail};
@@ -274,12 +277,17 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   return draft;
 }
 
-VoteJob::Text VoteJob::propose(const policy::VoteOrder& order) {
+core::Result<node::AdminResult> VoteJob::propose(const policy::VoteOrder& order) {
   STARLING_TRY(check_own_clock(around_.status));
   auto draft = STARLING_TRY(draft_for(order));
   const auto replaced = voting_.pending() == nullptr ? "" : voting_.pending()->title();
   const auto proposal = STARLING_TRY(voting_.propose(*this, std::move(draft), order.is_forced));
-  return reports::progress_text(proposal, voting_.followed(), around_.status, replaced);
+  const auto& followed = voting_.followed();
+  auto text = reports::progress_text(proposal, followed, around_.status, replaced);
+  if (reports::proposal_state(proposal, followed) != api::ProposalState::proposed)
+    return node::AdminResult{true, std::move(text)};
+  return node::AdminResult{true, std::move(text), node::AdminResult::Code::proposed,
+                           proposal.hash.substr(0, policy::safe_hash_digits)};
 }
 
 VoteJob::Text VoteJob::approve(const policy::VoteOrder& order) {

@@ -49,7 +49,7 @@ class VoteJob final : public policy::VotingPort {
   std::optional<core::Bytes> value_of(const std::string& key) const;
   Text show(const std::string& digits);
   Text plan() const;
-  Text propose(const policy::VoteOrder& order);
+  core::Result<node::AdminResult> propose(const policy::VoteOrder& order);
   Text approve(const policy::VoteOrder& order);
   Text trust(const policy::VoteOrder& order);
   // Returns why these changes cannot be signed even manually, or an empty string if they can.

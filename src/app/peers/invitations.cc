@@ -104,16 +104,19 @@ void Invitations::list(Done done) {
   for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
   auto step = [names = std::move(names), now = now_(),
                is_listed = is_listed_in(roster_)](Passes& passes) -> Outcome {
-    std::vector<reports::InvitationRow> rows;
+    std::vector<api::ListedInvitation> rows;
     for (const auto& [id, entry] : passes.entries()) {
       if (entry.until < now && std::ranges::all_of(entry.hosts, is_listed)) continue;
-      rows.push_back({id, state_of(entry, now), entry.until, entry.uses_left});
+      rows.push_back({.id = core::to_hex(id),
+                      .state = state_of(entry, now),
+                      .expires_ms = entry.until.ms,
+                      .uses_left = entry.uses_left});
       for (const auto host : entry.hosts) {
         rows.back().hosts.push_back(names.contains(host) ? names.at(host) : core::to_text(host));
       }
     }
-    std::ranges::sort(rows, {}, &reports::InvitationRow::until);
-    return reports::invitations_json(rows);
+    std::ranges::sort(rows, {}, &api::ListedInvitation::expires_ms);
+    return reports::invitations_json({.invitations = std::move(rows)});
   };
   run(std::move(step), std::move(done));
 }

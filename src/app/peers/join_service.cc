@@ -56,9 +56,9 @@ void JoinService::move_to(State next) {
   state_ = next;
 }
 
-void JoinService::finish(bool is_done, std::string text) {
+void JoinService::finish(bool is_done, std::string text, node::AdminResult::Code code) {
   move_to(State::idle);
-  std::exchange(request_, {}).reply_to.answer(node::AdminResult{is_done, std::move(text)});
+  std::exchange(request_, {}).reply_to.answer(node::AdminResult{is_done, std::move(text), code});
 }
 
 void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invitation,
@@ -84,8 +84,8 @@ void JoinService::join_by_token(const std::string& address, Purpose purpose,
                                 std::function<void(const std::string& why)> on_refused) {
   STARLING_ASSERT(state_ == State::idle);
   const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
-    const auto& [is_done, text] = std::get<node::AdminResult>(reply);
-    if (!is_done) on_refused(text);
+    const auto& result = std::get<node::AdminResult>(reply);
+    if (!result.is_done) on_refused(result.text);
   };
   request_ = {{{}, answer}, purpose, {}, {.keeps_data = purpose == Purpose::rejoin}};
   move_to(State::enrolling);
@@ -113,15 +113,18 @@ bool JoinService::is_return() const {
 }
 
 void JoinService::on_membership(const core::Result<bool>& is_member) {
-  // `starling join` recognises this reply by its last word.
-  const std::string text = "this node is a member of that cluster already";
-  if (is_member) return *is_member ? finish(true, text) : enrol();
+  const auto confirm = [this] {
+    // The CLI of release 0.4 recognises this reply by its last word.
+    finish(true, "this node is a member of that cluster already",
+           node::AdminResult::Code::already_member);
+  };
+  if (is_member) return *is_member ? confirm() : enrol();
   // A script may repeat its join while the inviter is down. A linked member is as good a witness.
   const auto status = parts_.node.status(parts_.loop.now());
   const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
   if (!request_.options.keeps_data && std::ranges::any_of(status.members, is_linked) &&
       std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled))
-    return finish(true, text);
+    return confirm();
   finish(false, "could not check whether this node is still a member: " + is_member.error().detail);
 }
 
@@ -220,10 +223,10 @@ void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
 }
 
 void JoinService::on_entered(node::LocalReply reply) {
-  const auto& [is_done, text] = std::get<node::AdminResult>(reply);
-  if (is_done) return request_.reply_to.answer(std::move(reply));
+  const auto& result = std::get<node::AdminResult>(reply);
+  if (result.is_done) return request_.reply_to.answer(std::move(reply));
   parts_.peers.abandon_join();
-  finish(false, text);
+  finish(false, result.text);
 }
 
 core::Result<bool> join_before_start(const StartupJoin& join) {

@@ -70,7 +70,7 @@ class JoinService {
   void enrol();
   void on_enrolled(core::Result<SecurePeers::Joined> joined);
   void on_entered(node::LocalReply reply);
-  void finish(bool is_done, std::string text);
+  void finish(bool is_done, std::string text, node::AdminResult::Code code = {});
   void move_to(State next);
 
   bool seems_member() const;

@@ -539,7 +539,7 @@ function problems_of(member) {
   const said = Array.isArray(member.problems) ? member.problems.filter(text) : [];
   const implied = said.includes("disk full") ? ["low on disk space", "refuses writes"] : [];
   return [...new Set([member.frozen === true && "frozen", ...said])]
-    .filter(problem => problem && !problem.startsWith("differs") && !implied.includes(problem))
+    .filter(problem => problem && problem !== "differs from its neighbours" && !implied.includes(problem))
     .map(problem => escaped(problem));
 }
 

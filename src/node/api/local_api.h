@@ -93,8 +93,13 @@ using replica::Verified;
 struct Done {};
 // The result of an operator's command, as a sentence.
 struct AdminResult {
+  // The successes that the CLI must tell apart. api/reasons.h explains them, and `detail`.
+  enum class Code : std::uint8_t { other, already_member, forgotten_members, proposed };
+
   bool is_done = false;
   std::string text;
+  Code code = Code::other;
+  std::string detail{};
 };
 
 struct Adopted {

@@ -38,14 +38,20 @@ std::string Status::first_sync_text() const {
   if (roster_members == 1)
     return text + "; this node is not in a cluster, run starling join INVITATION";
   if (is_disk_low) return text + "; this node is low on disk space";
+  const auto* const member = first_sync_blocker();
+  if (member == nullptr) return text;
+  if (member->is_frozen) return text + "; " + member->name + " is frozen";
+  return text + "; no progress with " + member->name + ": " +
+         std::string{text_of(member->sync_problem)};
+}
+
+const MemberStatus* Status::first_sync_blocker() const {
+  if (awaits_cluster() || forgotten_by || roster_members == 1 || is_disk_low) return nullptr;
   for (const auto& member : members) {
     if (!member.is_self && !member.is_linked) continue;
-    if (member.is_frozen) return text + "; " + member.name + " is frozen";
-    if (member.sync_problem != SyncProblem::none)
-      return text + "; no progress with " + member.name + ": " +
-             std::string{text_of(member.sync_problem)};
+    if (member.is_frozen || member.sync_problem != SyncProblem::none) return &member;
   }
-  return text;
+  return nullptr;
 }
 
 std::string Status::why_not_ready() const {

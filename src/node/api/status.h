@@ -17,8 +17,10 @@
 #include "history/query.h"
 #include "membership/messages.h"
 #include "merkle/summary.h"
+#include "node/api/greeting.h"
 #include "node/api/pairing.h"
 #include "replica/state/counters.h"
+#include "replica/state/refusal.h"
 #include "stability/ttl_schedule.h"
 
 namespace starling::node {
@@ -75,7 +77,9 @@ struct RefusedPeer {
   membership::Address address;
   std::string reason;
   core::Duration heard_ago{};
-  bool was_dialled = true;  // This node dialled it. Otherwise it may be any host.
+  bool was_dialled = true;               // This node dialled it. Otherwise it may be any host.
+  LinkRefusal code = LinkRefusal::none;  // What `reason` explains.
+  bool is_by_peer = false;               // The peer refused this node, not the reverse.
 };
 
 // The algorithms that protect a link; empty: there is no link.
@@ -242,9 +246,10 @@ struct Status {
   std::uint64_t records_loaded = 0;               // Read from the store to fill the index.
   bool is_index_loaded = true;                    // Until then, the numbers of keys are too low.
   bool is_frozen = false;
-  std::string refuses_writes;  // The reason; empty: writes are accepted.
-  bool is_disk_low = false;    // Repair brings the node only what fits.
-  bool is_disk_full = false;   // In addition, it refuses writes.
+  std::string refuses_writes;                       // The reason; empty: writes are accepted.
+  std::optional<replica::Refusal> write_refusal{};  // The same, as a code.
+  bool is_disk_low = false;                         // Repair brings the node only what fits.
+  bool is_disk_full = false;                        // In addition, it refuses writes.
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_reserve_bytes = 0;
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.
@@ -359,6 +364,9 @@ struct Status {
   }
   // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.
   std::string first_sync_text() const;
+  // The member that holds up the first sync, because it is frozen or has a sync problem. Null if
+  // there is none, or if this node's own state explains the wait.
+  const MemberStatus* first_sync_blocker() const;
 
   // Converts a wall clock time to the time of stamps and cuts.
   core::WallTime in_stamps(core::WallTime wall) const { return {wall.ms + clock_lead_ms}; }

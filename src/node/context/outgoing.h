@@ -24,8 +24,9 @@ class Outgoing {
   // Waits until these changes also survive power loss.
   void after_synced(Effect effect) { disk_.after_synced(deferred(std::move(effect))); }
   void after_synced(Continuation step) { disk_.after_synced(std::move(step)); }
-  void notice(core::Severity severity, std::string topic, std::string text) {
-    after_written(core::Notice{severity, std::move(topic), std::move(text)});
+  void notice(core::Severity severity, std::string topic, std::string text,
+              core::Notice::Kind kind = {}, core::NodeId to_forget = {}) {
+    after_written(core::Notice{severity, std::move(topic), std::move(text), kind, to_forget});
   }
 
   // Frames for the broken link must not be sent over the next link to that peer.

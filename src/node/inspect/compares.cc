@@ -12,8 +12,8 @@
 namespace starling::node {
 namespace {
 
-diff::Page failed_page(std::string failure) {
-  return {.summary = diff::Summary{.failure = std::move(failure)}};
+diff::Page failed_page(std::string failure, diff::FailureCause cause = diff::FailureCause::other) {
+  return {.summary = diff::Summary{.failure = std::move(failure), .failure_cause = cause}};
 }
 
 constexpr auto comparison_is_gone =
@@ -50,9 +50,9 @@ struct Compares::Job {
       page.summary->failure.insert(0, a_name + " says: ");
     });
   }
-  void fail(std::string failure) {
+  void fail(diff::Failure failure) {
     if (comparison) return comparison->fail(std::move(failure));
-    page = failed_page(std::move(failure));
+    page = failed_page(std::move(failure.text), failure.cause);
     has_page_of_a = true;
   }
   diff::Page take_page() {
@@ -238,6 +238,7 @@ void Compares::answer(const Requester& requester, diff::Body body) {
   if (!shared_.links.is_up(requester.link)) return;
   if (auto* const page = std::get_if<diff::Page>(&body); page != nullptr && page->summary) {
     page->summary->failure = page->summary->failure.substr(0, core::limits::reason_bytes_max);
+    page->summary->failure_cause = diff::FailureCause::unknown;  // The message has no such field.
   }
   diff::Message message{requester.number, host_.id(), requester.id, host_.state(), std::move(body)};
   shared_.out.immediately(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
@@ -268,7 +269,7 @@ void Compares::advance(Job& job) {
       job.ready_at = now;
       job.comparison->advance();
     } else if (job.comparison && now >= job.ready_at + limits::compare_silence_max) {
-      job.fail(job.a_name + " is starting or overloaded");
+      job.fail({job.a_name + " is starting or overloaded"});
     }
     if (auto failure = job.channel.advance()) job.fail(*std::move(failure));
     const bool is_late = job.is_paced && now >= job.asked_at + limits::compare_page_interval;

@@ -94,7 +94,7 @@ bool DiffChannel::may_get_link() const {
           parts_.host.instant() < opened_at_ + limits::neighbour_timeout);
 }
 
-std::optional<std::string> DiffChannel::advance() {
+std::optional<diff::Failure> DiffChannel::advance() {
   if (questions_.empty()) return std::nullopt;
   const auto now = parts_.host.instant();
   const auto link = next_hop();
@@ -118,15 +118,16 @@ std::optional<std::string> DiffChannel::advance() {
   return std::nullopt;
 }
 
-std::string DiffChannel::failure() const {
+diff::Failure DiffChannel::failure() const {
   const auto* const known = parts_.members.members().find(member_);
-  if (known == nullptr) return "no member has the id " + core::to_text(member_);
+  if (known == nullptr) return {"no member has the id " + core::to_text(member_)};
   if (declined_ == DeclinedFor::no_member) {
-    return known->name + " does not recognise " + parts_.shared.options.name + " as a member";
+    return {known->name + " does not recognise " + parts_.shared.options.name + " as a member"};
   }
-  if (declined_ == DeclinedFor::not_ready) return known->name + " is starting or overloaded";
-  if (next_hop() && !declined_) return known->name + " is not responding";
-  return "no link to " + known->name + " at " + known->address;
+  if (declined_ == DeclinedFor::not_ready) return {known->name + " is starting or overloaded"};
+  if (next_hop() && !declined_) return {known->name + " is not responding"};
+  // If a peer asked for the comparison, it gets only this text, which api/legacy.cc recognises.
+  return {"no link to " + known->name + " at " + known->address, diff::FailureCause::no_link};
 }
 
 std::optional<core::Instant> DiffChannel::next_deadline() const {

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "diff/host.h"
+#include "diff/result.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/inspect/surveys.h"
@@ -47,7 +48,7 @@ class DiffChannel {
   void on_link_moved(core::NodeId peer);
 
   // Sends any requests that are due. If the channel has failed, returns the reason.
-  std::optional<std::string> advance();
+  std::optional<diff::Failure> advance();
   std::optional<core::Instant> next_deadline() const;
 
  private:
@@ -63,7 +64,7 @@ class DiffChannel {
   core::NodeId next_hop() const;
   void send(core::NodeId link, std::uint64_t number, diff::Body body);
   bool may_get_link() const;
-  std::string failure() const;
+  diff::Failure failure() const;
 
   Parts parts_;
   core::NodeId member_;

@@ -89,10 +89,11 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
   if (!peers_.contains(refused.address)) ensure_capacity(was_dialled);
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused, is_alone);
-  if (was_dialled && peer.reason != reason) peer.logged_at.reset();
+  if (was_dialled && peer.shown.reason != reason) peer.logged_at.reset();
   const bool must_wait = refused.reason == LinkRefusal::return_later;
-  const auto listed_until = now + (must_wait ? return_later_remembered_for : remembered_for);
-  peer = {was_dialled, name, reason, now, listed_until, peer.logged_at};
+  peer.shown = {name, refused.address, reason, {}, was_dialled, refused.reason, refused.is_by_peer};
+  peer.heard_at = now;
+  peer.listed_until = now + (must_wait ? return_later_remembered_for : remembered_for);
   const bool is_too_early = !was_dialled && now < next_log_at_;
   if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
   peer.logged_at = now;
@@ -105,7 +106,7 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
 // them.
 void RefusedPeers::ensure_capacity(bool is_dialled) {
   const auto is_alike = [is_dialled](const auto& entry) {
-    return entry.second.was_dialled == is_dialled;
+    return entry.second.shown.was_dialled == is_dialled;
   };
   if (static_cast<std::size_t>(std::ranges::count_if(peers_, is_alike)) <
       limits::refused_peers_max) {
@@ -126,7 +127,8 @@ std::vector<RefusedPeer> RefusedPeers::list(core::Instant now) const {
   std::vector<RefusedPeer> listed;
   for (const auto& [address, peer] : peers_) {
     if (now >= peer.listed_until) continue;
-    listed.push_back({peer.name, address, peer.reason, now - peer.heard_at, peer.was_dialled});
+    listed.push_back(peer.shown);
+    listed.back().heard_ago = now - peer.heard_at;
   }
   // Only some may be shown: those first that this node wants a link to.
   std::ranges::stable_partition(listed, &RefusedPeer::was_dialled);

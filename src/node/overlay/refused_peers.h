@@ -32,9 +32,7 @@ class RefusedPeers {
 
  private:
   struct Entry {
-    bool was_dialled;
-    std::string name;
-    std::string reason;
+    RefusedPeer shown;
     core::Instant heard_at;
     core::Instant listed_until;
     std::optional<core::Instant> logged_at{};

@@ -461,7 +461,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
       out_.notice(core::Severity::alarm, "roster",
                   "cannot join yet: this node's clock is too far behind the time at which it was "
                   "admitted. Correct this host's date. If the date is already correct, run "
-                  "starling invite on a member, then starling join --keep-data INVITATION here");
+                  "starling invite on a member, then starling join --keep-data INVITATION here",
+                  core::Notice::Kind::clock_blocks_join);
     }
     const bool is_united = rosters_.newest().membership_history() == met.membership_history;
     if (identity_.phase == Phase::entered && is_united && roster.contains(options_.id)) {
@@ -497,7 +498,8 @@ void Joining::log_separate(core::NodeId peer) {
               "this node and " + whom +
                   " belong to separate rosters and do not exchange data. To merge them, run "
                   "starling invite on the side whose data is authoritative, then starling join "
-                  "--keep-data INVITATION on each node of the other side");
+                  "--keep-data INVITATION on each node of the other side",
+              core::Notice::Kind::separate_rosters);
 }
 
 // Two members with the same name usually mean that a host lost its disk and joined again. Its old
@@ -510,7 +512,8 @@ void Joining::log_namesakes() {
                     membership::called(member) +
                     " is already a member. If no host uses that id any more, run: starling cluster "
                     "forget " +
-                    core::to_text(id));
+                    core::to_text(id),
+                core::Notice::Kind::other, id);
   }
 }
 
@@ -533,7 +536,8 @@ void Joining::log_vouched_for(const membership::Roster& next) {
                     " joined with a key of this node, either as an invited host or as a copy; if "
                     "you do not recognise it, run starling cluster forget " +
                     core::to_text(id) + " --expel" +
-                    (is_present ? ", and then starling node rotate-key here" : ""));
+                    (is_present ? ", and then starling node rotate-key here" : ""),
+                core::Notice::Kind::joined_with_own_key, id);
   }
 }
 
@@ -550,7 +554,8 @@ void Joining::log_second_successors(const membership::Roster& next) {
                     " is not the only member that uses the data directory of the removed id " +
                     core::to_text(former) +
                     ". If you did not copy it, run starling cluster forget " +
-                    core::to_text(former) + " --expel, and invite your own host again");
+                    core::to_text(former) + " --expel, and invite your own host again",
+                core::Notice::Kind::other, former);
   }
 }
 

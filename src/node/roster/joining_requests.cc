@@ -397,9 +397,14 @@ void Joining::on_welcomed(Welcomed&& event) {
   }
   readiness_.on_join();
   for (auto& [name, value] : *facts) storage_.records.write_meta(name, std::move(value));
-  reply(event.reply_to, true,
-        "the member at " + event.address + " has accepted this node, which is restarting as " +
-            core::to_text(event.id) + doubts);
+  AdminResult result{true, "the member at " + event.address +
+                               " has accepted this node, which is restarting as " +
+                               core::to_text(event.id) + doubts};
+  if (!doubts.empty()) {
+    result.code = AdminResult::Code::forgotten_members;
+    result.detail = doubts.substr(2);
+  }
+  out_.after_synced(Reply{event.reply_to.answer, std::move(result)});
   out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
                                        event.address + " and is joining as " +
                                        core::to_text(event.id),

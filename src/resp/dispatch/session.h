@@ -88,7 +88,8 @@ struct Choices {
   std::string library_version;
   Replies replies = Replies::on;
   node::Ack ack = node::Ack::fast;
-  bool streams = false;  // STARLING STREAM ON: RESCUE answers with one reply per entry.
+  bool streams = false;      // STARLING STREAM ON: RESCUE answers with one reply per entry.
+  bool wants_codes = false;  // CLIENT REPLY CODES: see api/reasons.h.
 };
 
 struct Session : Choices {

@@ -180,8 +180,8 @@ class ConflictsOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (const auto* written = std::get_if<node::Answer>(&answer)) {
       summary_.failure = written->bytes;
-      summary_.is_restored = summary_.failure.empty();
-      if (!verdict_ || !summary_.is_restored) return finish(reply);
+      summary_.restored = summary_.failure.empty();
+      if (!verdict_ || !summary_.restored) return finish(reply);
       summary_.rules = verdict_->rules;
       service_.administration.carry_out(
           {{}, [](const node::LocalReply&) {}},
@@ -305,7 +305,7 @@ class ConflictsOperation final : public AskingOperation {
 
   Step finish(Reply& reply) {
     summary_.shown = lines_.size();
-    summary_.has_more = !from_.empty();
+    summary_.more = !from_.empty();
     reply.array(lines_.size() + 2);
     for (const auto& line : lines_) reply.bulk(line);
     reply.bulk(reports::conflict_summary_json(summary_));
@@ -323,7 +323,7 @@ class ConflictsOperation final : public AskingOperation {
   const ConflictOptions options_;
   const reports::MemberNames names_;
   const core::ConflictRules rules_;
-  reports::ConflictSummary summary_;
+  api::ConflictSummary summary_;
   std::vector<std::string> lines_;
   std::size_t bytes_ = 0;
   core::Bytes from_;

@@ -9,6 +9,7 @@
 #include "replica/state/max_ttl.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
@@ -98,7 +99,10 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
   auto change = max_ttl_change(caller, request, reply);
   if (!change) return std::nullopt;
   if (caller.service.world.documents().is_governed) {
-    reply.error("ERR changing a maximum TTL requires a vote; send STARLING PROPOSETTL to a voter");
+    const std::string text =
+        "changing a maximum TTL requires a vote; send STARLING PROPOSETTL to a voter";
+    caller.session.wants_codes ? reply_with_code(reply, {text, api::Reason::needs_vote})
+                               : reply.error("ERR " + text);
     return std::nullopt;
   }
   return make_max_ttl_call(request.database, std::move(change->writes), change->shortens, reply);

@@ -45,7 +45,7 @@ class RescueOperation final : public AskingOperation {
         options_{std::move(options)},
         streams_{caller.session.streams},
         names_{reports::names_of(service_.world.status())} {
-    summary_.act = options_.name;
+    summary_.action = options_.name;
   }
 
   void ask() override {
@@ -83,11 +83,12 @@ class RescueOperation final : public AskingOperation {
   void handle_chunk(const node::RescueChunk& chunk, Reply& reply) {
     for (const auto& entry : chunk.entries) {
       ++looked_at_;
-      summary_.count(entry.outcome);
+      reports::count_outcome(summary_, entry.outcome);
       keep(reports::rescue_entry_json(entry, names_, now()), reply);
     }
     if (options_.names_keys) note_if_not_listed(chunk, reply);
-    summary_.left = chunk.left;
+    summary_.left = chunk.left.unsent;
+    summary_.left_unmarked = chunk.left.unmarked;
   }
 
   void note_if_not_listed(const node::RescueChunk& chunk, Reply& reply) {
@@ -120,7 +121,7 @@ class RescueOperation final : public AskingOperation {
   RescueOptions options_;
   const bool streams_;
   const reports::MemberNames names_;
-  reports::RescueSummary summary_;
+  api::RescueSummary summary_;
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // The size of `kept_`.
   std::size_t looked_at_ = 0;

@@ -97,6 +97,10 @@ void client_reply(Caller caller, const Request& request, Reply& reply) {
     caller.session.replies = Session::Replies::on;
     return reply.ok();
   }
+  if (core::equals_ignoring_case(how, "codes")) {
+    caller.session.wants_codes = true;
+    return reply.ok();
+  }
   if (core::equals_ignoring_case(how, "off")) {
     caller.session.replies = Session::Replies::off;
   } else if (core::equals_ignoring_case(how, "skip")) {

@@ -260,6 +260,7 @@ void reset(Caller caller, const Request&, Reply& reply) {
   session.name.clear();
   session.ack = caller.service.settings.ack;
   session.streams = false;
+  session.wants_codes = false;
   if (session.is_authenticated) session.unproven_since = caller.service.world.now().instant;
   session.log_out(caller.service.settings.users);
   reply.simple("RESET");

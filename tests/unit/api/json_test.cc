@@ -69,6 +69,34 @@ TEST_CASE("a code from a newer release equals no known one, and keeps its text")
   CHECK(colour.text == "green");
 }
 
+TEST_CASE("a verbatim part keeps the fields that this release does not know") {
+  const auto list = parse<std::vector<Verbatim<Inner>>>(R"([{"new":1,"key":"k"}])").value();
+  REQUIRE(list.size() == 1);
+  CHECK(list[0].json == R"({"new":1,"key":"k"})");
+  CHECK(to_line(list) == R"([{"key":"k"}])");
+}
+
+struct Line {
+  std::string type = "line";
+  Flat<Counts<Colour>> counts = std::nullopt;
+  Binary text{};
+  STARLING_FIELDS(type, counts, text)
+};
+
+TEST_CASE("counts are named by their codes, and a flat struct can be left out") {
+  CHECK(to_line(Line{}) == R"({"type":"line"})");
+  Line line{.counts = Counts<Colour>{{1, 2}}, .text = "a"};
+  line.text.prefers_base64 = true;
+  CHECK(to_line(line) == R"({"type":"line","red":1,"dark blue":2,"text_b64":"YQ=="})");
+  CHECK(parse<Line>(to_line(line))->counts[Colour::dark_blue] == 2);
+}
+
+TEST_CASE("a line is recognised by its type") {
+  CHECK(decode_line<Line>(encode(Line{})));
+  for (const auto* text : {"", "[]", "{}", R"({"type":"outer"})", R"({"type":1})"})
+    CHECK(!decode_line<Line>(parse_json(text)));
+}
+
 TEST_CASE("only an object of bounded depth is a report") {
   CHECK(!parse<Outer>("[]"));
   CHECK(!parse<Outer>("{"));

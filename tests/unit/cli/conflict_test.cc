@@ -22,29 +22,30 @@ Json entry() {
           {"found_age_ms", 1000}};
 }
 
+api::Conflict conflict_of(const Json& object) {
+  return std::get<api::Conflict>(parse_conflict_item(object.dump()).value());
+}
+
 }
 
 TEST_CASE("a row shows what was lost, when and by whom, and who won") {
-  const auto item = parse_conflict_item(entry().dump());
-  REQUIRE(item);
-  REQUIRE(item->conflict);
-  CHECK(row_of(*item->conflict) == Row{"k", "2.0 KiB", "08:00:00.120 UTC by edge-a",
-                                       "08:00:00.120 UTC by edge-b", "1.0 s ago"});
-  CHECK(plain_row(*item->conflict) ==
+  const auto conflict = conflict_of(entry());
+  CHECK(row_of(conflict) == Row{"k", "2.0 KiB", "08:00:00.120 UTC by edge-a",
+                                "08:00:00.120 UTC by edge-b", "1.0 s ago"});
+  CHECK(plain_row(conflict) ==
         Row{"k", "1800000000120+0", "edge-a", "2048", "1800000000120+0", "edge-b", ""});
   auto deleted = entry();
   deleted["lost"]["tombstone"] = true;
-  CHECK(row_of(*parse_conflict_item(deleted.dump())->conflict)[1] == "a delete");
+  CHECK(row_of(conflict_of(deleted))[1] == "a delete");
 }
 
 TEST_CASE("values of any bytes are read, and other replies are refused") {
   auto with_value = entry();
   with_value["value_b64"] = "/w==";
-  CHECK(parse_conflict_item(with_value.dump())->conflict->value == "\xFF");
-  const auto totals =
-      parse_conflict_item(R"({"type":"summary","more":true,"restored":false})")->totals;
+  CHECK(conflict_of(with_value).value.value() == "\xFF");
+  const auto totals = parse_conflict_item(R"({"type":"summary","more":true,"restored":false})");
   REQUIRE(totals);
-  CHECK(totals->has_more);
+  CHECK(std::get<api::ConflictSummary>(*totals).more);
   for (const auto* text : {"", "[]", "{}", R"({"type":"conflict","key":"k"})"}) {
     CHECK_FALSE(parse_conflict_item(text));
   }

@@ -13,7 +13,7 @@ const SideNames names{"edge-a", "edge-d"};
 TEST_CASE("keys are escaped, padded and never cut") {
   const std::string long_key(100, 'k');
   const auto shown = lines_of({{.key = "a", .kind = DiffKind::only_a},
-                               {.key = "\x1b[2J", .winner = Winner::b, .age_ms = 11'000},
+                               {.key = "\x1b[2J", .winner = DiffWinner::b, .age_ms = 11'000},
                                {.database = 3, .key = long_key, .kind = DiffKind::ttl}},
                               names, false);
   CHECK(shown.at(0) == " <  a         only on edge-a");
@@ -35,7 +35,7 @@ TEST_CASE("a row names its database and both sides") {
                            .key = "\xff\xfe",
                            .kind = DiffKind::only_a,
                            .a = {.type = "string"},
-                           .winner = Winner::a};
+                           .winner = DiffWinner::a};
   CHECK(plain_row(only, names, false) == std::vector<std::string>{"<", "\\xff\\xfe", "only_a", "3",
                                                                   "edge-a", "edge-d", "string",
                                                                   "none", "a", "0", ""});

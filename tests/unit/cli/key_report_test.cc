@@ -12,6 +12,7 @@ using Row = std::vector<std::string>;
 
 Json row(const char* name, const char* verdict) {
   Json one{{"name", name},
+           {"id", name},
            {"self", std::string{name} == "edge-a"},
            {"answer", "found"},
            {"verdict", verdict},
@@ -50,10 +51,10 @@ std::string all_of(const std::vector<std::string>& lines) {
 TEST_CASE("a row shows stamp, origin, bytes, hash and verdict") {
   const auto key_report =
       key_report_of({row("edge-a", "loses"), row("edge-b", "wins")}, false, "hlc");
-  CHECK(row_of(key_report.holders[0]) ==
+  CHECK(row_of(key_report.members[0]) ==
         Row{"edge-a", "08:00:00.120 UTC", "edge-b", "1,234", "00112233…", "loses (older)"});
-  CHECK(row_of(key_report.holders[1])[5] == "wins");
-  CHECK(plain_row(key_report.holders[0]) == Row{"edge-a", "found", "loses", "hlc",
+  CHECK(row_of(key_report.members[1])[5] == "wins");
+  CHECK(plain_row(key_report.members[0]) == Row{"edge-a", "found", "loses", "hlc",
                                                 "1800000000120+3", "edge-b", "1234",
                                                 "00112233445566ff", "", ""});
 }
@@ -64,12 +65,12 @@ TEST_CASE("rows of a member without a record, of a deleted key, and of a silent 
   grave["rescued"] = grave["behind"] = grave["frozen"] = true;
   const auto key_report =
       key_report_of({absent("edge-a", "missing"), grave, silent("edge-c")}, false, "only");
-  CHECK(row_of(key_report.holders[0]) == Row{"edge-a", "–", "–", "–", "–", "missing"});
-  const auto shown = row_of(key_report.holders[1]);
+  CHECK(row_of(key_report.members[0]) == Row{"edge-a", "–", "–", "–", "–", "missing"});
+  const auto shown = row_of(key_report.members[1]);
   CHECK(shown[3] == "deleted");
   CHECK(shown[4] == "–");
   CHECK(shown[5] == "wins, frozen, behind, another version rescued");
-  CHECK(row_of(key_report.holders[2])[5] == "?  did not respond in time");
+  CHECK(row_of(key_report.members[2])[5] == "?  did not respond in time");
 }
 
 TEST_CASE(
@@ -113,7 +114,7 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
         "rule: the later write wins.\n"
         "edge-b is frozen and receives no records until you run `starling node thaw`.\n"
         "edge-c could not be checked: did not respond in time.\n");
-  key_report.holders[0].is_rescued = true;
+  key_report.members[0].state.rescued = true;
   CHECK(all_of(verdict_lines(key_report))
             .ends_with("Another version is on the rescue list of edge-a.\n"));
   CHECK(next_step(key_report) == "starling conflicts rescue list");
@@ -142,7 +143,7 @@ TEST_CASE("two different records with one stamp are called corruption") {
       verdict_lines(key_report)
           .front()
           .starts_with("rule: different records have the same stamp, which indicates corruption."));
-  CHECK(row_of(key_report.holders[1])[5] == "loses (same stamp, different bytes: corruption)");
+  CHECK(row_of(key_report.members[1])[5] == "loses (same stamp, different bytes: corruption)");
 }
 
 TEST_CASE("a malformed reply is an error, and bytes from a node cannot control the terminal") {
@@ -153,7 +154,7 @@ TEST_CASE("a malformed reply is an error, and bytes from a node cannot control t
   auto evil = row("\x1b[2J", "wins");
   evil["origin"] = evil["hlc"] = evil["hash"] = evil["answer"] = "\x1b[2J";
   const auto key_report = key_report_of(Json::array({evil}), false, "only");
-  for (const auto& cells : {row_of(key_report.holders[0]), plain_row(key_report.holders[0]),
+  for (const auto& cells : {row_of(key_report.members[0]), plain_row(key_report.members[0]),
                             verdict_lines(key_report)}) {
     for (const auto& cell : cells) CHECK(cell.find('\x1b') == std::string::npos);
   }
@@ -162,7 +163,7 @@ TEST_CASE("a malformed reply is an error, and bytes from a node cannot control t
 TEST_CASE("an unknown size is not shown as zero") {
   auto stub = row("edge-a", "wins");
   stub["bytes"] = nullptr;
-  const auto holder = key_report_of(Json::array({stub}), true, "only").holders[0];
+  const auto holder = key_report_of(Json::array({stub}), true, "only").members[0];
   CHECK(row_of(holder)[3] == "–");
   CHECK(plain_row(holder)[6].empty());
 }
@@ -170,8 +171,8 @@ TEST_CASE("an unknown size is not shown as zero") {
 TEST_CASE("no repair is promised to a full disk, or from a frozen member") {
   auto full = key_report_of({row("edge-a", "wins"), row("edge-b", "loses")}, false, "hlc");
   auto frozen = full;
-  full.holders[1].disk_problem = "has a full disk";
-  frozen.holders[0].is_frozen = true;
+  full.disk_problems["edge-b"] = "has a full disk";
+  frozen.members[0].state.frozen = true;
   CHECK(all_of(verdict_lines(full)).contains("edge-b has a full disk"));
   CHECK(all_of(verdict_lines(frozen)).contains("edge-a is frozen and cannot send it"));
   for (const auto& blocked : {full, frozen}) {
@@ -183,9 +184,9 @@ TEST_CASE("no repair is promised to a full disk, or from a frozen member") {
 TEST_CASE("the verdict on a counter explains the sum and names a frozen member") {
   auto counter =
       key_report_of({absent("edge-a", "agrees"), absent("edge-b", "agrees")}, false, "no_record");
-  counter.has_elements = counter.holders[1].is_frozen = true;
-  counter.are_elements_equal = false;
-  counter.holders[0].sum = "7";
+  counter.members[1].state.frozen = true;
+  counter.elements_equal = false;
+  counter.members[0].sum = "7";
   CHECK(verdict_lines(counter).at(0).starts_with("rule: a counter is the sum"));
   CHECK(verdict_lines(counter).at(1).starts_with("edge-b is frozen"));
   CHECK(next_step(counter).ends_with("starling doctor"));

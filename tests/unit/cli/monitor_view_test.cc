@@ -3,12 +3,15 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <string_view>
+
+#include "api/json.h"
 
 namespace starling::cli::monitor_view_test {
 namespace {
 
-Json reply() {
-  auto json = Json::parse(R"({"type":"monitor","time_ms":1800000000000,
+api::Monitor reply() {
+  constexpr std::string_view json = R"({"type":"monitor","time_ms":1800000000000,
     "node":{"name":"edge-a","uptime_ms":7200000},
     "findings":[{"topic":"data","level":"warning","text":"edge-d differs in 41 keys",
                  "fix":"starling diff edge-d"},
@@ -22,8 +25,8 @@ Json reply() {
        "difference":{"keys":41,"oldest_ms":11000,"cells":[0,5,50,500],"sample":[{"key":"cart:1"},
                      {"key":"k","space":"db3","what":"only the TTL"}]}},
       {"name":"edge-b","state":"alive","linked":false,"verdict":"equal"}]},
-    "difference":{"keys":41,"cells":[0,5,50,500]},"conflicts":[]})");
-  return json;
+    "difference":{"keys":41,"cells":[0,5,50,500]},"conflicts":[]})";
+  return api::parse<api::Monitor>(json).value();
 }
 
 bool has(const std::string& frame, const char* text) {
@@ -50,14 +53,14 @@ TEST_CASE("the picture says which member differs, since when, in how much, and w
 
 TEST_CASE("what is not known is a question mark, and an empty reply can be drawn") {
   CHECK(has(plain_frame({.reply = reply()}, 100, false), "38 ms / ?"));
-  CHECK(has(plain_frame({.reply = Json::object()}, 100, false), "? / ?"));
-  CHECK(plain_frame({.reply = Json::array()}, 60, true).size() > 100);
+  CHECK(has(plain_frame({.reply = api::parse<api::Monitor>("{}").value()}, 100, false), "? / ?"));
+  CHECK(plain_frame({.reply = {}}, 60, true).size() > 100);
 }
 
 TEST_CASE("a node that has received no writes says so, instead of an unknown lag") {
-  auto idle = reply();
-  idle["figures"]["record_lag_p50_ms"] = nullptr;
+  const auto idle = api::parse<api::Monitor>(R"({"figures":{"record_lag_p50_ms":null}})").value();
   CHECK(has(plain_frame({.reply = idle}, 100, false), "none received"));
+  CHECK_FALSE(plain_frame({.reply = {}}, 100, false).contains("none received"));
 }
 
 TEST_CASE("keys open details") {

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "tools/starling/format/fields.h"
+#include "api/json.h"
 
 namespace starling::cli::report_file_test {
 namespace {
@@ -10,12 +10,12 @@ namespace {
 constexpr std::uint64_t noon_ms = 1'800'000'000'000;
 
 SignedReport report() {
-  Json json{{"type", "report"}, {"begin_ms", noon_ms - 3'600'000}, {"end_ms", noon_ms}};
+  api::Json json{{"type", "report"}, {"begin_ms", noon_ms - 3'600'000}, {"end_ms", noon_ms}};
   json["node"] = {{"name", "edge-a"}, {"id", "0f"}, {"started_ms", noon_ms - 7'200'000}};
   json["violations"] = {{{"specification", "EDGE"},
                          {"check", "clock"},
                          {"from_ms", noon_ms - 60'000},
-                         {"until_ms", Json()},
+                         {"until_ms", api::Json()},
                          {"evidence", "400 ms <b>to</b> edge-d"}}};
   json["hours"] = {
       {{"from_ms", noon_ms - 3'600'000}, {"until_ms", noon_ms - 2'340'000}, {"rules_score", 750}},
@@ -42,6 +42,19 @@ TEST_CASE("a report names violations, the worst of each hour, and its gaps") {
   CHECK(page.starts_with("<!doctype html>"));
 }
 
+TEST_CASE("a negative time or metric is shown as zero, and a missing metric as unknown") {
+  const std::string data =
+      R"({"type":"report","begin_ms":-5,"hours":[{"from_ms":-5,"members_alive":-1}]})";
+  const std::string zeros =
+      R"({"type":"report","begin_ms":0,"hours":[{"from_ms":0,"members_alive":0}]})";
+  const auto text_of = [](const std::string& line) {
+    const auto file = report_file({line, ""}, ReportFormat::text);
+    return file.substr(0, file.find(line));
+  };
+  CHECK(text_of(data) == text_of(zeros));
+  CHECK(has(text_of(data), "?"));
+}
+
 TEST_CASE("the data is found in every format, and survives it") {
   for (const auto format : {ReportFormat::text, ReportFormat::json, ReportFormat::html}) {
     const auto found = find_report(report_file(report(), format));
@@ -65,8 +78,8 @@ TEST_CASE("an object with more names than any report has is refused, but a long 
     names += R"(,"a":1)";
     list += R"(,{"a":1})";
   }
-  CHECK(parse_json(names + "}").is_discarded());
-  CHECK(parse_json(list + "]").size() == 9001);
+  CHECK(api::parse_json(names + "}").is_discarded());
+  CHECK(api::parse_json(list + "]").size() == 9001);
 }
 
 TEST_CASE("what nobody has signed is refused, and no data can break the formatting") {

@@ -14,7 +14,7 @@ Json side(std::uint64_t bytes) {
   return {{"hlc", "1800000000120+0"}, {"origin", "edge-z"}, {"age_ms", 9800}, {"bytes", bytes}};
 }
 
-Rescued rescued(const char* outcome, Json present = nullptr) {
+api::Rescued rescued(const char* outcome, Json present = nullptr) {
   const Json object{{"type", "rescued"},
                     {"key", "k"},
                     {"outcome", outcome},
@@ -22,8 +22,7 @@ Rescued rescued(const char* outcome, Json present = nullptr) {
                     {"present", present}};
   const auto item = parse_rescue_item(object.dump());
   REQUIRE(item);
-  REQUIRE(item->rescued);
-  return *item->rescued;
+  return std::get<api::Rescued>(*item);
 }
 
 }
@@ -46,11 +45,12 @@ TEST_CASE("a key that is not on the list and a corrupt record are shown as such"
   const auto item =
       parse_rescue_item(R"({"type":"rescued","key_b64":"/w==","outcome":"not_listed"})");
   REQUIRE(item);
-  CHECK(row_of(*item->rescued) == Row{"\\xff", "–", "–", "–", "not on the list", "–"});
+  CHECK(row_of(std::get<api::Rescued>(*item)) ==
+        Row{"\\xff", "–", "–", "–", "not on the list", "–"});
   const auto corrupt =
       parse_rescue_item(R"({"type":"rescued","key":"k","outcome":"corrupt","rescued":null})");
   REQUIRE(corrupt);
-  CHECK(row_of(*corrupt->rescued)[4] == "the rescued record is corrupt");
+  CHECK(row_of(std::get<api::Rescued>(*corrupt))[4] == "the rescued record is corrupt");
 }
 
 TEST_CASE("the totals say what was done, and how many records are left") {
@@ -58,9 +58,9 @@ TEST_CASE("the totals say what was done, and how many records are left") {
       R"({"type":"summary","shown":5,"written":3120,"newer_here":4,"kept":1,"left":5,)"
       R"("next":"z","failure":""})");
   REQUIRE(item);
-  REQUIRE(item->totals);
-  CHECK(item->totals->next == "z");
-  CHECK(totals_text(*item->totals) ==
+  const auto& totals = std::get<api::RescueSummary>(*item);
+  CHECK(totals.next.value() == "z");
+  CHECK(totals_text(totals) ==
         "3,120 applied, 4 kept, because this node holds a newer record, "
         "1 kept, because they could not be written; 5 left on the list");
   CHECK(totals_text({}) == "nothing to do; 0 left on the list");
@@ -75,7 +75,7 @@ TEST_CASE("a malformed reply is an error") {
 TEST_CASE("a TTL that stays on the list is not blamed on a newer write") {
   auto one = rescued("newer_here");
   CHECK(row_of(one)[4] == "a newer write to the key");
-  one.rescued->is_ttl_only = true;
+  one.listing.rescued->ttl_only = true;
   CHECK(row_of(one)[4] == "the data, without this TTL");
 }
 

@@ -7,14 +7,19 @@ namespace {
 
 constexpr std::uint64_t cut = 1'000;
 
-Member self() { return {.id = "a1", .name = "edge-a", .state = "alive", .is_self = true}; }
+Member self() {
+  return {.id = "a1", .name = "edge-a", .state = api::MemberState::alive, .self = true};
+}
 Member other(const std::string& name, std::optional<std::uint64_t> equal_at) {
-  return {
-      .id = "id-" + name, .name = name, .state = "alive", .is_linked = true, .equal_at = equal_at};
+  return {.id = "id-" + name,
+          .name = name,
+          .state = api::MemberState::alive,
+          .linked = true,
+          .equal_at = equal_at};
 }
 
 Verdict verdict_on(std::vector<Member> others, bool is_whole_roster = true) {
-  Roster roster{.cut = cut, .members = {self()}};
+  Roster roster{{.cut = cut, .members = {self()}}};
   for (auto& member : others) roster.members.push_back(std::move(member));
   return judge(roster, cut, is_whole_roster);
 }
@@ -36,15 +41,15 @@ TEST_CASE("a member that differs now is equal only with a proof for the requeste
   CHECK_FALSE(verdict.is_equal());
   CHECK(verdict.doubts.at(0).why.contains("differs"));
   CHECK(verdict.doubts.at(0).next == "starling diff edge-b");
-  member.is_linked = false;
+  member.linked = false;
   CHECK(verdict_on({member}).doubts.at(0).next == "starling doctor");
-  member.is_distant = true;
+  member.distant = true;
   CHECK(verdict_on({member}).doubts.at(0).next == "starling diff edge-b");
 }
 
 TEST_CASE("frozen members come first, and those that have not answered last") {
   std::vector members{other("slow", cut - 1), other("odd", cut - 1), other("cold", cut - 1)};
-  members[1].differs = members[2].differs = members[2].is_frozen = true;
+  members[1].differs = members[2].differs = members[2].frozen = true;
   std::string names;
   for (const auto& doubt : verdict_on(members).doubts) names += doubt.name + " ";
   CHECK(names == "cold odd slow ");
@@ -52,7 +57,7 @@ TEST_CASE("frozen members come first, and those that have not answered last") {
 
 TEST_CASE("an unreachable member is reported with --all, and ignored without it") {
   auto gone = other("edge-c", cut + 5);
-  gone.state = "dead";
+  gone.state = api::MemberState::dead;
   gone.heard_ago_ms = 9'000;
   const auto all = verdict_on({other("edge-b", cut), gone}, true);
   CHECK(all.members == 3);
@@ -67,7 +72,7 @@ TEST_CASE("an unreachable member is reported with --all, and ignored without it"
 
 TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
   auto former = other("edge-a", std::nullopt);
-  former.state = "left";
+  former.state = api::MemberState::left;
   const auto verdict = verdict_on({former});
   CHECK(verdict.doubts.at(0).why.contains("id-edge-a"));
   CHECK(verdict.doubts.at(0).next == "starling doctor");
@@ -75,7 +80,7 @@ TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
 
 TEST_CASE("a stopped member counts like a dead one, and a single node is equal") {
   auto gone = other("edge-b", std::nullopt);
-  gone.state = "left";
+  gone.state = api::MemberState::left;
   CHECK(verdict_on({gone}, true).doubts.at(0).why.starts_with("stopped: "));
   CHECK(verdict_on({gone}, false).ignored.at(0).name == "edge-b");
   CHECK(verdict_on({}).members == 1);
@@ -87,7 +92,7 @@ TEST_CASE("the cut of a verdict is the oldest at which a member was last equal")
 
 TEST_CASE("the reason for a difference mentions that the member is frozen") {
   auto member = other("edge-b", std::nullopt);
-  member.is_frozen = true;
+  member.frozen = true;
   CHECK(verdict_on({member}).doubts.at(0).why.contains("frozen"));
 }
 
@@ -117,9 +122,10 @@ TEST_CASE("a roster is parsed from the node's reply, and malformed replies are r
 }
 
 TEST_CASE("the reason for a difference names the worst disk problem on each side") {
-  Roster roster{.cut = cut, .members = {self(), other("edge-b", std::nullopt)}};
-  roster.members[0].problems = {"low on disk space"};
-  roster.members[1].problems = {"refuses writes", "low on disk space", "disk full"};
+  Roster roster{{.cut = cut, .members = {self(), other("edge-b", std::nullopt)}}};
+  using enum api::MemberProblem;
+  roster.members[0].problems = {disk_low};
+  roster.members[1].problems = {refuses_writes, disk_low, disk_full};
   CHECK(judge(roster, cut, true).doubts.at(0).why ==
         "not compared yet; it has a full disk; this node is low on disk space");
 }

@@ -2,14 +2,17 @@
 
 #include <doctest/doctest.h>
 
+#include "api/json.h"
+
 namespace starling::cli::status_test {
 namespace {
 
 const std::string in_sync = R"("ready":true,"roster_members":3,"members_equal":2)";
 
 std::string verdict(const std::string& fields, const std::string& findings = R"({"level":"ok"})") {
-  const auto found = status_verdict(R"({"name":"a",)" + fields + "}",
-                                    findings.empty() ? "" : R"({"findings":[)" + findings + "]}");
+  const auto found =
+      status_verdict(api::parse<api::Status>(R"({"name":"a",)" + fields + "}").value(),
+                     api::parse<std::vector<api::Finding>>("[" + findings + "]").value());
   return found.label + ": " + found.text;
 }
 

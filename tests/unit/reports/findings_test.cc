@@ -9,6 +9,8 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "api/json.h"
+#include "api/monitor.h"
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
 #include "policy/precedent.h"
@@ -205,7 +207,8 @@ TEST_CASE("refusing a removed host is not a failure, but being refused as one is
   for (const bool is_by_peer : {false, true}) {
     auto from = healthy();
     const node::PeerRefused event{"10.0.0.9:7381", {}, node::LinkRefusal::forgotten, is_by_peer};
-    from.node.refused_peers = {{"", event.address, node::text_of(event, false), 1s, true}};
+    from.node.refused_peers = {
+        {"", event.address, node::text_of(event, false), 1s, true, event.reason, is_by_peer}};
     CHECK(worst_of(from, "refused").level == (is_by_peer ? Level::failure : Level::warning));
   }
 }
@@ -349,13 +352,14 @@ TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
 }
 
 TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
-  const auto fix = [](const char* why) {
+  const auto fix = [](replica::Refusal why) {
     auto from = healthy();
-    from.node.refuses_writes = why;
+    from.node.refuses_writes = "any text";
+    from.node.write_refusal = why;
     return findings_of(from, {}, now).front().fix;
   };
-  CHECK(fix("its disk is full").contains("disk"));
-  CHECK(fix("it violates the rules of the fleet") == "starling health --spec");
+  CHECK(fix(replica::Refusal::disk_full).contains("disk"));
+  CHECK(fix(replica::Refusal::rules) == "starling health --spec");
 }
 
 TEST_CASE("a disk that dead records have filled needs room for their purge, not more deletes") {
@@ -425,6 +429,18 @@ TEST_CASE("the monitor shows the members that need attention, and no more than a
   CHECK(members["worst"][1]["difference"].is_null());
   CHECK(json["figures"]["record_lag_p50_ms"].is_null());
   CHECK(json["findings"].size() > 10);
+}
+
+TEST_CASE("the monitor sends every metric that the CLI reads") {
+  const auto sent = api::parse_json(monitor_json(healthy(), {}, now));
+  const auto read = api::encode(api::decode<api::Monitor>(sent).value());
+  for (const auto* const group : {"figures", "counters"}) {
+    for (const auto& metric : read.at(group).items()) {
+      CAPTURE(metric.key());
+      CHECK(sent.at(group).contains(metric.key()));
+    }
+  }
+  CHECK(read.at("figures").contains("record_lag_p50_ms"));  // Omitted unless it was sent.
 }
 
 TEST_CASE("findings say why this node cannot catch up, and whose writes wait on a rescue list") {

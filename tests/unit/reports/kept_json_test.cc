@@ -39,12 +39,12 @@ TEST_CASE("an entry shows the rescued record and the present one") {
 }
 
 TEST_CASE("the summary counts every outcome once") {
-  RescueSummary summary;
-  summary.act = "apply";
+  api::RescueSummary summary;
+  summary.action = "apply";
   using Outcome = node::RescueOutcome;
   for (const auto outcome : {Outcome::waits, Outcome::newer_here, Outcome::ahead, Outcome::corrupt,
                              Outcome::written, Outcome::discarded}) {
-    summary.count(outcome);
+    count_outcome(summary, outcome);
   }
   summary.next = core::encode_key("z");
   const auto json = Json::parse(rescue_summary_json(summary));

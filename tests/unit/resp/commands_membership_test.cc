@@ -1,5 +1,7 @@
 #include <doctest/doctest.h>
 
+#include "api/legacy.h"
+#include "resp/dispatch/operations.h"
 #include "unit/resp/fake_node.h"
 
 namespace starling::resp::commands_membership_test {
@@ -45,6 +47,22 @@ TEST_CASE("INVITE takes a number of uses and a duration, and JOIN the line that 
   CHECK(server.ask("STARLING JOIN " + line) == "$11\r\nJOIN host:1\r\n");
   CHECK(server.ask("STARLING JOIN " + line.substr(1)).contains("copy the whole line"));
   CHECK(server.ask("STARLING JOIN " + line + " KEEPDATA") == "$17\r\nKEEP, JOIN host:1\r\n");
+}
+
+TEST_CASE("a sentence comes with its code only after CLIENT REPLY CODES") {
+  FakeServer server;
+  const std::string plain = "$10\r\n1 for 3600\r\n";
+  server.node.admin_code = node::AdminResult::Code::proposed;
+  CHECK(server.ask("STARLING INVITE") == plain);
+  CHECK(server.ask("CLIENT REPLY CODES") == "+OK\r\n");
+  CHECK(server.ask("STARLING INVITE") == "*3\r\n" + plain + "$8\r\nproposed\r\n$0\r\n\r\n");
+  server.node.admin_code = node::AdminResult::Code::other;
+  CHECK(server.ask("STARLING INVITE") == plain);
+}
+
+TEST_CASE("starling import recognises the errors about a record that cannot be overwritten") {
+  for (const auto why : {node::Refusal::corrupt, node::Refusal::record_ahead})
+    CHECK(api::from_legacy_text(text_of(node::Refused{why})).code.text == "unwritable_record");
 }
 
 TEST_CASE("commands that change the node need the unix socket, a password, or trusted clients") {

@@ -268,7 +268,7 @@ void FakeNode::run(node::LocalCall call) {
 }
 
 void FakeNode::say(node::OnReply to, std::string text) {
-  answers.emplace_back(std::move(to), node::AdminResult{obeys, std::move(text)});
+  answers.emplace_back(std::move(to), node::AdminResult{obeys, std::move(text), admin_code});
 }
 
 FakeServer::FakeServer(RespSettings settings, Via via)

@@ -54,7 +54,8 @@ class FakeNode final : public node::RecordAccess {
   std::size_t runs = 0;                 // Calls that ran immediately.
   node::Ack last_ack = node::Ack::fast;
   std::vector<node::LocalAdmin::Act> acts;
-  bool obeys = true;                     // Whether JOIN, FORGET and BACKUP succeed.
+  bool obeys = true;  // Whether JOIN, FORGET and BACKUP succeed.
+  node::AdminResult::Code admin_code{};
   bool is_behind = false;                // Until ADOPT.
   std::deque<node::LocalReply> rescues;  // The reply to each LocalRescue, in order.
   std::vector<node::LocalRescue> rescued;

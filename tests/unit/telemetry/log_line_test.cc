@@ -62,10 +62,12 @@ TEST_CASE("lines that differ in a count are of one kind, lines about two members
 TEST_CASE("an id becomes a name, unless the operator needs the id") {
   const MemberLookup members{.name_of = [](core::NodeId id) { return id.value == 11 ? "b" : ""; }};
   CHECK(with_names("with 000000000000000b: failed", members) == "with b: failed");
-  for (const std::string text : {"with 000000000000000c: failed", "b (000000000000000b) has left",
-                                 "run starling cluster forget 000000000000000b"}) {
+  for (const std::string text :
+       {"with 000000000000000c: failed", "b (000000000000000b) has left"}) {
     CHECK(with_names(text, members) == text);
   }
+  const std::string advice = "run starling cluster forget 000000000000000b";
+  CHECK(with_names(advice, members, {11}) == advice);
 }
 
 TEST_CASE("the log counts suppressed repeats, and writes nothing below its level") {

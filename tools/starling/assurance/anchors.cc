@@ -1,12 +1,19 @@
 // anchors lists the signed hours. anchors start writes [anchors] into a specification, and applies
 // it.
 
+#include "api/anchors.h"
+
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <ranges>
 #include <thread>
 #include <tuple>
 
+#include "api/json.h"
+#include "api/rules.h"
+#include "text/encoding.h"
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
@@ -35,19 +42,17 @@ constexpr std::uint64_t first_anchor_step_seconds = 10;
 
 // ---- the list -----------------------------------------------------------------------------------
 
-std::string witness_name(const Json& anchors, const std::string& key) {
-  for (const auto& one : part(anchors, "witnesses")) {
-    if (text_field(one, "key") == key && one.contains("name"))
-      return escaped(text_field(one, "name"));
+std::string witness_name(const api::Anchors& anchors, const std::string& key) {
+  for (const auto& one : anchors.witnesses) {
+    if (one.key == key && one.name) return escaped(*one.name);
   }
   return "key " + escaped(key.substr(0, 16));
 }
 
-std::string verdict_of_hour(const Json& anchors, const Json& hour) {
+std::string verdict_of_hour(const api::Anchors& anchors, const api::AnchoredHour& hour) {
   std::map<std::string, bool> agrees;  // By name.
-  for (const auto& one : part(hour, "anchors"))
-    agrees[witness_name(anchors, text_field(one, "key"))] =
-        part(one, "root") == part(hour, "root") && part(one, "items") == part(hour, "items");
+  for (const auto& one : hour.anchors)
+    agrees[witness_name(anchors, one.key)] = hour.root == one.root && hour.items == one.items;
   std::string equal;
   std::string others;
   for (const auto& [name, does] : agrees) {
@@ -58,90 +63,83 @@ std::string verdict_of_hour(const Json& anchors, const Json& hour) {
   if (equal.empty())
     return "not confirmed: " +
            (agrees.size() == 1 ? "only " + others + " has signed" : others + " differ");
-  const bool differs_here =
-      hour.contains("own_root") && part(hour, "own_root") != part(hour, "root");
-  return "confirmed by " + equal +
-         (others.empty() ? "" : "; " + others + " signed different data") +
-         (differs_here ? "; this node's data differs" : "");
+  const bool differs_here = hour.own_root && hour.root != *hour.own_root;
+  return fmt::format("confirmed by {}{}{}", equal,
+                     others.empty() ? "" : "; " + others + " signed different data",
+                     differs_here ? "; this node's data differs" : "");
 }
 
-std::string newest_anchor_of(const Json& anchors, const std::string& key) {
-  for (const auto& hour : part(anchors, "hours")) {
-    for (const auto& one : part(hour, "anchors")) {
-      if (text_field(one, "key") == key)
-        return escaped(text_field(one, "hash")) + " for " +
-               moment_word(number_field(hour, "hour_ms"));
+std::string newest_anchor_of(const api::Anchors& anchors, const std::string& key) {
+  for (const auto& hour : anchors.hours) {
+    for (const auto& one : hour.anchors) {
+      if (one.key == key)
+        return fmt::format("{} for {}", escaped(one.hash), moment_word(hour.hour_ms));
     }
   }
   return "none yet";
 }
 
-void show_anchored_hours(const Json& anchors, std::size_t rows_max, Output& output) {
+void show_anchored_hours(const api::Anchors& anchors, std::size_t rows_max, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  for (const auto& hour : part(anchors, "hours")) {
+  for (const auto& hour : anchors.hours) {
     if (rows.size() == rows_max && !output.is_plain()) break;
-    const bool is_confirmed = is_true(hour, "confirmed");
-    const auto items = number_field(hour, "items");
-    rows.push_back({moment_word(number_field(hour, "hour_ms")),
-                    !is_confirmed       ? "–"
+    const auto items = hour.items.value_or(0);
+    rows.push_back({moment_word(hour.hour_ms),
+                    !hour.confirmed     ? "–"
                     : output.is_plain() ? std::to_string(items)
                                         : grouped(items),
-                    is_confirmed ? escaped(text_field(hour, "root").substr(0, 8)) : "–",
+                    hour.confirmed ? escaped(hour.root.value_or("").substr(0, 8)) : "–",
                     verdict_of_hour(anchors, hour)});
   }
   if (!rows.empty()) output.table({"HOUR", "ITEMS", "ROOT", "WITNESSES"}, rows);
   if (output.is_plain()) return;
-  const auto judged = number_field(anchors, "judged");
-  if (judged == 0)
+  if (anchors.judged == 0)
     return output.line("no hour has been confirmed yet; the first anchor is for " +
-                       moment_word(number_field(anchors, "since_ms")));
-  output.line(grouped(number_field(anchors, "confirmed")) + " of " +
-              plural(judged, "hour", "hours") +
-              " confirmed. Store the following outside the cluster:");
-  for (const auto& witness : part(anchors, "witnesses")) {
-    const auto key = text_field(witness, "key");
-    output.line(witness_name(anchors, key));
-    output.line("  key     " + escaped(key));
-    output.line("  anchor  " + newest_anchor_of(anchors, key));
+                       moment_word(anchors.since_ms));
+  output.line(fmt::format("{} of {} confirmed. Store the following outside the cluster:",
+                          grouped(anchors.confirmed), plural(anchors.judged, "hour", "hours")));
+  for (const auto& witness : anchors.witnesses) {
+    output.line(witness_name(anchors, witness.key));
+    output.line("  key     " + escaped(witness.key));
+    output.line("  anchor  " + newest_anchor_of(anchors, witness.key));
   }
 }
 
-Exit list_anchors(const Anchors& command, const Asked& asked, Output& output) {
-  const auto& anchors = asked.object;
+Exit list_anchors(const Anchors& command, const Received<api::Anchors>& anchors, Output& output) {
   if (output.is_json()) {
-    output.line(asked.text);
-  } else if (!is_true(anchors, "on")) {
+    output.line(anchors.line);
+  } else if (!anchors.state.on) {
     output.note(
         "anchors are off, because none of this node's specifications has an [anchors] section");
     output.next("starling audit anchors start --prefix P");
   } else {
     show_anchored_hours(anchors, command.rows_max, output);
-    if (const auto problem = text_field(anchors, "problem"); !problem.empty()) {
-      output.note(escaped(problem));
-      output.next(escaped(text_field(anchors, "advice")));
+    if (!anchors.problem.empty()) {
+      output.note(escaped(anchors.problem));
+      output.next(escaped(anchors.advice));
     }
   }
-  return part(anchors, "missed_in_a_row") == 0 ? Exit::yes : Exit::no;
+  return anchors.missed_in_a_row == 0 ? Exit::yes : Exit::no;
 }
 
 // ---- start --------------------------------------------------------------------------------------
 
 // The present witnesses stay. Free places go to members that are in order, at different sites.
-std::vector<const Member*> choose_witnesses(const Roster& roster, const Json& present) {
+std::vector<const Member*> choose_witnesses(const Roster& roster,
+                                            const std::vector<api::Witness>& present) {
   std::vector<const Member*> chosen;
   for (const auto& one : present) {
-    if (one.contains("id")) chosen.push_back(roster.find(text_field(one, "id")));
+    if (one.id) chosen.push_back(roster.find(*one.id));
   }
   std::erase(chosen, nullptr);
   const auto rank = [&](const Member& one) {
-    return std::tuple{one.is_frozen || !one.problems.empty(), one.role == "spoke",
-                      std::ranges::contains(chosen, one.site, &Member::site), !one.is_self,
-                      one.name};
+    return std::tuple{one.frozen || !one.problems.empty(), one.role == api::MemberRole::spoke,
+                      std::ranges::contains(chosen, one.site, &Member::site), !one.self, one.name};
   };
   while (chosen.size() < (present.empty() ? witnesses_default : present.size())) {
     const Member* best = nullptr;
     for (const auto& one : roster.members) {
-      if (one.is_in_roster && one.state == "alive" && !std::ranges::contains(chosen, &one) &&
+      if (one.in_roster && one.is_alive() && !std::ranges::contains(chosen, &one) &&
           (best == nullptr || rank(one) < rank(*best)))
         best = &one;
     }
@@ -153,14 +151,15 @@ std::vector<const Member*> choose_witnesses(const Roster& roster, const Json& pr
 
 // Their names, by their keys.
 Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command,
-                                                          const Roster& roster, Asked& asked,
-                                                          Output& output) {
+                                                          const api::Anchors& anchors,
+                                                          Client& client, Output& output) {
+  const auto roster = STARLING_TRY(ask_roster(client));
   std::vector<const Member*> chosen;
-  if (command.witnesses.empty()) chosen = choose_witnesses(roster, part(asked.object, "witnesses"));
+  if (command.witnesses.empty()) chosen = choose_witnesses(roster, anchors.witnesses);
   for (const auto& typed : command.witnesses) {
     const auto before = chosen.size();
     for (const auto& one : roster.members) {
-      if (one.is_in_roster && one.is_called(typed)) chosen.push_back(&one);
+      if (one.in_roster && one.is_called(typed)) chosen.push_back(&one);
     }
     if (chosen.size() == before + 1) continue;
     return failure("--witness " + shell_word(typed) +
@@ -169,17 +168,17 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
                    "starling members");
   }
   for (const auto* one : chosen) {
-    if (one->state == "alive") continue;
-    output.note("the witness " + escaped(one->name) +
-                " is not alive. If its host is gone or has a new id, run starling cluster forget " +
-                escaped(one->id) + ", then repeat this command");
+    if (one->is_alive()) continue;
+    output.note(
+        fmt::format("the witness {} is not alive. If its host is gone or has a new id, run "
+                    "starling cluster forget {}, then repeat this command",
+                    escaped(one->name), escaped(one->id)));
   }
-  const auto reply = STARLING_TRY(asked.client.ask({"STARLING", "ANCHORS", "KEYS"}));
-  const auto keys = parse_json(reply.text);
+  const auto keys = STARLING_TRY(call<api::MemberKeys>(client, {"STARLING", "ANCHORS", "KEYS"}));
   std::map<std::string, std::string> witnesses;
-  for (const auto& one : part(keys, "members")) {
-    const auto member = std::ranges::find(chosen, text_field(one, "id"), &Member::id);
-    if (member != chosen.end()) witnesses[text_field(one, "key")] = (*member)->name;
+  for (const auto& one : keys.members) {
+    const auto member = std::ranges::find(chosen, one.id, &Member::id);
+    if (member != chosen.end()) witnesses[one.key] = (*member)->name;
   }
   if (witnesses.size() >= 2 && witnesses.size() <= 5) return witnesses;
   return failure("anchors need 2 to 5 witnesses, not " + std::to_string(witnesses.size()),
@@ -207,11 +206,10 @@ std::string next_version_of(std::string_view document, std::uint64_t version) {
 }
 
 Outcome<std::string> document_to_extend(const std::string& id, const Access& access) {
-  const auto rules = STARLING_TRY(ask_for_object(access, {"STARLING", "SPEC", "LIST"}));
-  for (const auto& one : part(rules.object, "specifications")) {
-    const auto& versions = part(one, "versions");
-    if (text_field(one, "id") == id && !versions.empty())
-      return next_version_of(text_field(versions.back(), "text"), number_field(one, "newest") + 1);
+  const auto rules = STARLING_TRY(call<api::Rules>(access, {"STARLING", "SPEC", "LIST"}));
+  for (const auto& one : rules.specifications) {
+    if (one.id == id && !one.versions.empty())
+      return next_version_of(one.versions.back().text, one.newest + 1);
   }
   if (const auto sample = sample_specification(id)) return next_version_of(*sample, 1);
   return failure("there is no specification or sample named " + escaped(id),
@@ -219,42 +217,39 @@ Outcome<std::string> document_to_extend(const std::string& id, const Access& acc
 }
 
 struct AnchorTerms {
-  Json prefixes;
+  std::vector<std::string> prefixes;
   std::map<std::string, std::string> witnesses;
   std::string verification;
 
-  bool is_followed(const Json& anchors) const {
-    const auto& present = part(anchors, "witnesses");
-    const auto stays = [this](const Json& one) {
-      return witnesses.contains(text_field(one, "key"));
-    };
-    const bool is_postponed = number_field(anchors, "since_ms") >
-                              number_field(anchors, "now_ms") + 1000 * first_anchor_step_seconds;
-    return !is_postponed && prefixes == part(anchors, "prefixes") &&
-           verification == text_field(anchors, "verification") &&
+  bool is_followed(const api::Anchors& anchors) const {
+    const auto& present = anchors.witnesses;
+    const auto stays = [this](const api::Witness& one) { return witnesses.contains(one.key); };
+    const bool is_postponed =
+        anchors.since_ms > anchors.state.now_ms + 1000 * first_anchor_step_seconds;
+    return !is_postponed && prefixes == anchors.prefixes && verification == anchors.verification &&
            present.size() == witnesses.size() && std::ranges::all_of(present, stays);
   }
 
   // TOML reads these strings and lists as JSON does.
   std::string section(std::uint64_t since) const {
-    auto text = "\n[anchors]\nprefixes = " + escaped_json(prefixes.dump()) + "\nverification = \"" +
-                verification + "\"\nsince = " + std::to_string(since) + "  # " +
-                moment_word(since * 1000) + "\nwitnesses = [\n";
+    auto text = fmt::format(
+        "\n[anchors]\nprefixes = {}\nverification = \"{}\"\nsince = {}  # {}\nwitnesses = [\n",
+        escaped_json(api::to_line(prefixes)), verification, since, moment_word(since * 1000));
     for (const auto& [key, name] : witnesses)
-      text += "  \"" + escaped(key) + "\",  # " + escaped(name) + "\n";
+      text += fmt::format("  \"{}\",  # {}\n", escaped(key), escaped(name));
     return text + "]\n";
   }
 };
 
-Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& output) {
-  if (!std::ranges::all_of(command.prefixes, is_utf8))
+Outcome<AnchorTerms> terms_for(const Anchors& command, const api::Anchors& anchors, Client& client,
+                               Output& output) {
+  if (!std::ranges::all_of(command.prefixes, text::is_utf8))
     return failure("--prefix: prefixes in a specification must be valid UTF-8", "a shorter prefix");
-  const auto roster = STARLING_TRY(ask_roster(asked.client));
-  const auto witnesses = STARLING_TRY(witnesses_for(command, roster, asked, output));
-  AnchorTerms terms{Json::array({""}), witnesses, "witnesses"};
-  if (is_true(asked.object, "on")) {
-    terms.prefixes = part(asked.object, "prefixes");
-    terms.verification = text_field(asked.object, "verification");
+  const auto witnesses = STARLING_TRY(witnesses_for(command, anchors, client, output));
+  AnchorTerms terms{.prefixes = {""}, .witnesses = witnesses, .verification = "witnesses"};
+  if (anchors.state.on) {
+    terms.prefixes = anchors.prefixes;
+    terms.verification = anchors.verification;
   }
   if (!command.prefixes.empty()) terms.prefixes = command.prefixes;
   if (!command.verification.empty()) terms.verification = command.verification;
@@ -274,14 +269,15 @@ std::string start_as_typed(const Anchors& command) {
 // next command would say that anchors are off.
 void await_anchors(Client& client, std::uint64_t since) {
   for (int tries = 0; tries < 12; ++tries) {
-    const auto reply = client.ask({"STARLING", "ANCHORS", "HOURS"});
-    if (!reply || number_field(parse_json(reply->text), "since_ms") == since * 1000) return;
+    const auto reply = call<api::Anchors>(client, {"STARLING", "ANCHORS", "HOURS"});
+    if (!reply || reply->since_ms == since * 1000) return;
     std::this_thread::sleep_for(Milliseconds{200});
   }
 }
 
-Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context context) {
-  const auto present = text_field(asked.object, "specification");
+Outcome<Exit> start_anchors(const Anchors& command, const api::Anchors& anchors, Client& client,
+                            Context context) {
+  const auto& present = anchors.specification;
   const auto id = !command.specification.empty() ? command.specification
                   : !present.empty()             ? present
                                                  : anchors_sample;
@@ -289,39 +285,41 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
     return failure(
         "only one specification can have [anchors], and " + escaped(present) + " already does",
         "the same command without --spec");
-  const auto terms = STARLING_TRY(terms_for(command, asked, context.output));
-  if (terms.is_followed(asked.object) && !command.is_dry_run)
+  const auto terms = STARLING_TRY(terms_for(command, anchors, client, context.output));
+  if (terms.is_followed(anchors) && !command.is_dry_run)
     return show_done(context, "anchors are already configured this way; nothing was changed",
                      "apply", id, "starling audit anchors");
   auto text = STARLING_TRY(document_to_extend(id, context.access));
   if (!text.contains("[check.anchors]")) text += "\n[check.anchors]\n";
-  const auto since = (number_field(asked.object, "now_ms") / 1000 / first_anchor_step_seconds + 1) *
-                     first_anchor_step_seconds;
+  const auto since =
+      (anchors.state.now_ms / 1000 / first_anchor_step_seconds + 1) * first_anchor_step_seconds;
   text += terms.section(since);
   if (command.is_dry_run) {
     context.output.bytes(context.output.is_json()
-                             ? Json{{"type", "specification"}, {"text", text}}.dump() + "\n"
+                             ? api::Json{{"type", "specification"}, {"text", text}}.dump() + "\n"
                              : text);
     return Exit::yes;
   }
   std::string names;
   for (const auto& [key, name] : terms.witnesses)
     names += (names.empty() ? "" : ", ") + escaped(name);
-  context.output.note("witnesses: " + names + "; they will sign the data as of " +
-                      moment_word(since * 1000) +
-                      " and then on every hour; see starling audit anchors");
+  context.output.note(
+      fmt::format("witnesses: {}; they will sign the data as of {} and then on every hour; see "
+                  "starling audit anchors",
+                  names, moment_word(since * 1000)));
   Spec apply;
   apply.action = Spec::Action::apply;
   apply.is_sure = command.has_yes;
   const auto applied = apply_specification(apply, text, start_as_typed(command), context);
-  if (applied && *applied == Exit::yes) await_anchors(asked.client, since);
+  if (applied && *applied == Exit::yes) await_anchors(client, since);
   return applied;
 }
 
 Outcome<Exit> run(const Anchors& command, Context context) {
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"}));
-  return command.starts ? start_anchors(command, asked, context)
-                        : list_anchors(command, asked, context.output);
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto anchors = STARLING_TRY(call<api::Anchors>(client, {"STARLING", "ANCHORS", "HOURS"}));
+  return command.starts ? start_anchors(command, anchors, client, context)
+                        : list_anchors(command, anchors, context.output);
 }
 
 Command declare_anchors_list() {

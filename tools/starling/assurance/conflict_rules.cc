@@ -1,12 +1,16 @@
 // conflicts rules: the conflict rules of the fleet. Lists, adds and ends them, and shows what a new
 // one would have decided differently.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <sstream>
 #include <string>
 #include <vector>
 
+#include "api/keys.h"
+#include "api/rules.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
@@ -15,64 +19,53 @@
 namespace starling::cli {
 namespace {
 
-std::string place_text(const Json& one) {
-  const auto database = number_field(one, "database");
-  const auto prefix = escaped(bytes_field(one, "prefix").value_or(""));
-  return (database == 0 ? "" : "db" + std::to_string(database) + " ") +
-         (prefix.empty() ? "(all keys)" : prefix);
+std::string scope_text(std::uint64_t database, const api::Binary& prefix) {
+  const auto shown = escaped(prefix.value_or(""));
+  return (database == 0 ? "" : fmt::format("db{} ", database)) +
+         (shown.empty() ? "(all keys)" : shown);
 }
 
-std::string state_text(const Json& one) {
-  const auto revoked = number_field(one, "revoked_ms");
-  const auto until = number_field(one, "until_ms");
-  if (revoked != 0) return "ended on " + date_text(revoked);
-  if (!is_true(one, "in_force")) return "ended on " + date_text(until);
-  return until == 0 ? "in force" : "in force until " + date_text(until);
+std::string state_text(const api::ConflictRule& rule) {
+  if (rule.revoked_ms != 0) return "ended on " + date_text(rule.revoked_ms);
+  if (!rule.in_force) return "ended on " + date_text(rule.until_ms);
+  return rule.until_ms == 0 ? "in force" : "in force until " + date_text(rule.until_ms);
 }
 
-std::string rule_text(const Json& one) {
-  auto text = text_field(one, "rule");
-  for (const auto& member : part(one, "prefer")) {
-    if (member.is_string()) text += " " + escaped(member.get<std::string>());
-  }
+std::string rule_text(const api::ConflictRule& rule) {
+  auto text = rule.rule;
+  for (const auto& member : rule.prefer) text += " " + escaped(member);
   return text;
 }
 
-// "union", or "prefer" and the id of a member.
-std::string command_for(const Json& advice) {
-  auto rule = text_field(advice, "rule");
-  std::string options;
-  if (rule.starts_with("prefer ")) options = " --prefer " + rule.substr(7);
-  const auto database = number_field(advice, "database");
-  return "starling " + (database == 0 ? "" : "--db " + std::to_string(database) + " ") +
-         "conflicts rules add " + rule.substr(0, rule.find(' ')) + " --prefix " +
-         shell_word(bytes_field(advice, "prefix").value_or("")) + options;
+std::string command_for(const api::SuggestedRule& advice) {
+  const auto& rule = advice.rule;
+  return fmt::format("starling {}conflicts rules add {} --prefix {}{}",
+                     advice.database == 0 ? "" : fmt::format("--db {} ", advice.database),
+                     rule.substr(0, rule.find(' ')), shell_word(advice.prefix.value_or("")),
+                     rule.starts_with("prefer ") ? " --prefer " + rule.substr(7) : "");
 }
 
 Outcome<Exit> list(Context context) {
-  const auto reply = STARLING_TRY(ask_for_object(context.access, {"STARLING", "PRECEDENTS"}));
-  if (context.output.is_json()) {
-    context.output.line(reply.text);
-    return Exit::yes;
-  }
+  const auto reply =
+      STARLING_TRY(call<api::ConflictRules>(context.access, {"STARLING", "PRECEDENTS"}));
+  if (context.output.printed_json(reply.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(reply.object, "rules")) {
-    rows.push_back({text_field(one, "id"), place_text(one), rule_text(one), state_text(one),
-                    date_text(number_field(one, "approved_ms")) + " on " +
-                        escaped(text_field(one, "approved_on")),
-                    escaped(bytes_field(one, "after").value_or(""))});
+  for (const auto& one : reply.rules) {
+    rows.push_back({one.id, scope_text(one.database, one.prefix), rule_text(one), state_text(one),
+                    date_text(one.approved_ms) + " on " + escaped(one.approved_on),
+                    escaped(one.after.value_or(""))});
   }
   if (rows.empty()) {
     context.output.note("there are no conflict rules, so the latest of any concurrent writes wins");
   } else {
     context.output.table({"ID", "PREFIX", "RULE", "STATE", "APPROVED", "AFTER"}, rows);
   }
-  for (const auto& one : part(reply.object, "advice")) {
-    context.output.note(targeted("in " + std::to_string(number_field(one, "hits")) + " of " +
-                                 std::to_string(number_field(one, "decisions")) +
-                                 " conflicts under " + place_text(one) +
-                                 " you chose the same value as \"" + text_field(one, "rule") +
-                                 "\". To make that the rule, run: " + command_for(one)));
+  for (const auto& one : reply.advice) {
+    context.output.note(targeted(fmt::format(
+        "in {} of {} conflicts under {} you chose the same value as \"{}\". To make that the rule, "
+        "run: {}",
+        one.hits, one.decisions, scope_text(one.database, one.prefix), one.rule,
+        command_for(one))));
   }
   return Exit::yes;
 }
@@ -101,18 +94,17 @@ Outcome<Exit> test(const ConflictRule& command, Context context) {
     const auto reply = STARLING_TRY(client.ask(words));
     next.clear();
     for (const auto& element : reply.elements) {
-      const auto object = parse_json(element.text);
-      const auto type = object.is_object() ? text_field(object, "type") : "";
-      if (type == "summary") {
-        tested += number_field(object, "tested");
-        unknown += number_field(object, "unknown");
-      } else if (type == "conflict") {
-        if (context.output.is_json()) context.output.line(element.text);
-        const auto value = [&](const char* name) {
-          return shortened(bytes_field(object, name).value_or("(a delete)"), key_columns_max);
+      const auto json = api::parse_json(element.text);
+      if (const auto summary = api::decode_line<api::ConflictSummary>(json)) {
+        tested += summary->tested;
+        unknown += summary->unknown;
+      } else if (const auto conflict = api::decode_line<api::Conflict>(json)) {
+        context.output.printed_json(element.text);
+        const auto shown = [](const api::Binary& value) {
+          return shortened(value.value_or("(a delete)"), key_columns_max);
         };
-        rows.push_back(
-            {escaped(key_field(object).value_or("")), value("won_value"), value("value")});
+        rows.push_back({escaped(conflict->subject.key.value_or("")), shown(conflict->won_value),
+                        shown(conflict->value)});
       } else {
         next = element.text;
       }
@@ -125,19 +117,19 @@ Outcome<Exit> test(const ConflictRule& command, Context context) {
     return Exit::yes;
   }
   if (!rows.empty()) context.output.table({"KEY", "LATER WRITE", "EARLIER WRITE"}, rows);
-  context.output.note(
-      plural(rows.size(), "conflict", "conflicts") + " of " + std::to_string(tested) +
-      " in this node's journal would be resolved differently" +
-      (unknown == 0 ? ""
-                    : "; " + std::to_string(unknown) +
-                          " more could not be tested because a value was not kept"));
+  context.output.note(fmt::format(
+      "{} of {} in this node's journal would be resolved differently{}",
+      plural(rows.size(), "conflict", "conflicts"), tested,
+      unknown == 0
+          ? ""
+          : fmt::format("; {} more could not be tested because a value was not kept", unknown)));
   return Exit::yes;
 }
 
 Outcome<Exit> revoke_rule(const ConflictRule& command, Context context) {
-  const auto reply =
-      STARLING_TRY(ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word}));
-  if (show_if_proposal(reply.text, context.output)) return Exit::no;
+  const auto reply = STARLING_TRY(
+      ask_with_code(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word}));
+  if (show_if_proposal(reply, context.output)) return Exit::no;
   context.output.line(context.output.is_json()
                           ? Json{{"type", "revoke"}, {"text", reply.text}}.dump()
                           : escaped(reply.text));
@@ -214,8 +206,8 @@ current value, write it again first. To change a rule, add the new one without r
 }
 
 Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
-  const auto reply = STARLING_TRY(ask(context.access, words_of("ADD", command)));
-  if (show_if_proposal(reply.text, context.output)) return Exit::no;
+  const auto reply = STARLING_TRY(ask_with_code(context.access, words_of("ADD", command)));
+  if (show_if_proposal(reply, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(Json{{"type", "conflict_rule"}, {"id", reply.text}}.dump());
     return Exit::yes;

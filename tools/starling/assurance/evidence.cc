@@ -1,10 +1,15 @@
 // evidence, and evidence verify.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
+#include "api/anchors.h"
+#include "api/json.h"
 #include "tools/starling/assurance/evidence_file.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -23,65 +28,62 @@ struct Evidence {
 constexpr std::size_t evidence_bytes_max = 512 * 1024 * 1024;
 
 // Adds the witnesses, prefixes and hours for which there is evidence.
-std::unexpected<Failure> evidence_refused(Failure why, const Json& anchors) {
+std::unexpected<Failure> evidence_refused(Failure why, const api::Anchors& anchors) {
   if (!why.remedy.empty()) return std::unexpected(why);
-  if (!is_true(anchors, "on"))
+  if (!anchors.state.on)
     return failure(why.what + "\nanchors are off", "starling audit anchors start --prefix P");
   why.what += "\nwitnesses:";
-  for (const auto& one : part(anchors, "witnesses"))
-    why.what += " " + escaped(text_field(one, one.contains("name") ? "name" : "key"));
-  why.what += "\nprefixes: " + escaped_json(part(anchors, "prefixes").dump());
-  if (const auto& hours = part(anchors, "hours"); !hours.empty())
-    why.what += "\nhours: " + moment_word(number_field(hours.back(), "hour_ms")) + " to " +
-                moment_word(number_field(hours.front(), "hour_ms"));
+  for (const auto& one : anchors.witnesses) why.what += " " + escaped(one.name.value_or(one.key));
+  why.what += "\nprefixes: " + escaped_json(api::to_line(anchors.prefixes));
+  if (const auto& hours = anchors.hours; !hours.empty())
+    why.what += fmt::format("\nhours: {} to {}", moment_word(hours.back().hour_ms),
+                            moment_word(hours.front().hour_ms));
   return failure(why.what, "starling audit anchors   # shows which witness signed which hour");
 }
 
-void show_evidence_summary(const Json& summary, Output& output) {
-  if (output.is_json()) return output.note(escaped_json(summary.dump()));
-  const auto items = number_field(summary, "items");
-  const auto changed = number_field(summary, "changed");
-  const auto added = number_field(summary, "added");
-  auto text = plural(items, "item", "items") + " without a TTL at " +
-              moment_word(number_field(summary, "hour_ms"));
-  if (const auto hashed = items - number_field(summary, "with_value"))
-    text += ", " + grouped(hashed) + " only as a hash";
-  if (is_true(summary, "compared")) text += "; " + grouped(items - changed) + " unchanged since";
-  output.note(added == 0 ? text : text + "; " + grouped(added) + " added");
-  if (!is_true(summary, "compared")) {
+void show_evidence_summary(const api::Json& json, Output& output) {
+  if (output.is_json()) return output.note(escaped_json(json.dump()));
+  const auto summary = api::decode<api::EvidenceSummary>(json).value_or(api::EvidenceSummary{});
+  auto text = fmt::format("{} without a TTL at {}", plural(summary.items, "item", "items"),
+                          moment_word(summary.hour_ms));
+  if (const auto hashed = summary.items - summary.with_value)
+    text += fmt::format(", {} only as a hash", grouped(hashed));
+  if (summary.compared)
+    text += fmt::format("; {} unchanged since", grouped(summary.items - summary.changed));
+  if (summary.added != 0) text += fmt::format("; {} added", grouped(summary.added));
+  output.note(text);
+  if (!summary.compared) {
     output.note(
         "this hour was signed before this node was restored or moved to another cluster. Without "
         "the former cluster's secret, the evidence cannot include any values, and items cannot be "
         "compared with the current data");
   }
-  const auto& changes = part(summary, "changes");
-  for (const auto& one : changes) {
-    const auto element = bytes_field(one, "element");
-    const auto up_to = number_field(one, "up_to_ms");
-    output.note(escaped(key_field(one).value_or("")) +
-                (element ? " " + shortened(*element, key_columns_max) : "") + " was " +
-                escaped(text_field(one, "type")) + " between " +
-                moment_word(number_field(one, "after_ms")) + " and " +
-                (up_to == 0 ? "now" : moment_word(up_to)));
+  const auto changes = summary.changes.value_or(std::vector<api::EvidenceChange>{});
+  for (const auto& [type, name, after_ms, up_to_ms] : changes) {
+    output.note(fmt::format("{}{} was {} between {} and {}", escaped(name.key.value_or("")),
+                            name.element ? " " + shortened(*name.element, key_columns_max) : "",
+                            escaped(type), moment_word(after_ms),
+                            up_to_ms > 0U ? moment_word(*up_to_ms) : "now"));
   }
-  if (changes.size() < changed + added)
-    output.note("and " + grouped(changed + added - changes.size()) + " more");
+  if (const auto all = summary.changed + summary.added; changes.size() < all)
+    output.note(fmt::format("and {} more", grouped(all - changes.size())));
 }
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   restrict_output_file();
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"}));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto anchors = STARLING_TRY(call<api::Anchors>(client, {"STARLING", "ANCHORS", "HOURS"}));
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
   if (command.at) {
-    const auto ms = parse_moment(*command.at, number_field(asked.object, "now_ms"));
+    const auto ms = parse_moment(*command.at, anchors.state.now_ms);
     if (!ms)
       return failure("--at " + shell_word(*command.at) + ": not a valid time",
                      "--at 'yesterday 18:00' (UTC), or an hour from starling audit anchors");
     words.back() = std::to_string(*ms);
   }
   if (command.is_without_values) words.emplace_back("NOVALUES");
-  const auto reply = asked.client.ask(words);
-  if (!reply) return evidence_refused(reply.error(), asked.object);
+  const auto reply = client.ask(words);
+  if (!reply) return evidence_refused(reply.error(), anchors);
 
   const std::string_view lines = reply->text;
   const auto summary_bytes = lines.find('\n') + 1;
@@ -93,7 +95,7 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
                    "the same command on another witness");
   context.output.bytes(file);
   context.output.flush();
-  show_evidence_summary(parse_json(lines.substr(0, summary_bytes)), context.output);
+  show_evidence_summary(api::parse_json(lines.substr(0, summary_bytes)), context.output);
   if (proven->keys.size() < 2 && !context.output.is_json())
     context.output.note("no second witness has confirmed this data; see starling audit anchors");
   return Exit::yes;
@@ -114,17 +116,17 @@ Outcome<Proven> verify_with_demands(std::string_view file, const Evidence& comma
 
 void show_proven(const Proven& proven, const Evidence& command, Output& output) {
   if (output.is_json()) {
-    Json json{{"type", "evidence"},
-              {"valid", true},
-              {"cluster", proven.cluster},
-              {"hour_ms", proven.hour_ms},
-              {"database", proven.database},
-              {"items", proven.items},
-              {"with_value", proven.with_value},
-              {"keys", proven.keys},
-              {"last_hour_ms", proven.last_hour_ms},
-              {"last_anchor", proven.last_anchor},
-              {"last_key", proven.last_key}};
+    api::Json json{{"type", "evidence"},
+                   {"valid", true},
+                   {"cluster", proven.cluster},
+                   {"hour_ms", proven.hour_ms},
+                   {"database", proven.database},
+                   {"items", proven.items},
+                   {"with_value", proven.with_value},
+                   {"keys", proven.keys},
+                   {"last_hour_ms", proven.last_hour_ms},
+                   {"last_anchor", proven.last_anchor},
+                   {"last_key", proven.last_key}};
     put_bytes(json, "prefix", proven.prefix);
     return output.line(json.dump());
   }
@@ -164,8 +166,9 @@ Outcome<Exit> verify_evidence_file(const Evidence& command, Context context) {
     return Exit::yes;
   }
   const auto& why = proven.error().what;
-  output.line(output.is_json() ? Json{{"type", "evidence"}, {"valid", false}, {"why", why}}.dump()
-                               : "NOT VALID: " + why);
+  output.line(output.is_json()
+                  ? api::Json{{"type", "evidence"}, {"valid", false}, {"why", why}}.dump()
+                  : "NOT VALID: " + why);
   return Exit::no;
 }
 

@@ -1,15 +1,17 @@
 #include "tools/starling/assurance/evidence_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <charconv>
 #include <optional>
 #include <ranges>
 #include <vector>
 
+#include "api/anchors.h"
+#include "api/json.h"
 #include "text/encoding.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/signature.h"
 #include "tools/starling/format/text.h"
 
@@ -107,39 +109,28 @@ struct AnchorText {
   }
 };
 
-// The fields of a line as the verifier reads them. A line that differs from this would tell other
-// readers more than was verified: a number reads as an empty text here, for example.
-Json verified_fields(const Json& line) {
-  const auto type = text_field(line, "type");
-  Json fields{{"type", type}};
-  const auto text = [&](const char* name) { fields[name] = text_field(line, name); };
-  const auto number = [&](const char* name) { fields[name] = number_field(line, name); };
-  const auto bytes = [&](const char* name) {
-    put_bytes(fields, name, bytes_field(line, name).value_or(""));
-  };
-  if (type == "evidence") {
-    number("format");
-    number("database");
-    bytes("prefix");
-    number("first");
-    fields["path"] = part(line, "path").is_array() ? part(line, "path") : Json::array();
-  } else if (type == "item") {
-    number("database");
-    bytes("key");
-    text("key_type");
-    if (text_field(line, "key_type") != "string") bytes("element");
-    const bool has_value = line.contains("mask");
-    if (has_value && !bytes_field(line, "long_name").value_or("").empty()) bytes("long_name");
-    if (has_value) bytes("value");
-    text(has_value ? "mask" : "hash");
-  } else if (type == "end") {
-    text("sha256");
-  } else {
-    text("text");
-    if (line.contains("signature"))
-      std::ranges::for_each(std::array{"public_key", "signature"}, text);
-  }
-  return fields;
+// Whether a line has the optional fields that belong together, and no others.
+bool has_valid_fields(const api::EvidenceHead& head) { return head.prefix.has_value(); }
+bool has_valid_fields(const api::EvidenceEnd&) { return true; }
+bool has_valid_fields(const api::SignedAnchor& anchor) {
+  return anchor.public_key.has_value() == anchor.signature.has_value();
+}
+bool has_valid_fields(const api::EvidenceItem& item) {
+  if (!item.name.key) return false;
+  if (item.name.element.has_value() == (item.name.key_type == "string")) return false;
+  if (!item.mask) return item.hash && !item.value && !item.long_name;
+  return item.value && !item.hash && item.long_name != "";
+}
+
+// None if the item has no proper hash or mask. Requires has_valid_fields().
+std::optional<std::string> leaf_of_item(const api::EvidenceItem& item) {
+  const auto hash = bytes_of_hex(item.mask ? *item.mask : *item.hash);
+  if (hash.size() != digest_bytes) return std::nullopt;
+  const auto inner =
+      item.mask ? digest_of_parts(2, {hash, item.long_name.value_or(""), *item.value}) : hash;
+  const auto& name = item.name;
+  return digest_of_parts(0, {std::to_string(name.database), *name.key, name.key_type,
+                             name.element.value_or(""), inner});
 }
 
 class EvidenceReader {
@@ -159,39 +150,66 @@ class EvidenceReader {
  private:
   enum class Place : std::uint8_t { before, inside, after };
 
-  // Other spellings are refused: with a name twice, another reader might see another value.
   void advance() {
     begin_ = end_;
     const auto text = file_.substr(begin_, file_.find('\n', begin_) - begin_);
     end_ = std::min(begin_ + text.size() + 1, file_.size());
-    line_ = parse_json(text);
-    if (!line_.is_object() || escaped_json(verified_fields(line_).dump()) != escaped_json(text))
-      line_ = nullptr;
+    line_ = api::parse_json(text);
+    type_ = line_as<api::SignedAnchor>().type;
+    // Other spellings are refused, because they could tell another reader more than was verified.
+    // With a name twice, for example, it might see another value.
+    if (!line_.is_object() || escaped_json(verified_line()) != escaped_json(text)) line_ = nullptr;
     ++number_;
   }
-  bool is_at(std::string_view type) const { return text_field(line_, "type") == type; }
+
+  template <typename Line>
+  Line line_as() const {
+    return api::decode<Line>(line_).value_or(Line{});
+  }
+
+  // The present line as the verifier understands it. It is "null" if fields are missing or extra.
+  std::string verified_line() const {
+    const auto encode = [](const auto& line) {
+      return has_valid_fields(line) ? api::encode(line) : api::Json();
+    };
+    if (type_ == api::EvidenceLine::item) return encode(line_as<api::EvidenceItem>()).dump();
+    if (type_ == api::EvidenceLine::end) return encode(line_as<api::EvidenceEnd>()).dump();
+    if (type_ != api::EvidenceLine::head) return encode(line_as<api::SignedAnchor>()).dump();
+    auto fields = encode(line_as<api::EvidenceHead>());
+    if (!fields.is_null()) fields["path"] = raw_path();
+    return fields.dump();
+  }
+
+  // Unlike the struct, this keeps elements that are not strings. They count as wrong hashes.
+  api::Json raw_path() const {
+    const auto path = line_.find("path");
+    return path != line_.end() && path->is_array() ? *path : api::Json::array();
+  }
+
+  bool is_at(api::EvidenceLine type) const { return !line_.is_null() && type_ == type; }
   std::unexpected<Failure> wrong(const std::string& what) const {
-    return failure(
-        "line " + std::to_string(number_) + ": " +
-        (line_.is_null() ? "the line is missing or damaged, or has invalid fields" : what));
+    return failure(fmt::format(
+        "line {}: {}", number_,
+        line_.is_null() ? "the line is missing or damaged, or has invalid fields" : what));
   }
 
   Outcome<void> read_head() {
-    const auto prefix = bytes_field(line_, "prefix");
-    if (!is_at("evidence") || number_field(line_, "format") != 1 || !prefix)
+    const auto line = line_as<api::EvidenceHead>();
+    if (!is_at(api::EvidenceLine::head) || line.format != 1)
       return wrong("not an evidence file, or its format is not supported");
-    proven_.database = number_field(line_, "database");
-    proven_.prefix = *prefix;
-    first_ = number_field(line_, "first");
-    for (const auto& hash : part(line_, "path"))
-      path_.push_back(hash.is_string() ? bytes_of_hex(hash.get<std::string>()) : "");
+    proven_.database = line.database;
+    proven_.prefix = *line.prefix;
+    first_ = line.first;
+    for (const auto& hash : raw_path())
+      path_.push_back(bytes_of_hex(api::decode<std::string>(hash).value_or("")));
     advance();
     return {};
   }
 
   Outcome<void> check_anchor(const AnchorText& anchor, bool needs_signature) {
-    const auto key = text::from_base64(text_field(line_, "public_key")).value_or("");
-    const auto signature = text::from_base64(text_field(line_, "signature")).value_or("");
+    const auto line = line_as<api::SignedAnchor>();
+    const auto key = text::from_base64(line.public_key.value_or("")).value_or("");
+    const auto signature = text::from_base64(line.signature.value_or("")).value_or("");
     if (needs_signature && (hash_text(key) != anchor.word("witness") ||
                             !is_signed_by(key, anchor.text, anchor_use, signature)))
       return wrong("the signature does not match the anchor and its witness");
@@ -203,7 +221,7 @@ class EvidenceReader {
 
   // An anchor that vouches for the items themselves.
   Outcome<void> accept_signer(const AnchorText& anchor) {
-    if (auto fine = check_anchor(anchor, true); !fine) return fine;
+    STARLING_TRY(check_anchor(anchor, true));
     if (anchor.word("hour") != anchor_.word("hour")) return wrong("the anchor is for another hour");
     if (anchor.word("root") != anchor_.word("root") ||
         anchor.word("items") != anchor_.word("items"))
@@ -217,15 +235,16 @@ class EvidenceReader {
   }
 
   Outcome<void> read_chain() {
-    if (!is_at("anchor")) return wrong("the anchor is missing");
-    auto last = anchor_ = {text_field(line_, "text")};
+    if (!is_at(api::EvidenceLine::anchor)) return wrong("the anchor is missing");
+    auto last = anchor_ = {line_as<api::SignedAnchor>().text};
     proven_.cluster = anchor_.word("cluster");
-    if (auto fine = accept_signer(anchor_); !fine) return fine;
+    STARLING_TRY(accept_signer(anchor_));
     bool is_signed = true;
-    for (; is_at("anchor"); advance()) {
-      const AnchorText next{text_field(line_, "text")};
-      is_signed = line_.contains("signature");
-      if (auto fine = check_anchor(next, is_signed); !fine) return fine;
+    for (; is_at(api::EvidenceLine::anchor); advance()) {
+      const auto line = line_as<api::SignedAnchor>();
+      const AnchorText next{line.text};
+      is_signed = line.signature.has_value();
+      STARLING_TRY(check_anchor(next, is_signed));
       if (next.word("previous") != hash_text(last.text) ||
           next.number("hour") <= last.number("hour"))
         return wrong("the anchor does not follow the one before it");
@@ -241,28 +260,14 @@ class EvidenceReader {
   }
 
   Outcome<void> read_confirmations() {
-    while (is_at("confirmation")) {
-      if (auto fine = accept_signer({text_field(line_, "text")}); !fine) return fine;
+    while (is_at(api::EvidenceLine::confirmation)) {
+      STARLING_TRY(accept_signer({line_as<api::SignedAnchor>().text}));
     }
     return {};
   }
 
-  // None: the line has no proper hash or mask.
-  std::optional<std::string> leaf_of_line() const {
-    const auto key = bytes_field(line_, "key");
-    const auto element = bytes_field(line_, "element");
-    const auto value = bytes_field(line_, "value");
-    const auto long_name = bytes_field(line_, "long_name");
-    const auto hash = bytes_of_hex(text_field(line_, value ? "mask" : "hash"));
-    if (!key || hash.size() != digest_bytes) return std::nullopt;
-    const auto inner = value ? digest_of_parts(2, {hash, long_name.value_or(""), *value}) : hash;
-    return digest_of_parts(0, {part(line_, "database").dump(), *key, text_field(line_, "key_type"),
-                               element.value_or(""), inner});
-  }
-
-  Place place_of_line() const {
-    const auto order = std::pair{number_field(line_, "database"),
-                                 bytes_field(line_, "key")->substr(0, proven_.prefix.size())} <=>
+  Place place_of(const api::EvidenceName& name) const {
+    const auto order = std::pair{name.database, name.key->substr(0, proven_.prefix.size())} <=>
                        std::pair{proven_.database, proven_.prefix};
     return order < 0 ? Place::before : order == 0 ? Place::inside : Place::after;
   }
@@ -273,17 +278,18 @@ class EvidenceReader {
     if (first_ > count || !tree.skip_to(first_, path_))
       return failure("the hashes in line 1 do not match the items");
     std::vector<Place> places;
-    for (; is_at("item"); advance()) {
-      const auto leaf = leaf_of_line();
+    for (; is_at(api::EvidenceLine::item); advance()) {
+      const auto line = line_as<api::EvidenceItem>();
+      const auto leaf = leaf_of_item(line);
       if (!leaf) return wrong("the item has invalid fields");
       if (tree.size() == count)
         return wrong("an item was added: the anchor has only " + grouped(count));
       tree.add(*leaf);
-      if (places.emplace_back(place_of_line()) != Place::inside) continue;
+      if (places.emplace_back(place_of(line.name)) != Place::inside) continue;
       ++proven_.items;
-      proven_.with_value += line_.contains("mask");
+      proven_.with_value += line.mask.has_value();
     }
-    if (!is_at("end")) return wrong("unexpected line");
+    if (!is_at(api::EvidenceLine::end)) return wrong("unexpected line");
     const bool has_begin = first_ == 0 || (!places.empty() && places.front() == Place::before);
     const bool has_end = tree.size() == count || (!places.empty() && places.back() == Place::after);
     if (!tree.skip_to(count, path_) || !path_.empty())
@@ -299,10 +305,11 @@ class EvidenceReader {
   }
 
   const std::string_view file_;
-  std::size_t begin_ = 0;  // These four are of the present line.
+  std::size_t begin_ = 0;  // These five describe the present line.
   std::size_t end_ = 0;
   std::size_t number_ = 0;
-  Json line_;
+  api::Json line_;  // Null if it is invalid.
+  api::Code<api::EvidenceLine> type_;
   std::uint64_t first_ = 0;
   std::vector<std::string> path_;
   AnchorText anchor_;
@@ -312,7 +319,7 @@ class EvidenceReader {
 }
 
 std::string end_of_evidence(std::string_view lines) {
-  return R"({"type":"end","sha256":")" + hash_text(lines) + "\"}\n";
+  return api::to_line(api::EvidenceEnd{.sha256 = hash_text(lines)}) + "\n";
 }
 
 Outcome<Proven> verify_evidence(std::string_view file) { return EvidenceReader{file}.verify(); }

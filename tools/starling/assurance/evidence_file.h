@@ -1,6 +1,6 @@
 #pragma once
-// Verifies an evidence file. The verifier shares no code with the daemon that creates the file, and
-// treats all of its contents as untrusted. Does no I/O.
+// Verifies an evidence file, and treats all of its contents as untrusted. Apart from the layout of
+// the lines, the verifier shares no code with the daemon that creates the file. Does no I/O.
 
 #include <cstdint>
 #include <set>

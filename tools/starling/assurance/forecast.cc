@@ -1,88 +1,92 @@
 // forecast and tuning: what a node expects, and what it adjusts by itself.
 
+#include "api/forecast.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <cmath>
 
+#include "api/json.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
 
-std::string forecast_score(const Json& forecast) {
-  const auto& error = part(forecast, "error");
-  if (!error.is_number())
-    return "not scored yet: " + grouped(number_field(forecast, "days_scored")) + " of 7 days";
-  if (error >= 1) return "no better than \"no change\"";
-  return "error " + Json(std::ceil(error.get<double>() * 100) / 100).dump() +
-         " × that of \"no change\"";
+// An extrapolation can be negative, but an amount cannot.
+std::uint64_t forecast_amount(std::int64_t value) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(value, 0));
 }
 
-std::string disk_trend(const Json& disk) {
-  if (!disk.contains("full_in_hours_min"))
-    return is_true(disk, "slope_known") ? "not growing" : "needs 3 days of data";
-  const auto least = number_field(disk, "full_in_hours_min");
+std::string forecast_score(const api::MetricForecast& forecast) {
+  if (!forecast.error) return fmt::format("not scored yet: {} of 7 days", forecast.days_scored);
+  if (*forecast.error >= 1) return "no better than \"no change\"";
+  return fmt::format("error {} × that of \"no change\"",
+                     api::dump(std::ceil(*forecast.error * 100) / 100));
+}
+
+std::string disk_trend(const api::DiskForecast& disk) {
+  if (!disk.full_in_hours_min) return disk.slope_known ? "not growing" : "needs 3 days of data";
+  const auto least = forecast_amount(*disk.full_in_hours_min);
   if (least > 365 * 24) return "not full within a year";
   const std::uint64_t step = least < 48 ? 1 : 24;
-  const std::string unit = step == 1 ? " hours" : " days";
-  const auto begin = "full in " + grouped(least / step);
-  if (!disk.contains("full_in_hours_max")) return begin + unit + " or later";
-  return begin + " to " + grouped(number_field(disk, "full_in_hours_max") / step + 1) + unit;
+  const auto* const unit = step == 1 ? "hours" : "days";
+  if (!disk.full_in_hours_max) return fmt::format("full in {} {} or later", least / step, unit);
+  const auto most = forecast_amount(*disk.full_in_hours_max);
+  return fmt::format("full in {} to {} {}", least / step, grouped(most / step + 1), unit);
 }
 
-std::string deletes_trend(const Json& deletes) {
-  if (!deletes.contains("held_by")) return "–";
-  return size_text(number_field(deletes, "per_day")) + " more per day while " +
-         escaped(text_field(deletes, "held_by")) + " blocks purging";
+std::string deletes_trend(const api::DeletesForecast& deletes) {
+  if (!deletes.held_by) return "–";
+  return fmt::format("{} more per day while {} blocks purging",
+                     size_text(forecast_amount(deletes.per_day.value_or(0))),
+                     escaped(*deletes.held_by));
 }
 
-std::string tuned_text(const Json& row, const char* name) {
-  if (part(row, name).is_string()) return escaped(text_field(row, name));
-  if (!part(row, name).is_number()) return "–";
-  const auto unit = escaped(text_field(row, "unit"));
-  const auto number = number_field(row, name);
+std::string tuned_text(const api::TunedValue::Value& value, const std::string& unit) {
+  if (!value) return "–";
+  if (const auto* const name = std::get_if<std::string>(&*value)) return escaped(*name);
+  const auto number = std::get<std::uint64_t>(*value);
   return unit.starts_with("bytes") ? size_text(number) + unit.substr(5)
                                    : grouped(number) + " " + unit;
 }
 
 Outcome<Exit> show_forecast(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "FORECAST"}));
-  if (context.output.is_json()) {
-    context.output.line(asked.text);
-    return Exit::yes;
-  }
-  const auto& disk = part(asked.object, "disk");
+  const auto forecast = STARLING_TRY(call<api::Forecast>(context.access, {"STARLING", "FORECAST"}));
+  if (context.output.printed_json(forecast.line)) return Exit::yes;
+  const auto disk = forecast.disk.value_or(api::DiskForecast{});
+  const auto keys = forecast.keys.value_or(api::MetricForecast{});
+  const auto deletes = forecast.deletes.value_or(api::DeletesForecast{});
   const auto share_of_disk = [&](std::uint64_t bytes) {
-    const auto total = number_field(disk, "total");
-    return total == 0 ? "?" : share_text(static_cast<double>(bytes) / static_cast<double>(total));
+    return disk.total == 0
+               ? "?"
+               : share_text(static_cast<double>(bytes) / static_cast<double>(disk.total));
   };
-  const auto row_of = [&](const char* name, const auto& text_of,
-                          const std::string& trend) -> std::vector<std::string> {
-    const auto& one = part(asked.object, name);
-    const bool is_good = part(one, "error").is_number() && part(one, "error") < 1;
-    return {name, text_of(number_field(one, "now")),
-            is_good ? text_of(number_field(one, "in_an_hour")) : "no change", forecast_score(one),
+  const auto row_of = [](const char* name, const api::MetricForecast& one, const auto& text_of,
+                         const std::string& trend) -> std::vector<std::string> {
+    const bool is_good = one.error && *one.error < 1;
+    return {name, text_of(forecast_amount(one.now)),
+            is_good ? text_of(forecast_amount(one.in_an_hour)) : "no change", forecast_score(one),
             trend};
   };
-  context.output.table(
-      {"METRIC", "NOW", "IN AN HOUR", "ACCURACY", "TREND"},
-      {row_of("disk", share_of_disk, disk_trend(disk)), row_of("keys", grouped, "–"),
-       row_of("deletes", size_text, deletes_trend(part(asked.object, "deletes")))});
-  if (!part(asked.object, "specifications").empty())
-    context.output.next("starling health --spec --in 1h");
+  context.output.table({"METRIC", "NOW", "IN AN HOUR", "ACCURACY", "TREND"},
+                       {row_of("disk", disk.used, share_of_disk, disk_trend(disk)),
+                        row_of("keys", keys, grouped, "–"),
+                        row_of("deletes", deletes.bytes, size_text, deletes_trend(deletes))});
+  if (!forecast.specifications.empty()) context.output.next("starling health --spec --in 1h");
   return Exit::yes;
 }
 
 Outcome<Exit> show_tuning(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "TUNING"}));
-  if (context.output.is_json()) {
-    context.output.line(asked.text);
-    return Exit::yes;
-  }
+  const auto tuning = STARLING_TRY(call<api::Tuning>(context.access, {"STARLING", "TUNING"}));
+  if (context.output.printed_json(tuning.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked.object, "values")) {
-    auto& cells = rows.emplace_back();
-    for (const auto* name : {"name", "value", "min", "max", "cause", "setting"})
-      cells.push_back(tuned_text(one, name));
+  for (const auto& one : tuning.values) {
+    const auto unit = escaped(one.unit);
+    rows.push_back({escaped(one.name), tuned_text(one.value, unit), tuned_text(one.min, unit),
+                    tuned_text(one.max, unit), escaped(one.cause), tuned_text(one.setting, unit)});
   }
   context.output.table({"PARAMETER", "NOW", "MIN", "MAX", "REASON", "OVERRIDE WITH"}, rows);
   return Exit::yes;

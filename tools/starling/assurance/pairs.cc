@@ -4,6 +4,8 @@
 #include <cmath>
 #include <map>
 
+#include "api/json.h"
+#include "api/members.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
@@ -22,35 +24,35 @@ constexpr std::size_t pair_problems_shown_max = 20;
 struct PairedMember {
   std::string name;
   std::string id;
-  Json metrics;  // Null: not known.
+  std::optional<api::Verbatim<api::SurveyedPair>> metrics;  // None: it has not answered.
   std::string problem;
 
-  bool has_partner() const { return part(metrics, "partner").is_string(); }
+  bool has_partner() const { return metrics && metrics->partner; }
 };
 
 // Empty: the member has the best kind of partner that it can have.
-std::string pairing_problem(const Json& answer, const Member& member) {
-  const auto& metrics = part(answer, "pairs");
-  if (metrics.is_null()) return "did not respond; see starling members";
-  if (!part(metrics, "partner").is_string()) {
-    return member.is_frozen
+std::string pairing_problem(const api::SurveyAnswer& answer, const api::Member& member) {
+  const auto& metrics = answer.pairs;
+  if (!metrics) return "did not respond; see starling members";
+  if (!metrics->partner) {
+    return member.frozen
                ? "no partner: it is frozen; run starling node thaw on it"
                : "no partner: no connected member can accept its writes; run starling doctor on it";
   }
-  if (member.site.empty() || is_true(metrics, "other_site")) return "";
+  if (member.site.empty() || metrics->other_site) return "";
   return "same site only: allow it to reach the peer port of a host outside the site " +
          member.site;
 }
 
 Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
-  auto asked = STARLING_TRY(ask_for_object(access, {"STARLING", "SURVEY"}));
-  const auto roster = STARLING_TRY(ask_roster(asked.client));
+  auto client = STARLING_TRY(Client::connect(access));
+  const auto survey = STARLING_TRY(call<api::Survey>(client, {"STARLING", "SURVEY"}));
+  const auto roster = STARLING_TRY(ask_roster(client));
   std::vector<PairedMember> members;
-  for (const auto& answer : part(asked.object, "members")) {
-    const auto id = text_field(answer, "id");
-    const auto* const known = roster.find(id);
-    PairedMember member{text_field(answer, "name"), id, part(answer, "pairs"),
-                        pairing_problem(answer, known != nullptr ? *known : Member{})};
+  for (const auto& one : survey.members) {
+    const auto* const known = roster.find(one.id);
+    PairedMember member{one.name, one.id, one.answer.pairs,
+                        pairing_problem(one.answer, known != nullptr ? *known : api::Member{})};
     const auto place = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
     members.insert(place, std::move(member));
   }
@@ -58,33 +60,36 @@ Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
   return members;
 }
 
-Json pairs_json(const std::vector<PairedMember>& members) {
-  auto rows = Json::array();
+api::Json pairs_json(const std::vector<PairedMember>& members) {
+  auto rows = api::Json::array();
   for (const auto& [name, id, metrics, problem] : members) {
-    rows.push_back({{"name", name}, {"id", id}, {"pairs", metrics}, {"problem", problem}});
+    const auto pairs = metrics ? api::parse_json(metrics->json) : api::Json();
+    rows.push_back({{"name", name}, {"id", id}, {"pairs", pairs}, {"problem", problem}});
   }
   return rows;
 }
 
 std::vector<std::string> pair_row(const PairedMember& member, bool is_plain) {
-  const auto& metrics = member.metrics;
-  std::vector row{escaped(member.name), escaped(text_field(metrics, "partner"))};
+  const auto name = escaped(member.name);
+  if (!member.metrics && is_plain) return {name, "", "", "", "", ""};
+  if (!member.metrics) return {name, "?", "?", "?", "?"};
+  const auto& metrics = *member.metrics;
+  const auto& share = metrics.coherence;
   if (is_plain) {
-    for (const auto* const field : {"coherence", "times_alone", "alone_ms", "answered_alone"}) {
-      row.push_back(part(metrics, field).is_number() ? part(metrics, field).dump() : "");
-    }
-    return row;
+    return {name,
+            escaped(metrics.partner.value_or("")),
+            share ? api::dump(*share) : "",
+            std::to_string(metrics.times_alone),
+            std::to_string(metrics.alone_ms),
+            std::to_string(metrics.answered_alone)};
   }
-  if (metrics.is_null()) return {row[0], "?", "?", "?", "?"};
-  const auto& share = part(metrics, "coherence");
-  const auto times = number_field(metrics, "times_alone");
-  const auto alone_for = age_text(Milliseconds{number_field(metrics, "alone_ms")});
+  const auto times = metrics.times_alone;
+  const auto alone_for = age_text(Milliseconds{metrics.alone_ms});
   // Rounded down: 100 % means that no write was late.
-  return {
-      row[0], member.has_partner() ? row[1] : "none",
-      share.is_number() ? share_text(std::floor(share.get<double>() * 1000) / 1000) : "no writes",
-      times == 0 ? "never" : plural(times, "time", "times") + ", " + alone_for,
-      grouped(number_field(metrics, "answered_alone"))};
+  return {name, escaped(metrics.partner.value_or("none")),
+          share ? share_text(std::floor(*share * 1000) / 1000) : "no writes",
+          times == 0 ? "never" : plural(times, "time", "times") + ", " + alone_for,
+          grouped(metrics.answered_alone)};
 }
 
 // Members without a partner come first.
@@ -106,7 +111,8 @@ std::vector<std::string> pair_problems(const std::vector<PairedMember>& members)
 
 Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
   if (output.is_json()) {
-    output.line(escaped_json(Json{{"type", "pairs"}, {"members", pairs_json(members)}}.dump()));
+    output.line(
+        escaped_json(api::Json{{"type", "pairs"}, {"members", pairs_json(members)}}.dump()));
   } else {
     std::vector<std::vector<std::string>> rows;
     for (const auto& member : members) rows.push_back(pair_row(member, output.is_plain()));
@@ -120,7 +126,7 @@ Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
 std::string busiest_partner(const std::vector<PairedMember>& members) {
   std::map<std::string, std::uint64_t> served;
   for (const auto& member : members) {
-    if (member.has_partner()) ++served[text_field(member.metrics, "partner")];
+    if (member.has_partner()) ++served[*member.metrics->partner];
   }
   if (served.empty()) return "";
   const auto most =
@@ -134,14 +140,14 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
   std::size_t remote = 0;
   for (const auto& member : members) {
     if (member.has_partner()) ++paired;
-    if (is_true(member.metrics, "other_site")) ++remote;
+    if (member.metrics && member.metrics->other_site) ++remote;
   }
   const auto needed = count ? 2 * *count : members.size();
   const bool is_enough = paired >= needed;
   if (output.is_json()) {
-    const Json plan{{"type", "pairs_plan"},    {"with_partner", paired},
-                    {"at_other_site", remote}, {"needed", needed},
-                    {"enough", is_enough},     {"members", pairs_json(members)}};
+    const api::Json plan{{"type", "pairs_plan"},    {"with_partner", paired},
+                         {"at_other_site", remote}, {"needed", needed},
+                         {"enough", is_enough},     {"members", pairs_json(members)}};
     output.line(escaped_json(plan.dump()));
   } else {
     auto text = grouped(paired) + " of " + plural(members.size(), "member has", "members have") +

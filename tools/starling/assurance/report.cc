@@ -2,8 +2,8 @@
 
 #include <string>
 
+#include "api/json.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/report_file.h"
 
@@ -29,8 +29,8 @@ Outcome<Exit> verify_report_file(const Report& command, Context context) {
   const auto file = STARLING_TRY(read_whole(command.file, file_bytes_max));
   const auto signer = verify_report(file);
   if (output.is_json()) {
-    Json json{{"type", "report_verification"}, {"valid", signer.has_value()}};
-    json["signer"] = signer ? Json(*signer) : Json();
+    api::Json json{{"type", "report_verification"}, {"valid", signer.has_value()}};
+    json["signer"] = signer ? api::Json(*signer) : api::Json();
     json["reason"] = signer ? "" : signer.error().what;
     output.line(json.dump());
   } else if (signer) {

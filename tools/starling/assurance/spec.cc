@@ -1,7 +1,11 @@
 // spec, and health --spec: the specifications of the fleet, and how its members stand to them.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
+#include "api/forecast.h"
+#include "api/rules.h"
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -11,6 +15,8 @@
 
 namespace starling::cli {
 namespace {
+
+using api::CheckResult;
 
 constexpr std::size_t document_bytes_max = 64 * 1024;
 
@@ -24,70 +30,64 @@ Outcome<std::string> read_document(const std::string& name) {
   return failure(text.error().what, remedy);
 }
 
-std::string list_of(const Json& words) {
+std::string list_of(const std::vector<std::string>& words) {
   std::string list;
-  for (const auto& word : words) {
-    if (word.is_string()) list += (list.empty() ? "" : "; ") + escaped(word.get<std::string>());
-  }
+  for (const auto& word : words) list += (list.empty() ? "" : "; ") + escaped(word);
   return list;
 }
 
-const Json* find_specification(const Json& rules, const std::string& id) {
-  const auto& all = part(rules, "specifications");
+Outcome<Received<api::Rules>> ask_rules(const Access& access) {
+  return call<api::Rules>(access, {"STARLING", "SPEC", "LIST"});
+}
+
+// An empty `id` matches any specification.
+const api::Verbatim<api::Specification>* find_specification(const api::Rules& rules,
+                                                            const std::string& id) {
   const auto found = std::ranges::find_if(
-      all, [&](const Json& one) { return id.empty() || text_field(one, "id") == id; });
-  return found == all.end() ? nullptr : &*found;
+      rules.specifications, [&](const auto& one) { return id.empty() || one.id == id; });
+  return found == rules.specifications.end() ? nullptr : &*found;
 }
 
-std::string number_text(const Json& number) { return number.is_number() ? number.dump() : "–"; }
-
-std::string compliance_text(const Json& member) {
-  if (part(member, "refuses").is_number()) {
-    return "keeps version " + number_text(part(member, "refuses")) +
-           " out: " + list_of(part(member, "failing"));
-  }
-  const auto result = text_field(member, "result");
-  const auto seen = list_of(part(member, "seen_failing"));
+std::string compliance_text(const api::MemberCompliance& member) {
+  if (member.refuses)
+    return fmt::format("keeps version {} out: {}", *member.refuses, list_of(member.failing));
+  const auto seen = list_of(member.seen_failing);
   const auto from_here = seen.empty() ? "" : "; violations seen by this node: " + seen;
-  if (result == "pass") return "complies" + from_here;
-  return (result == "fail" ? "violates: " + list_of(part(member, "failing")) : "?") + from_here;
+  if (member.result == CheckResult::pass) return "complies" + from_here;
+  return (member.result == CheckResult::fail ? "violates: " + list_of(member.failing) : "?") +
+         from_here;
 }
 
-void show_members(const Json& specification, Output& output) {
+void show_members(const api::Specification& specification, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  for (const auto& member : part(specification, "members")) {
-    rows.push_back({escaped(text_field(member, "name")), number_text(part(member, "version")),
+  for (const auto& member : specification.members) {
+    rows.push_back({escaped(member.name), member.version ? std::to_string(*member.version) : "–",
                     compliance_text(member)});
   }
   output.table({"MEMBER", "FOLLOWS", "STATE"}, rows);
 }
 
-void show_checks(const Json& checks, Output& output) {
+void show_checks(const api::Compliance& compliance, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  for (const auto& check : checks) {
-    const auto since = part(check, "since_ms");
-    rows.push_back({text_field(check, "name"), text_field(check, "result"),
-                    escaped(text_field(check, "evidence")),
-                    since.is_number() ? age_text(Milliseconds{since.get<std::int64_t>()}) : "–"});
+  for (const auto& check : compliance.checks) {
+    rows.push_back({check.name, check.result.text, escaped(check.evidence),
+                    check.since_ms ? age_text(Milliseconds{*check.since_ms}) : "–"});
   }
   output.table({"CHECK", "RESULT", "EVIDENCE", "FOR"}, rows);
 }
 
 Outcome<Exit> list_specifications(Context context) {
-  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
-  if (context.output.is_json()) {
-    context.output.line(rules.text);
-    return Exit::yes;
-  }
+  const auto rules = STARLING_TRY(ask_rules(context.access));
+  if (context.output.printed_json(rules.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(rules.object, "specifications")) {
-    const auto& members = part(one, "members");
-    const auto good = std::ranges::count_if(members, [](const Json& member) {
-      return text_field(member, "result") == "pass" && !part(member, "refuses").is_number();
+  for (const auto& one : rules.specifications) {
+    const auto good = std::ranges::count_if(one.members, [](const auto& member) {
+      return member.result == CheckResult::pass && !member.refuses;
     });
-    rows.push_back({escaped(text_field(one, "id")), number_text(part(one, "newest")),
-                    number_text(part(part(one, "here"), "version")), score_text(part(one, "here")),
-                    std::to_string(good) + " of " + std::to_string(members.size())});
+    rows.push_back({escaped(one.id), std::to_string(one.newest),
+                    one.here ? std::to_string(one.here->compliance.version) : "–",
+                    one.here ? score_text(one.here->compliance) : "?",
+                    fmt::format("{} of {}", good, one.members.size())});
   }
   if (rows.empty()) {
     context.output.note(
@@ -101,83 +101,72 @@ Outcome<Exit> list_specifications(Context context) {
 }
 
 Outcome<Exit> checks(Context context) {
-  const auto reply = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "CHECKS"}));
-  if (context.output.is_json()) {
-    context.output.line(reply.text);
-    return Exit::yes;
-  }
+  const auto reply =
+      STARLING_TRY(call<api::CheckCatalogue>(context.access, {"STARLING", "SPEC", "CHECKS"}));
+  if (context.output.printed_json(reply.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& check : part(reply.object, "checks")) {
-    rows.push_back({"[check." + text_field(check, "name") + "]",
-                    text_field(check, "bound") + " = " + text_field(check, "standard"),
-                    text_field(check, "meaning")});
+  for (const auto& check : reply.checks) {
+    rows.push_back({fmt::format("[check.{}]", check.name),
+                    fmt::format("{} = {}", check.bound, check.standard), check.meaning});
   }
   context.output.table({"CHECK", "DEFAULT", "MEANING"}, rows);
-  if (!context.output.is_plain()) {
-    context.output.line("correct = one of: " + list_of(part(reply.object, "corrections")));
-  }
+  if (!context.output.is_plain())
+    context.output.line("correct = one of: " + list_of(reply.corrections));
   return Exit::yes;
 }
 
 Outcome<Exit> show(const Spec& command, Context context) {
-  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
-  const auto* const found = find_specification(rules.object, command.name);
+  const auto rules = STARLING_TRY(ask_rules(context.access));
+  const auto* const found = find_specification(rules, command.name);
   if (found == nullptr) {
     context.output.note("there is no specification named " + escaped(command.name));
     return Exit::no;
   }
-  if (context.output.is_json()) {
-    context.output.line(found->dump());
-    return Exit::yes;
-  }
-  const auto& versions = part(*found, "versions");
+  if (context.output.printed_json(found->json)) return Exit::yes;
   if (command.action == Spec::Action::history) {
     std::vector<std::vector<std::string>> rows;
     const auto* const suffix = context.output.is_plain() ? " + 0" : " UTC";  // --plain is stable.
-    for (const auto& version : versions) {
-      const auto written = number_field(version, "written_ms");
-      rows.push_back({number_text(part(version, "version")),
-                      date_text(written) + " " + clock_text(written, true) + suffix,
-                      escaped(text_field(version, "by"))});
+    for (const auto& [version, written_ms, by, text] : found->versions) {
+      rows.push_back(
+          {std::to_string(version),
+           fmt::format("{} {}{}", date_text(written_ms), clock_text(written_ms, true), suffix),
+           escaped(by)});
     }
     context.output.table({"VERSION", "APPLIED", "ON"}, rows);
     return Exit::yes;
   }
-  for (const auto& version : versions) {
-    const bool is_wanted = command.version ? number_field(version, "version") == *command.version
-                                           : &version == &versions.back();
-    if (is_wanted) context.output.line(text_field(version, "text"));
+  for (const auto& one : found->versions) {
+    if (one.version == command.version.value_or(found->newest)) context.output.line(one.text);
   }
   show_members(*found, context.output);
   return Exit::yes;
 }
 
-std::string text_of_version(const Json& specification, std::uint64_t wanted) {
-  for (const auto& version : part(specification, "versions")) {
-    if (number_field(version, "version") == wanted) return text_field(version, "text");
+std::string text_of_version(const api::Specification& specification, std::uint64_t wanted) {
+  for (const auto& one : specification.versions) {
+    if (one.version == wanted) return one.text;
   }
   return "";
 }
 
 // A file against the newest version, or a version against the one before it.
 Outcome<Exit> diff(const Spec& command, Context context) {
-  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
+  const auto rules = STARLING_TRY(ask_rules(context.access));
   std::string before;
   std::string after;
-  if (const auto* const known = find_specification(rules.object, command.name)) {
-    const auto newer = command.version.value_or(number_field(*known, "newest"));
+  if (const auto* const known = find_specification(rules, command.name)) {
+    const auto newer = command.version.value_or(known->newest);
     after = text_of_version(*known, newer);
     for (auto older = newer; before.empty() && older > 1;) {
       before = text_of_version(*known, --older);
     }
   } else {
-    const auto text = STARLING_TRY(read_document(command.name));
-    after = text;
+    after = STARLING_TRY(read_document(command.name));
     // The node finds the id, and says whether it can read the document.
     const auto trial =
-        STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", text}));
-    const auto* const same = find_specification(rules.object, text_field(trial.object, "id"));
-    if (same != nullptr) before = text_of_version(*same, number_field(*same, "newest"));
+        STARLING_TRY(call<api::Trial>(context.access, {"STARLING", "SPECIFY", "TEST", after}));
+    const auto* const same = find_specification(rules, trial.id);
+    if (same != nullptr) before = text_of_version(*same, same->newest);
   }
   const auto lines = line_diff(before, after);
   if (context.output.is_json()) {
@@ -188,20 +177,15 @@ Outcome<Exit> diff(const Spec& command, Context context) {
   return lines.empty() ? Exit::yes : Exit::no;
 }
 
-// Shows what every member says, and returns whether all comply.
-bool show_trial(const Json& trial, Output& output) {
+void show_trial(const api::Trial& trial, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  bool do_all_comply = true;
-  for (const auto& member : part(trial, "members")) {
-    const bool complies = is_true(member, "complies");
-    do_all_comply = do_all_comply && complies;
-    rows.push_back({escaped(text_field(member, "name")), share_text(part(member, "score")),
-                    !is_true(member, "answered") ? "no response"
-                    : complies                   ? "would comply"
-                               : "would reject it: " + list_of(part(member, "failing"))});
+  for (const auto& member : trial.members) {
+    rows.push_back({escaped(member.name), share_text(member.score),
+                    !member.answered  ? "no response"
+                    : member.complies ? "would comply"
+                                      : "would reject it: " + list_of(member.failing)});
   }
   output.table({"MEMBER", "SCORE", "RESULT"}, rows);
-  return do_all_comply;
 }
 
 Outcome<Exit> apply(const Spec& command, Context context) {
@@ -216,61 +200,68 @@ Outcome<Exit> remove(const Spec& command, Context context) {
              "starling policy spec remove " + shell_word(command.name)));
   if (!is_agreed) return Exit::no;
   const auto reply =
-      STARLING_TRY(ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name}));
-  if (show_if_proposal(reply.text, context.output)) return Exit::no;
+      STARLING_TRY(ask_with_code(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name}));
+  if (show_if_proposal(reply, context.output)) return Exit::no;
   context.output.line(context.output.is_json()
                           ? Json{{"type", "remove"}, {"text", reply.text}}.dump()
                           : escaped(reply.text));
   return Exit::yes;
 }
 
-void show_standing(const Json& here, Output& output) {
-  const auto minutes = number_field(here, "hour_covers_ms") / 60'000 + 1;
-  output.line(escaped(text_field(here, "id")) + " version " + number_text(part(here, "version")) +
-              ": score " + score_text(here) + ", minimum " + share_text(part(here, "threshold")) +
-              "; last " + (minutes >= 60 ? "hour " : grouped(minutes) + " min ") +
-              share_text(part(here, "hour")));
-  show_checks(part(here, "checks"), output);
-  for (const auto& act : part(here, "corrections")) {
-    output.line(clock_text(number_field(act, "at_ms"), false) + " " + text_field(act, "check") +
-                ": " + text_field(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : "") +
-                "; before: " + escaped(text_field(act, "before")) +
-                "; after: " + escaped(text_field(act, "after")));
+void show_standing(const api::RulesSummary& here, Output& output) {
+  const auto& compliance = here.compliance;
+  const auto minutes = here.hour_covers_ms / 60'000 + 1;
+  output.line(
+      fmt::format("{} version {}: score {}, minimum {}; last {} {}", escaped(compliance.id),
+                  compliance.version, score_text(compliance), share_text(compliance.threshold),
+                  minutes >= 60 ? "hour" : fmt::format("{} min", minutes), share_text(here.hour)));
+  show_checks(compliance, output);
+  for (const auto& act : here.corrections) {
+    output.line(fmt::format("{} {}: {}{}; before: {}; after: {}",
+                            clock_text(static_cast<std::uint64_t>(act.at_ms), false), act.check,
+                            act.action, act.dry_run ? " (dry run)" : "", escaped(act.before),
+                            escaped(act.after)));
   }
 }
 
-void show_ahead(const Json& ahead, Output& output) {
-  output.line(escaped(text_field(ahead, "id") + ": " + text_field(ahead, "text")));
-  for (const auto& check : part(ahead, "checks")) {
-    const auto result = text_field(check, "result");
-    if (result == "pass") continue;
-    const auto at = number_field(check, "fails_at_ms");
-    const auto verdict = result != "fail" ? " is unknown"
-                         : at == 0        ? " may fail"
+void show_standing(const api::ExpectedCompliance& ahead, Output& output) {
+  output.line(escaped(ahead.compliance.id + ": " + ahead.text));
+  for (const auto& check : ahead.compliance.checks) {
+    if (check.result == CheckResult::pass) continue;
+    const auto at = check.fails_at_ms.value_or(0);
+    const auto verdict = check.result != CheckResult::fail ? " is unknown"
+                         : at == 0                         ? " may fail"
                                    : " will fail at " + clock_text(at, false).substr(0, 5) + " UTC";
-    output.line(
-        "  " + escaped(text_field(check, "name") + verdict + ": " + text_field(check, "evidence")));
+    output.line("  " + escaped(check.name + verdict + ": " + check.evidence));
   }
 }
 
-Exit exit_for_standing(const Json& standing) {
-  const auto result = text_field(standing, "result");
-  return result == "pass" ? Exit::yes : result == "fail" ? Exit::no : Exit::failure;
+// Shows the present or the expected compliance, and returns the exit code for it.
+template <typename Standing>
+Exit report_standing(const api::Verbatim<Standing>& standing, Output& output) {
+  if (!output.printed_json(standing.json)) show_standing(standing, output);
+  const auto& result = standing.compliance.result;
+  if (result == CheckResult::pass) return Exit::yes;
+  return result == CheckResult::fail ? Exit::no : Exit::failure;
 }
 
-void show_kept_out(const Json& specification, Output& output) {
-  const auto& refused = part(specification, "refused");
-  const auto id = text_field(specification, "id");
-  if (output.is_json())
-    return output.line(Json{{"id", id}, {"result", "unknown"}, {"refused", refused}}.dump());
-  if (!refused.is_object()) {
-    return output.line(escaped(id) + ": this node is still testing version " +
-                       number_text(part(specification, "newest")) + "; try again in a few seconds");
+void show_kept_out(const api::Specification& specification, Output& output) {
+  const auto& refused = specification.refused;
+  if (output.is_json()) {
+    return output.line(Json{{"id", specification.id},
+                            {"result", "unknown"},
+                            {"refused", refused ? api::parse_json(refused->json) : Json()}}
+                           .dump());
   }
-  output.line(escaped(id) + ": this node does not follow version " +
-              number_text(part(specification, "newest")) + "; its trial score was " +
-              score_text(refused));
-  show_checks(part(refused, "checks"), output);
+  const auto id = escaped(specification.id);
+  if (!refused) {
+    return output.line(
+        fmt::format("{}: this node is still testing version {}; try again in a few seconds", id,
+                    specification.newest));
+  }
+  output.line(fmt::format("{}: this node does not follow version {}; its trial score was {}", id,
+                          specification.newest, score_text(*refused)));
+  show_checks(*refused, output);
 }
 
 Command declare_spec_list() {
@@ -364,21 +355,16 @@ Command declare_spec_remove() {
 
 Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
                                   const std::string& typed, Context context) {
-  const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", text});
+  const auto trial = call<api::Trial>(context.access, {"STARLING", "SPECIFY", "TEST", text});
   if (!trial) {
     auto why = trial.error();
     if (why.remedy.empty()) why.remedy = "starling policy spec checks";
     return std::unexpected(std::move(why));
   }
   const bool is_test = command.action == Spec::Action::test;
-  if (is_test && context.output.is_json()) {
-    context.output.line(trial->text);
-  }
-  const bool do_all_comply =
-      context.output.is_json()
-          ? std::ranges::all_of(part(trial->object, "members"),
-                                [](const Json& member) { return is_true(member, "complies"); })
-          : show_trial(trial->object, context.output);
+  if (is_test) context.output.printed_json(trial->line);
+  if (!context.output.is_json()) show_trial(*trial, context.output);
+  const bool do_all_comply = std::ranges::all_of(trial->members, &api::MemberTrial::complies);
   if (is_test) return do_all_comply ? Exit::yes : Exit::no;
   if (!do_all_comply) {
     const auto is_agreed = STARLING_TRY(agreed(
@@ -387,11 +373,13 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
         typed));
     if (!is_agreed) return Exit::no;
   }
-  const auto reply = STARLING_TRY(ask(context.access, {"STARLING", "SPECIFY", "APPLY", text}));
-  if (show_if_proposal(reply.text, context.output)) return Exit::no;
+  const auto reply =
+      STARLING_TRY(ask_with_code(context.access, {"STARLING", "SPECIFY", "APPLY", text}));
+  if (show_if_proposal(reply, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(
-        Json{{"type", "apply"}, {"text", reply.text}, {"trial", trial->object}}.dump());
+        Json{{"type", "apply"}, {"text", reply.text}, {"trial", api::parse_json(trial->line)}}
+            .dump());
     return Exit::yes;
   }
   context.output.line(escaped(reply.text));
@@ -404,33 +392,27 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
 Outcome<Exit> health_by_rules(const Health& command, Context context) {
   const auto& wanted = *command.specification;
   auto& output = context.output;
-  const auto rules = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SPEC", "LIST"}));
-  if (find_specification(rules.object, wanted) == nullptr) {
+  const auto rules = STARLING_TRY(ask_rules(context.access));
+  if (find_specification(rules, wanted) == nullptr) {
     return failure("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
                    "starling policy spec list");
   }
-  Json forecast;
-  if (command.is_ahead) {
-    auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "FORECAST"}));
-    forecast = std::move(asked.object);
-  }
+  api::Forecast forecast;
+  if (command.is_ahead)
+    forecast = STARLING_TRY(call<api::Forecast>(context.access, {"STARLING", "FORECAST"}));
   std::vector<Exit> results;
-  for (const auto& one : part(rules.object, "specifications")) {
-    const auto id = text_field(one, "id");
-    if (!wanted.empty() && id != wanted) continue;
+  for (const auto& one : rules.specifications) {
+    if (!wanted.empty() && one.id != wanted) continue;
     if (!results.empty() && output.shape() == Shape::people && !command.is_ahead) output.line("");
-    const auto* const standing =
-        command.is_ahead ? find_specification(forecast, id) : &part(one, "here");
-    const bool is_followed = standing != nullptr && standing->is_object();
+    const auto ahead = std::ranges::find_if(
+        forecast.specifications, [&](const auto& other) { return other.compliance.id == one.id; });
+    const bool is_followed =
+        command.is_ahead ? ahead != forecast.specifications.end() : one.here.has_value();
     if (is_followed) {
-      results.push_back(exit_for_standing(*standing));
-      if (output.is_json()) {
-        output.line(standing->dump());
-      } else {
-        command.is_ahead ? show_ahead(*standing, output) : show_standing(*standing, output);
-      }
+      results.push_back(command.is_ahead ? report_standing(*ahead, output)
+                                         : report_standing(*one.here, output));
     }
-    if (is_followed && !part(one, "refused").is_object()) continue;
+    if (is_followed && !one.refused) continue;
     results.push_back(Exit::failure);
     show_kept_out(one, output);
   }

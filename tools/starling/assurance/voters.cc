@@ -1,18 +1,21 @@
 // voters and approve: who decides about the rules of the fleet, and the signatures of people.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <sstream>
 #include <thread>
 
+#include "api/votes.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
 
 struct Voters {
-  bool is_plan = false;
   std::vector<std::string> words;  // The voters to propose.
   std::vector<std::string> guarded;
   std::string permit;
@@ -29,84 +32,82 @@ struct Approve {
 constexpr Milliseconds quorum_timeout{6'000};
 constexpr Milliseconds quorum_poll{100};
 
-std::string weights_text(const Json& weights) {
-  const auto total = number_field(weights, "total");
-  const auto quorum = number_field(weights, "quorum");
-  const auto approval = number_field(weights, "approval");
-  return "total weight " + grouped(total) + ": approval by people needs " + grouped(approval) +
-         ", a decision needs " + grouped(quorum) + "; up to " + grouped(total - quorum) +
-         " may be offline and up to " + grouped(approval - 1) + " may be dishonest";
+std::string weights_text(const api::VoteWeights& weights) {
+  const auto [total, approval, quorum] = weights;
+  return fmt::format(
+      "total weight {}: approval by people needs {}, a decision needs {}; up to {} may be offline "
+      "and up to {} may be dishonest",
+      grouped(total), grouped(approval), grouped(quorum), grouped(total - quorum),
+      grouped(approval - 1));
 }
 
-Exit show_voter_plan(const Json& plan, Output& output) {
+Outcome<Exit> show_voter_plan(Context context) {
+  auto& output = context.output;
+  const auto plan =
+      STARLING_TRY(call<api::VoterPlan>(context.access, {"STARLING", "VOTERS", "PLAN"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& voter : part(plan, "voters")) {
-    rows.push_back({escaped(text_field(voter, "name")), escaped(text_field(voter, "site")),
-                    share_text(part(voter, "in_order")), grouped(number_field(voter, "minutes")),
-                    grouped(number_field(voter, "weight"))});
+  for (const auto& voter : plan.voters) {
+    rows.push_back({escaped(voter.name), escaped(voter.site), share_text(voter.in_order),
+                    grouped(voter.minutes), grouped(voter.weight)});
   }
-  if (!output.is_json())
+  if (!output.printed_json(plan.line))
     output.table({"VOTER", "SITE", "HEALTHY, 7 DAYS", "MINUTES SEEN", "WEIGHT"}, rows);
   if (rows.size() < 3) {
     output.note("voting requires at least 3 live members");
     output.next("starling members");
     return Exit::no;
   }
-  output.note(weights_text(part(plan, "weights")));
+  output.note(weights_text(plan.weights));
   output.next("starling policy voters propose");
   return Exit::yes;
 }
 
-void show_decision(const Json& decision, Output& output) {
-  output.line(escaped(text_field(decision, "text")));
-  output.line("hash " + escaped(text_field(decision, "hash")));
+void show_decision(const api::DecisionInForce& in_force, Output& output) {
+  const auto& decision = in_force.proposal.decision;
+  output.line(escaped(in_force.proposal.text));
+  output.line("hash " + escaped(decision.hash));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& voter : part(decision, "voters")) {
-    rows.push_back(
-        {escaped(text_field(voter, "name")), escaped(text_field(voter, "key").substr(0, 16)),
-         grouped(number_field(voter, "weight")), is_true(voter, "alive") ? "alive" : "offline",
-         escaped(text_field(voter, "signed"))});
+  for (const auto& voter : decision.voters) {
+    rows.push_back({escaped(voter.name), escaped(voter.key.substr(0, 16)), grouped(voter.weight),
+                    voter.alive ? "alive" : "offline", escaped(voter.signed_)});
   }
   std::ranges::sort(rows);
   output.table({"VOTER", "KEY", "WEIGHT", "STATE", "SIGNED"}, rows);
-  output.note(weights_text(part(decision, "weights")));
-  for (const auto& command : part(decision, "guarded")) {
-    if (command.is_string()) output.line("guarded: " + escaped(command.get<std::string>()));
-  }
-  for (const auto& permit : part(decision, "permits")) {
-    output.line(
-        "permit: " + escaped(text_field(permit, "command") + " on " + text_field(permit, "on")) +
-        ", until " + moment_word(number_field(permit, "until_ms")));
+  output.note(weights_text(decision.weights));
+  for (const auto& command : in_force.guarded) output.line("guarded: " + escaped(command));
+  for (const auto& permit : in_force.permits) {
+    output.line(fmt::format("permit: {} on {}, until {}", escaped(permit.command),
+                            escaped(permit.on), moment_word(permit.until_ms)));
   }
 }
 
-Exit show_voters(const Json& voters, Output& output) {
-  const auto& decision = part(voters, "decision");
-  if (!output.is_json()) {
-    decision.is_object()
-        ? show_decision(decision, output)
+Outcome<Exit> show_voters(Context context) {
+  auto& output = context.output;
+  const auto voters = STARLING_TRY(call<api::Voters>(context.access, {"STARLING", "VOTERS"}));
+  if (!output.printed_json(voters.line)) {
+    voters.decision
+        ? show_decision(*voters.decision, output)
         : output.line("this node does not trust any decision, so any member can change its rules");
-    for (const auto& proposal : part(voters, "proposals"))
-      output.line(escaped(text_field(proposal, "text")));
-    if (!decision.is_object() && part(voters, "proposals").empty())
-      output.next("starling policy voters plan");
+    for (const auto& proposal : voters.proposals) output.line(escaped(proposal.text));
+    if (!voters.decision && voters.proposals.empty()) output.next("starling policy voters plan");
   }
-  return decision.is_object() ? Exit::yes : Exit::no;
+  return voters.decision ? Exit::yes : Exit::no;
 }
 
 // Both texts in full: they come from another member, and may be too long for a line diff.
-void show_proposed_changes(const Json& proposal, Output& output) {
+void show_proposed_changes(const api::ProposalDetails& details, Output& output) {
   const auto print = [&](const std::string& line) {
     output.is_json() ? output.note(line) : output.line(line);
   };
-  if (is_true(proposal, "first"))
+  if (details.proposal.decision.first)
     print(
         "this is a first decision: no earlier voters need to agree, and it must be trusted "
         "manually on each member");
-  for (const auto& change : part(proposal, "changes")) {
-    print(escaped(text_field(change, "topic")) + ":");
-    for (const auto& [side, sign] : {std::pair{"before", "- "}, std::pair{"after", "+ "}}) {
-      std::istringstream text{text_field(change, side)};
+  for (const auto& change : details.changes) {
+    print(escaped(change.topic) + ":");
+    for (const auto& [side, sign] :
+         {std::pair{change.before, "- "}, std::pair{change.after, "+ "}}) {
+      std::istringstream text{side};
       for (std::string line; std::getline(text, line);) print(sign + escaped(line));
     }
   }
@@ -116,14 +117,14 @@ void show_proposed_changes(const Json& proposal, Output& output) {
 Outcome<Exit> await_quorum(const std::string& hash, Context context) {
   const auto deadline = std::chrono::steady_clock::now() + quorum_timeout;
   for (;; std::this_thread::sleep_for(quorum_poll)) {
-    const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "VOTERS", hash}));
-    const bool is_waiting = text_field(asked.object, "state") == "approved";
+    const auto asked =
+        STARLING_TRY(call<api::ProposalDetails>(context.access, {"STARLING", "VOTERS", hash}));
+    const bool is_waiting = asked.proposal.state == api::ProposalState::approved;
     if (is_waiting && std::chrono::steady_clock::now() < deadline) continue;
-    auto text = escaped(text_field(asked.object, "text"));
-    for (const auto& one : part(asked.object, "refusals"))
-      text +=
-          "\n" + escaped(text_field(one, "name") + " has not signed: " + text_field(one, "why"));
-    context.output.line(context.output.is_json() ? asked.text : text);
+    auto text = escaped(asked.proposal.text);
+    for (const auto& one : asked.refusals)
+      text += fmt::format("\n{} has not signed: {}", escaped(one.name), escaped(one.why));
+    context.output.line(context.output.is_json() ? asked.line : text);
     if (is_waiting) context.output.next("starling policy voters");
     return is_waiting ? Exit::no : Exit::yes;
   }
@@ -136,8 +137,8 @@ Outcome<Exit> propose_voters(const Voters& command, Context context) {
   if (!command.permit.empty()) words.insert(words.end(), {"PERMIT", command.permit});
   if (!command.permit_on.empty()) words.insert(words.end(), {"ON", command.permit_on});
   if (command.is_anew) words.emplace_back("STARTOVER");
-  const auto reply = STARLING_TRY(ask(context.access, words));
-  show_if_proposal(reply.text, context.output);
+  const auto reply = STARLING_TRY(ask_with_code(context.access, words));
+  show_if_proposal(reply, context.output);
   return Exit::yes;
 }
 
@@ -147,27 +148,17 @@ Outcome<Exit> trust_decision(const Approve& command, Context context) {
   return carry_out(context, words, "trust", "starling policy voters", command.hash);
 }
 
-Outcome<Exit> run(const Voters& command, Context context) {
-  const bool plans = command.is_plan;
-  std::vector<std::string> words{"STARLING", "VOTERS"};
-  if (plans) words.emplace_back("PLAN");
-  const auto asked = STARLING_TRY(ask_for_object(context.access, words));
-  if (context.output.is_json()) context.output.line(asked.text);
-  return plans ? show_voter_plan(asked.object, context.output)
-               : show_voters(asked.object, context.output);
-}
-
 Outcome<Exit> run(const Approve& command, Context context) {
-  const auto asked =
-      STARLING_TRY(ask_for_object(context.access, {"STARLING", "VOTERS", command.hash}));
-  const auto hash = text_field(asked.object, "hash");
-  if (text_field(asked.object, "state") == "in force") return await_quorum(hash, context);
-  show_proposed_changes(asked.object, context.output);
+  const auto asked = STARLING_TRY(
+      call<api::ProposalDetails>(context.access, {"STARLING", "VOTERS", command.hash}));
+  const auto& hash = asked.proposal.decision.hash;
+  if (asked.proposal.state == api::ProposalState::in_force) return await_quorum(hash, context);
+  show_proposed_changes(asked, context.output);
   context.output.flush();
   const auto is_meant = STARLING_TRY(
       agreed(command.has_yes,
-             "This signs decision " + grouped(number_field(asked.object, "number")) +
-                 ". A signature cannot be withdrawn.",
+             fmt::format("This signs decision {}. A signature cannot be withdrawn.",
+                         grouped(asked.proposal.decision.number)),
              "starling policy approve " + escaped(hash) + (command.is_forced ? " --force" : "")));
   if (!is_meant) return Exit::no;
   // With --yes nobody has read the changes, so the typed digits alone must name the decision.
@@ -183,8 +174,7 @@ Command declare_voters_list() {
 
 Exits with 1 if this node does not trust any decision.
 )"};
-  auto& options = command.runs<Voters>(run);
-  options.is_plan = false;
+  command.run = show_voters;
   return command;
 }
 
@@ -194,8 +184,7 @@ Command declare_voters_plan() {
 
 Changes nothing. Exits with 1 if there are too few members.
 )"};
-  auto& options = command.runs<Voters>(run);
-  options.is_plan = true;
+  command.run = show_voter_plan;
   return command;
 }
 
@@ -235,13 +224,11 @@ Command declare_voters_trust() {
 
 }
 
-bool show_if_proposal(const std::string& reply, Output& output) {
-  if (!reply.contains(") is proposed ")) return false;
-  output.line(output.is_json() ? Json{{"type", "proposal"},
-                                      {"hash", reply.substr(reply.rfind(' ') + 1)},
-                                      {"text", reply}}
-                                     .dump()
-                               : escaped(reply));
+bool show_if_proposal(const api::CodedText& reply, Output& output) {
+  if (reply.code != api::Reason::proposed) return false;
+  output.line(output.is_json()
+                  ? Json{{"type", "proposal"}, {"hash", reply.detail}, {"text", reply.text}}.dump()
+                  : escaped(reply.text));
   return true;
 }
 

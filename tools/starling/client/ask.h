@@ -6,22 +6,15 @@
 #include <utility>
 #include <vector>
 
+#include "api/json.h"
+#include "api/members.h"
 #include "tools/starling/client/client.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 
 namespace starling::cli {
 
-// "NAME at ADDRESS: REASON" for each peer that the object lists as refused, escaped.
-std::vector<std::string> refused_peers(const Json& object);
-
-struct Asked {
-  Client client;
-  std::string text;  // The node's line, unchanged.
-  Json object;
-};
-
-// `words`: STARLING and a subcommand, then its arguments.
-Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words);
+// "NAME at ADDRESS: REASON", escaped.
+std::string refusal_text(const api::RefusedPeer& peer);
 
 // A report, and the line in which the node sent it.
 template <typename Report>
@@ -43,6 +36,17 @@ template <typename Report>
 Outcome<Received<Report>> call(const Access& access, const std::vector<std::string>& words) {
   auto client = STARLING_TRY(Client::connect(access));
   return call<Report>(client, words);
+}
+
+// The elements of an array that `is_kept` accepts, as the node sent them, with any unknown fields.
+template <typename Row, typename Predicate>
+api::Json filter_rows(const api::Json& rows, Predicate is_kept) {
+  auto kept = api::Json::array();
+  for (const auto& row : rows) {
+    const auto decoded = api::decode<Row>(row);
+    if (decoded && is_kept(*decoded)) kept.push_back(row);
+  }
+  return kept;
 }
 
 // Node time in milliseconds since 1970. It can be ahead of the wall clock.

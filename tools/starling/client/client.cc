@@ -15,6 +15,7 @@
 #include <fstream>
 #include <ranges>
 
+#include "api/legacy.h"
 #include "tools/starling/client/daemon.h"
 
 namespace starling::cli {
@@ -282,6 +283,33 @@ std::unexpected<Failure> Client::broken() const {
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {
   auto client = STARLING_TRY(Client::connect(access));
   return client.ask(words);
+}
+
+Outcome<bool> enable_codes(Client& client) {
+  STARLING_TRY(client.send({"CLIENT", "REPLY", "CODES"}));
+  const auto reply = STARLING_TRY(client.receive());
+  return reply.kind != Reply::Kind::error;
+}
+
+Outcome<api::CodedText> coded_text(const Reply& reply, bool has_codes) {
+  if (const auto& parts = reply.elements; parts.size() == 3)
+    return api::CodedText{parts[0].text, api::Code<api::Reason>{parts[1].text}, parts[2].text};
+  const auto coded = has_codes ? api::CodedText{reply.text} : api::from_legacy_text(reply.text);
+  // Without codes, the demand for a vote is an error reply.
+  if (reply.kind != Reply::Kind::error || coded.code == api::Reason::needs_vote) return coded;
+  return std::unexpected(failure_of_error(reply.text));
+}
+
+Outcome<api::CodedText> ask_with_code(Client& client, const std::vector<std::string>& words) {
+  const bool has_codes = STARLING_TRY(enable_codes(client));
+  STARLING_TRY(client.send(words));
+  const auto reply = STARLING_TRY(client.receive());
+  return coded_text(reply, has_codes);
+}
+
+Outcome<api::CodedText> ask_with_code(const Access& access, const std::vector<std::string>& words) {
+  auto client = STARLING_TRY(Client::connect(access));
+  return ask_with_code(client, words);
 }
 
 Failure failure_of_error(const std::string& error) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "api/reasons.h"
 #include "tools/starling/client/address.h"
 #include "tools/starling/format/failure.h"
 #include "tools/starling/format/text.h"
@@ -69,6 +70,14 @@ class Client {
 
 // Connects for one command only.
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words);
+
+// Asks the node to add codes to its sentences. False if it refuses, as release 0.4.0 does.
+Outcome<bool> enable_codes(Client& client);
+// Reads the reply to a command that answers with a sentence. `has_codes`: from enable_codes().
+Outcome<api::CodedText> coded_text(const Reply& reply, bool has_codes);
+// Enables codes, and sends such a command.
+Outcome<api::CodedText> ask_with_code(Client& client, const std::vector<std::string>& words);
+Outcome<api::CodedText> ask_with_code(const Access& access, const std::vector<std::string>& words);
 
 // Translates an error reply into a message for the user.
 Failure failure_of_error(const std::string& error);

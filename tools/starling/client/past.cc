@@ -1,14 +1,19 @@
 #include "tools/starling/client/past.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 #include <thread>
 #include <utility>
 
+#include "api/rules.h"
 #include "tools/starling/format/entries.h"
 
 namespace starling::cli {
 namespace {
+
+using api::PastErrorKind;
 
 constexpr std::string_view free_group_prefix = "free-group:";
 constexpr unsigned past_databases = 16;
@@ -29,21 +34,21 @@ std::vector<std::pair<const char*, std::string>> ranges_of(const KeyScope& scope
 
 // Converts expiry times from node time to the wall clock, as PEXPIRETIME does. `groups` has the
 // groups in the earlier parts of this key.
-PastPart past_part_of(const Json& object, std::int64_t lead_ms, std::set<std::string>& groups) {
-  const auto expiry_of = [lead_ms](const Json& one) {
-    const auto ms = number_field(one, "expiry");
+PastPart past_part_of(const api::PastKey& key, std::int64_t lead_ms,
+                      std::set<std::string>& groups) {
+  const auto expiry_of = [lead_ms](std::uint64_t ms) {
     const auto wall_ms = std::max<std::int64_t>(1, static_cast<std::int64_t>(ms) - lead_ms);
     return ms == 0 ? std::nullopt : std::optional{static_cast<std::uint64_t>(wall_ms)};
   };
-  PastPart found{{.key = key_field(object).value_or(""),
-                  .type = collection_type(text_field(object, "key_type")),
-                  .ttl = expiry_of(object)},
-                 is_true(object, "last"),
-                 number_field(object, "not_kept"),
-                 number_field(object, "expired_since")};
-  for (const auto& value : part(object, "values")) {
-    found.content.elements.push_back({bytes_field(value, "element").value_or(""),
-                                      bytes_field(value, "value").value_or(""), expiry_of(value)});
+  PastPart found{.content = {.key = key.subject.key.value_or(""),
+                             .type = collection_type(key.subject.key_type.value_or("")),
+                             .ttl = expiry_of(key.expiry)},
+                 .is_last = key.last,
+                 .not_kept = key.not_kept,
+                 .expired_since = key.expired_since};
+  for (const auto& [value, expiry, name] : key.values) {
+    found.content.elements.push_back(
+        {name.value_or(""), value.value_or(""), expiry_of(expiry.value_or(0))});
     auto& element = found.content.elements.back();
     if (found.content.type != &stream_type) continue;
     // A group can be stored twice: with an owner, and without one.
@@ -53,7 +58,7 @@ PastPart past_part_of(const Json& object, std::int64_t lead_ms, std::set<std::st
     element.value = '0';  // The history has no positions of groups.
     if (!groups.insert(element.name).second) found.content.elements.pop_back();
   }
-  if (is_true(object, "last")) groups.clear();
+  if (key.last) groups.clear();
   return found;
 }
 
@@ -71,11 +76,10 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
   auto client = STARLING_TRY(Client::connect(access));
   Past past{std::move(client), access, output};
   past.roster_ = STARLING_TRY(ask_roster(past.client_));
-  const auto* const self = past.roster_.self();
-  if (self == nullptr) return cannot_parse("the node's list of members");
+  if (past.roster_.self() == nullptr) return cannot_parse("the node's list of members");
   STARLING_TRY(past.read_clock());
-  if (std::abs(self->clock_lead_ms) > ignored_lead_ms_max) {
-    past.lead_ms_ = self->clock_lead_ms;
+  if (std::abs(past.roster_.clock_lead_ms) > ignored_lead_ms_max) {
+    past.lead_ms_ = past.roster_.clock_lead_ms;
     output.note(lead_text(past.lead_ms_) + "; the history uses node time");
   }
   return past;
@@ -85,15 +89,16 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
 Outcome<void> Past::read_clock() {
   const auto reply =
       STARLING_TRY(client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""}));
-  const auto page = parse_json(reply.elements.empty() ? "" : reply.elements.back().text);
-  if (text_field(part(page, "reason"), "kind") == "history_off") {
+  const auto page =
+      api::parse<api::PastPage>(reply.elements.empty() ? "" : reply.elements.back().text);
+  if (page && page->reason && page->reason->kind == PastErrorKind::history_off) {
     return failure("history is disabled on this node (its configuration has history = \"0\")",
                    "the same command on another member; to record history from now on, remove that "
                    "setting and restart starlingd");
   }
-  now_ms_ = number_field(page, "now_ms");
-  reach_ = part(page, "reach");
-  if (now_ms_ == 0) return cannot_parse("the node's reply to STARLING PAST");
+  if (!page || page->now_ms == 0) return cannot_parse("the node's reply to STARLING PAST");
+  now_ms_ = page->now_ms;
+  reach_ = page->reach.value_or(std::nullopt).value_or(api::HistoryReach{});
   return {};
 }
 
@@ -110,7 +115,7 @@ Outcome<void> Past::wait_for(std::uint64_t ms) {
       return failure("timed out waiting for the node's clock to reach " + time_text(ms) + " UTC",
                      "starling doctor");
     std::this_thread::sleep_for(Milliseconds{std::clamp<std::uint64_t>(ms + 1 - now_ms_, 5, 250)});
-    if (auto read = read_clock(); !read) return read;
+    STARLING_TRY(read_clock());
   }
   return {};
 }
@@ -120,10 +125,10 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
   std::vector<std::string> names;
   if (!ms) {
     const auto reply = STARLING_TRY(client_.ask({"STARLING", "POINT", "LIST"}));
-    const auto list = parse_json(reply.text);
-    for (const auto& point : part(list, "points")) {
-      names.push_back(escaped(text_field(point, "name")));
-      if (text_field(point, "name") == typed) ms = number_field(point, "at_ms");
+    const auto list = api::parse<api::RestorePoints>(reply.text).value_or(api::RestorePoints{});
+    for (const auto& point : list.points) {
+      names.push_back(escaped(point.name));
+      if (point.name == typed) ms = point.at_ms;
     }
   }
   const auto option = flag + " " + shell_word(typed);
@@ -180,11 +185,10 @@ Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>
 
 Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
                          const std::vector<std::string>& options, const Take& take) {
-  query_error_ = nullptr;
+  query_error_.reset();
   for (unsigned database = 0; database < past_databases; ++database) {
     if (scope.database && database != *scope.database) continue;
-    if (auto selected = client_.ask({"SELECT", std::to_string(database)}); !selected)
-      return std::unexpected(selected.error());
+    STARLING_TRY(client_.ask({"SELECT", std::to_string(database)}));
     for (const auto& [kind, name] : ranges_of(scope)) {
       std::vector<std::string> words{"STARLING", subcommand, "0", kind, name};
       words.insert(words.end(), options.begin(), options.end());
@@ -192,7 +196,8 @@ Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
       const auto done = read_pages(std::move(words), database, take);
       if (done) continue;
       output_.end_progress();
-      if (scope.database || text_field(query_error_, "kind") != "excluded") return done;
+      if (scope.database || !query_error_ || query_error_->kind != PastErrorKind::excluded)
+        return done;
       output_.note(done.error().what);
       query_error_ = std::move(before);
       break;
@@ -211,14 +216,15 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
     for (const auto& line : reply.elements) {
       object = parse_json(line.text);
       if (!object.is_object()) break;
-      if (auto taken = take(object, database); !taken) return taken;
+      STARLING_TRY(take(object, database));
     }
-    cursor = text_field(object, "cursor");
-    if (cursor.empty()) return cannot_parse("the node's reply to STARLING " + words[1]);
-    if (!part(object, "reason").is_object()) continue;
-    query_error_ = part(object, "reason");
-    query_error_["database"] = database;
-    if (is_true(object, "refused")) return std::unexpected(query_failure());
+    const auto page = api::decode<api::PastPage>(object);
+    if (!page || page->cursor.empty())
+      return cannot_parse("the node's reply to STARLING " + words[1]);
+    cursor = page->cursor;
+    if (!page->reason) continue;
+    query_error_ = QueryError{*page->reason, database};
+    if (page->refused) return std::unexpected(query_failure());
   } while (cursor != "0");
   return {};
 }
@@ -227,72 +233,69 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
                             const std::string& command,
                             const std::function<Outcome<void>(PastPart, unsigned database)>& take) {
   const auto ms = STARLING_TRY(time_of("--at", at));
-  if (auto waited = wait_for(ms); !waited) return waited;
+  STARLING_TRY(wait_for(ms));
   std::set<std::string> groups;
   auto done =
       read("PAST", scope, {"AT", std::to_string(ms)}, [&](const Json& object, unsigned database) {
-        return text_field(object, "type") == "past"
-                   ? take(past_part_of(object, lead_ms_, groups), database)
-                   : Outcome<void>{};
+        const auto key = api::decode_line<api::PastKey>(object);
+        return key ? take(past_part_of(*key, lead_ms_, groups), database) : Outcome<void>{};
       });
-  const auto nearest =
-      number_field(query_error_, query_error_.contains("earlier_ms") ? "earlier_ms" : "later_ms");
-  if (!done && nearest != 0)
+  if (done || !query_error_) return done;
+  const auto nearest = query_error_->earlier_ms.value_or(query_error_->later_ms.value_or(0));
+  if (nearest != 0)
     done.error().remedy =
-        program(access_.database) + " " + command + " --at " + moment_word(nearest);
+        fmt::format("{} {} --at {}", program(access_.database), command, moment_word(nearest));
   return done;
 }
 
 Failure Past::query_failure() const {
-  const auto kind = text_field(query_error_, "kind");
+  const auto& error = query_error_.value();
+  const auto& kind = error.kind;
   const std::string elsewhere = "the same command on another member";
-  if (kind == "excluded") {
-    return {"database " + std::to_string(number_field(query_error_, "database")) +
-                " has no history, because it has a maximum TTL",
+  if (kind == PastErrorKind::excluded) {
+    return {fmt::format("database {} has no history, because it has a maximum TTL", error.database),
             program({}) + " kv max-ttl"};
   }
-  if (kind == "frozen")
+  if (kind == PastErrorKind::frozen)
     return {"this node is frozen, so it may be missing later writes from other members",
             program({}) + " node thaw   # or " + elsewhere};
-  if (kind == "was_offline")
+  if (kind == PastErrorKind::was_offline)
     return {
         "this node was offline or could not reach most members for part of that period, so it "
         "might restore outdated values. If the mistake happened at another time, select only that "
         "time; starling history shows when it was",
         elsewhere};
-  if (kind == "behind")
+  if (kind == PastErrorKind::behind)
     return {"this node is behind, so it may be missing later writes from other members", elsewhere};
-  const auto writer = escaped(name_of(text_field(query_error_, "origin_id")));
-  auto text = time_text(number_field(query_error_, "at_ms")) + " UTC is not in the history: ";
-  if (kind == "gap") {
+  const auto writer = escaped(name_of(error.origin_id.value_or("")));
+  auto text = time_text(error.at_ms.value_or(0)) + " UTC is not in the history: ";
+  if (kind == PastErrorKind::gap) {
     text += "this node did not receive every write from " +
             (writer.empty() ? "the other members" : writer) + " at that time. " +
             (writer.empty() ? "Another member" : writer) + " may have a more complete history";
   } else {
-    text += kind == "future"        ? "it is in the future"
-            : kind == "downsampled" ? "this node was busy and downsampled its history"
-                                    : "this node's history does not go back that far";
+    text += kind == PastErrorKind::future        ? "it is in the future"
+            : kind == PastErrorKind::downsampled ? "this node was busy and downsampled its history"
+                                                 : "this node's history does not go back that far";
   }
   std::string nearest;
-  for (const auto* name : {"earlier_ms", "later_ms"}) {
-    if (query_error_.contains(name))
-      nearest += (nearest.empty() ? "" : " and ") + time_text(number_field(query_error_, name));
+  for (const auto& ms : {error.earlier_ms, error.later_ms}) {
+    if (ms) nearest += (nearest.empty() ? "" : " and ") + time_text(*ms);
   }
   if (!nearest.empty()) text += "\nnearest available: " + nearest + " UTC";
   return {text + "\n" + reach_text(), elsewhere};
 }
 
 std::string Past::reach_text() const {
-  auto first = number_field(reach_, "seconds_ms");
+  auto first = reach_.seconds_ms.value_or(0);
   if (first == 0) return "history: currently unavailable; see starling doctor";
   auto text = "history: to the second since " + time_text(first);
-  const auto add = [&](const std::string& unit, std::uint64_t step_ms) {
-    const auto ms =
-        (number_field(reach_, (unit + "s_ms").c_str()) + step_ms - 1) / step_ms * step_ms;
-    if (ms < first) text += ", to the " + unit + " since " + time_text(first = ms);
+  const auto add = [&](const char* unit, std::uint64_t since_ms, std::uint64_t step_ms) {
+    const auto ms = (since_ms + step_ms - 1) / step_ms * step_ms;
+    if (ms < first) text += fmt::format(", to the {} since {}", unit, time_text(first = ms));
   };
-  add("hour", 3'600'000);
-  add("day", 86'400'000);
+  add("hour", reach_.hours_ms.value_or(0), 3'600'000);
+  add("day", reach_.days_ms.value_or(0), 86'400'000);
   return text + " UTC";
 }
 

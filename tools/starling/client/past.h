@@ -7,9 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "api/past.h"
 #include "tools/starling/client/client.h"
 #include "tools/starling/client/roster.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/elements.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/output.h"
 
 namespace starling::cli {
@@ -39,9 +41,13 @@ struct PastPart {
   std::uint64_t expired_since = 0;
 };
 
+struct QueryError : api::Verbatim<api::PastError> {
+  unsigned database = 0;
+};
+
 class Past {
  public:
-  // Gets each object of each page. The last one of a page has the type "page".
+  // Gets each line of each page. The last one of a page is an api::PastPage.
   using Take = std::function<Outcome<void>(const Json& object, unsigned database)>;
 
   // Fails if the history is off. `access` and `output` must outlive the result.
@@ -66,11 +72,12 @@ class Past {
   Outcome<void> read_at(const std::string& at, const KeyScope& scope, const std::string& command,
                         const std::function<Outcome<void>(PastPart, unsigned database)>& take);
 
-  // The last reason why read() found history unavailable, or null. Only a partial undo continues
+  // The last reason why read() found history unavailable. Only a partial undo continues
   // past one.
-  const Json& query_error() const { return query_error_; }
+  const std::optional<QueryError>& query_error() const { return query_error_; }
+  // Requires query_error().
   Failure query_failure() const;
-  const Json& reach() const { return reach_; }
+  const api::Verbatim<api::HistoryReach>& reach() const { return reach_; }
   std::string reach_text() const;
   // "15:02:11", with the date unless it is today.
   std::string time_text(std::uint64_t ms) const;
@@ -92,10 +99,10 @@ class Past {
   const Access& access_;
   Output& output_;
   Roster roster_;
-  std::uint64_t now_ms_ = 0;  // At the last read_clock().
-  std::int64_t lead_ms_ = 0;  // Of node time over the wall clock; 0 if negligible.
-  Json reach_;
-  Json query_error_;
+  std::uint64_t now_ms_ = 0;                // At the last read_clock().
+  std::int64_t lead_ms_ = 0;                // Of node time over the wall clock; 0 if negligible.
+  api::Verbatim<api::HistoryReach> reach_;  // Without `json` while nothing is available.
+  std::optional<QueryError> query_error_;
 };
 
 }

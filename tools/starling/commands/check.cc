@@ -9,6 +9,9 @@
 #include <thread>
 #include <utility>
 
+#include "api/json.h"
+#include "api/legacy.h"
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
@@ -31,22 +34,22 @@ using Clock = std::chrono::steady_clock;
 constexpr Milliseconds between_looks{200};
 constexpr std::size_t doubts_shown_max = 20;
 
-Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
-  auto list = Json::array();
+api::Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
+  auto list = api::Json::array();
   for (const auto& doubt : doubts) list.push_back({{"name", doubt.name}, {"why", doubt.why}});
   return list;
 }
 
 void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
-  Json object{{"type", "check"},
-              {"equal", verdict.is_equal()},
-              {"members", verdict.members},
-              {"members_equal", verdict.equal},
-              {"cut", verdict.cut ? Json(*verdict.cut) : Json()},
-              {"took_ms", took.count()},
-              {"unequal", doubts_of(verdict.doubts)},
-              {"ignored", doubts_of(verdict.ignored)}};
-  output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+  api::Json object{{"type", "check"},
+                   {"equal", verdict.is_equal()},
+                   {"members", verdict.members},
+                   {"members_equal", verdict.equal},
+                   {"cut", verdict.cut ? api::Json(*verdict.cut) : api::Json()},
+                   {"took_ms", took.count()},
+                   {"unequal", doubts_of(verdict.doubts)},
+                   {"ignored", doubts_of(verdict.ignored)}};
+  output.line(api::dump(object));
 }
 
 void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
@@ -74,8 +77,8 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }
   if (verdict.doubts.size() > doubts_shown_max) output.line("    " + more(verdict.doubts.size()));
-  const auto& next = verdict.doubts.front().next;
-  output.next(next.starts_with("starling diff") ? next + "        starling doctor" : next);
+  const auto& worst = verdict.doubts.front();
+  output.next(worst.is_next_a_diff ? worst.next + "        starling doctor" : worst.next);
 }
 
 struct Checked {
@@ -93,44 +96,43 @@ struct CheckRound {
   std::uint64_t records_taken;  // From peers, since the node's start.
 };
 
-Outcome<CheckRound> round_from(const Json& status) {
-  const auto now = milliseconds_of_stamp(text_field(status, "hlc"));
+Outcome<CheckRound> round_from(const api::Status& status) {
+  const auto now = milliseconds_of_stamp(status.hlc);
   if (!now) {
     return failure("the node's reply to STARLING STATUS has no clock reading",
                    "starling version   (the daemon must have the same version)");
   }
-  const auto& counters = part(status, "counters");
-  return CheckRound{cut_after(*now), number_field(counters, "rumours_applied") +
-                                         number_field(counters, "exchanged_in")};
+  return CheckRound{cut_after(*now),
+                    status.counters.rumours_applied + status.counters.exchanged_in};
 }
 
-bool seeks_cluster(const Json& status) {
-  return is_true(status, "rejoining") ||
-         part(status, "refused_peers").dump().contains("this node was forgotten");
+bool seeks_cluster(const api::Status& status) {
+  return status.rejoining || std::ranges::any_of(status.refused_peers, [](const auto& peer) {
+           return api::code_or_legacy(peer.reason_code, peer.reason) == api::Reason::node_forgotten;
+         });
 }
 
 // Members are compared one by one. This node may have been equal to one of them, and then have got
 // a record from another that the first still lacks. So if records have come, a second round
 // follows.
 Outcome<Checked> await_equality(const Check& command, Context context) {
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
-  const auto first = STARLING_TRY(round_from(asked.object));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+  const auto first = STARLING_TRY(round_from(status));
   auto cut = first.cut;
   bool is_last_round = false;
 
   const auto start = Clock::now();
   for (;;) {
     // While somebody asks, the node asks the others for their roots.
-    if (const auto requested = asked.client.ask({"STARLING", "CHECK"}); !requested) {
-      return std::unexpected(requested.error());
-    }
-    const auto roster = STARLING_TRY(ask_roster(asked.client));
+    STARLING_TRY(client.ask({"STARLING", "CHECK"}));
+    const auto roster = STARLING_TRY(ask_roster(client));
     auto verdict = judge(roster, cut, command.is_whole_roster);
-    if (roster.is_in_first_sync && verdict.is_equal()) {
+    if (roster.in_first_sync && verdict.is_equal()) {
       verdict.doubts.push_back(
           {"the cluster", "this node has not finished its first sync", "starling status"});
-    } else if (asked.object.contains("restored") || is_true(asked.object, "removed") ||
-               (verdict.members == 1 && seeks_cluster(asked.object))) {
+    } else if (status.restored || status.removed.value_or(false) ||
+               (verdict.members == 1 && seeks_cluster(status))) {
       verdict.doubts.push_back({"the cluster", "this node must rejoin it", "starling doctor"});
       ++verdict.members;
     } else if (verdict.members == 1) {
@@ -138,15 +140,15 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
       verdict = judge(roster, cut, true);
     }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
-      const auto status = STARLING_TRY(asked.client.ask({"STARLING", "STATUS"}));
-      const auto second = STARLING_TRY(round_from(parse_json(status.text)));
+      const auto later = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+      const auto second = STARLING_TRY(round_from(later));
       if (second.records_taken != first.records_taken) cut = second.cut;
       continue;
     }
     const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     if (verdict.is_equal() || took >= command.within) {
       context.output.end_progress();
-      return Checked{roster, verdict, cut, took, text_field(asked.object, "version")};
+      return Checked{roster, verdict, cut, took, status.version};
     }
     context.output.progress("in sync with " + grouped(verdict.equal) + " of " +
                             plural(verdict.members, "member", "members") + ", " + took_text(took) +
@@ -164,7 +166,7 @@ using Releases = std::map<std::string, std::uint64_t>;
 Releases releases_of(const Checked& checked) {
   Releases releases;
   for (const auto& member : checked.roster.members) {
-    if (member.is_in_roster) ++releases[member.is_self ? checked.release : member.release];
+    if (member.in_roster) ++releases[member.self ? checked.release : member.release.value_or("")];
   }
   return releases;
 }
@@ -185,9 +187,9 @@ bool skips_a_release(const std::string& from, const std::string& to) {
 std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Checked& checked) {
   auto blockers = checked.verdict.doubts;
   for (const auto& member : checked.roster.members) {
-    if (!member.is_in_roster || std::ranges::contains(blockers, member.name, &Verdict::Doubt::name))
+    if (!member.in_roster || std::ranges::contains(blockers, member.name, &Verdict::Doubt::name))
       continue;
-    if (member.is_frozen)
+    if (member.frozen)
       blockers.push_back({member.name, "it is frozen", "starling node thaw, on that host"});
   }
   auto others = releases_of(checked);
@@ -228,11 +230,11 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
   const auto blockers = upgrade_blockers(command, checked);
   const auto exit = blockers.empty() ? Exit::yes : Exit::no;
   if (output.is_json()) {
-    Json object{{"type", "upgrade"},
-                {"allowed", blockers.empty()},
-                {"releases", releases_of(checked)},
-                {"reasons", doubts_of(blockers)}};
-    output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    api::Json object{{"type", "upgrade"},
+                     {"allowed", blockers.empty()},
+                     {"releases", releases_of(checked)},
+                     {"reasons", doubts_of(blockers)}};
+    output.line(api::dump(object));
     return exit;
   }
   for (const auto& [release, members] : releases_of(checked)) {

@@ -109,7 +109,7 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
 // verify.cc: checks the whole store, and notes the result on stderr.
 Outcome<bool> is_store_sound(Client& client, Output& output);
 // voters.cc: if the node has proposed a change instead of making it, prints that and returns true.
-bool show_if_proposal(const std::string& reply, Output& output);
+bool show_if_proposal(const api::CodedText& reply, Output& output);
 // init.cc
 Outcome<Exit> initialise(const Init& command, Context context);
 // history.cc: declares --since, --until and --by.

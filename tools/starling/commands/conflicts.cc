@@ -1,12 +1,16 @@
 // conflicts: lists lost writes, shows their values, or writes one again.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <variant>
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
+#include "tools/starling/format/elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -30,23 +34,26 @@ constexpr std::size_t shown_to_people = 20;
 constexpr std::size_t conflicts_per_page = 1000;
 
 struct Page {
-  std::vector<std::string> texts;  // JSON, as the node wrote it.
-  std::vector<Conflict> conflicts;
-  ConflictTotals totals;
+  std::vector<Received<api::Conflict>> conflicts;
+  api::ConflictSummary totals;
   std::string next;  // Empty: the journal ends here.
 };
 
 Outcome<Page> page_of(const Reply& reply) {
   Page page;
+  bool has_totals = false;
   for (const auto& element : reply.elements) {
-    if (page.totals.is_there) {
+    if (has_totals) {
       page.next = element.text;
       break;
     }
     auto item = STARLING_TRY(parse_conflict_item(element.text));
-    if (item.conflict) page.conflicts.push_back(*std::move(item.conflict));
-    if (item.totals) page.totals = *item.totals;
-    page.texts.push_back(element.text);
+    has_totals = std::holds_alternative<api::ConflictSummary>(item);
+    if (has_totals) {
+      page.totals = std::get<api::ConflictSummary>(std::move(item));
+    } else {
+      page.conflicts.push_back({std::get<api::Conflict>(std::move(item)), element.text});
+    }
   }
   return page;
 }
@@ -69,40 +76,43 @@ std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
 }
 
 // Reads page after page, and passes on each conflict with the JSON that the node wrote.
-using Take = std::function<void(const std::string& json, Conflict conflict)>;
-Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, std::size_t wanted,
-                                     const Take& take) {
+using Take = std::function<void(Received<api::Conflict> conflict)>;
+Outcome<api::ConflictSummary> read_journal(const Conflicts& command, Client& client,
+                                           std::size_t wanted, const Take& take) {
   std::uint64_t since_ms = 0;
   if (command.since) {
     const auto now_ms = STARLING_TRY(ask_node_time(client));
     since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(command.since->count()));
   }
-  ConflictTotals totals;
+  api::ConflictSummary totals;
   std::string next;
   do {
-    const auto left = wanted - totals.shown;
+    const auto left = wanted - static_cast<std::size_t>(totals.shown);
     const auto reply = STARLING_TRY(
         client.ask(words_of(command, std::min(left, conflicts_per_page), next, since_ms)));
     auto page = STARLING_TRY(page_of(reply));
     // The node may send a few more than it was asked for.
     const auto count = std::min(page.conflicts.size(), left);
-    for (std::size_t i = 0; i < count; ++i) take(page.texts[i], std::move(page.conflicts[i]));
+    for (std::size_t i = 0; i < count; ++i) take(std::move(page.conflicts[i]));
     const auto shown = totals.shown + count;
     totals = std::move(page.totals);
-    totals.has_more |= count < page.conflicts.size();
+    totals.more |= count < page.conflicts.size();
     totals.shown = shown;
     next = std::move(page.next);
   } while (!next.empty() && totals.shown < wanted && command.action != Conflicts::Action::restore);
   return totals;
 }
 
-void show_value(const Conflict& conflict, Output& output) {
-  output.line(conflict.element.behind(escaped(conflict.key)) + "   lost: " + row_of(conflict)[2] +
-              "   won: " + row_of(conflict)[3]);
-  if (conflict.lost.is_tombstone) return output.line("  a delete");
+void show_value(const api::Conflict& conflict, Output& output) {
+  const auto& subject = conflict.subject;
+  const auto row = row_of(conflict);
+  output.line(fmt::format("{}   lost: {}   won: {}",
+                          with_element(escaped(subject.key.value_or("")), subject), row[2],
+                          row[3]));
+  if (conflict.lost.tombstone) return output.line("  a delete");
   if (!conflict.value)
     return output.line("  the value was unreadable when the conflict was recorded");
-  if (conflict.element.type == set_type.name) return output.line("  it was added to the set");
+  if (subject.key_type == set_type.name) return output.line("  it was added to the set");
   output.line("  " + escaped(*conflict.value));
 }
 
@@ -112,8 +122,8 @@ std::string command_for(const std::string& act, const Conflicts& command, const 
          shell_word(command.key) + (command.element ? " " + shell_word(*command.element) : "");
 }
 
-void show_conflicts(const Conflicts& command, const std::vector<Conflict>& conflicts,
-                    const ConflictTotals& totals, Context& context) {
+void show_conflicts(const Conflicts& command, const std::vector<api::Conflict>& conflicts,
+                    const api::ConflictSummary& totals, Context& context) {
   auto& output = context.output;
   const bool is_list = command.action == Conflicts::Action::list;
   if (conflicts.empty()) {
@@ -121,12 +131,12 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
                                : escaped(command.key) + " is not in this node's conflict journal");
   }
   if (command.action == Conflicts::Action::restore) {
-    const auto& element = conflicts.front().element;
-    return output.line(element.behind(escaped(command.key)) +
-                       (command.value                         ? " now has this value"
-                        : !element.share_of.empty()           ? " was added again"
-                        : conflicts.front().lost.is_tombstone ? " was deleted again"
-                                                              : " was restored to its lost value") +
+    const auto& subject = conflicts.front().subject;
+    return output.line(with_element(escaped(command.key), subject) +
+                       (command.value                      ? " now has this value"
+                        : subject.share_of                 ? " was added again"
+                        : conflicts.front().lost.tombstone ? " was deleted again"
+                                                           : " was restored to its lost value") +
                        "; the change replicates like any other write");
   }
   if (is_list) {
@@ -136,14 +146,16 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
   } else {
     for (const auto& conflict : conflicts) show_value(conflict, output);
   }
-  if (totals.has_more) output.line("there are more conflicts; use --limit N to show them");
-  if (!is_list && conflicts.front().is_kept) {
+  if (totals.more) output.line("there are more conflicts; use --limit N to show them");
+  if (!is_list && conflicts.front().kept) {
     output.line(
         "A conflict rule kept the losing write, so the current value may already include it.");
     return output.next("starling" + node_options(context.access) + database_option(context.access) +
                        " get " + shell_word(command.key));
   }
-  const auto has_database = [](const Conflict& one) { return one.space.starts_with("db"); };
+  const auto has_database = [](const api::Conflict& one) {
+    return one.subject.space.value_or("").starts_with("db");
+  };
   const auto program =
       "starling" + node_options(context.access) +
       (context.access.database.value_or(0) != 0 || std::ranges::any_of(conflicts, has_database)
@@ -173,33 +185,37 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   auto& output = context.output;
   const bool is_for_people = output.shape() == Shape::people;
   auto client = STARLING_TRY(Client::connect(context.access));
-  std::vector<Conflict> conflicts;  // For people only.
-  bool is_element = false;          // The last one.
-  const auto totals = read_journal(
+  std::vector<api::Conflict> conflicts;  // For people only.
+  bool is_element = false;               // The last one.
+  const auto totals = STARLING_TRY(read_journal(
       command, client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
-      [&](const std::string& json, Conflict conflict) {
-        is_element = !conflict.element.is_of_key();
-        if (output.is_json()) output.line(json);
+      [&](Received<api::Conflict> conflict) {
+        is_element = !is_whole_key(conflict.subject);
+        if (output.is_json()) output.line(conflict.line);
         if (output.is_plain()) output.table({}, {plain_row(conflict)});
         if (is_for_people) conflicts.push_back(std::move(conflict));
-      });
-  if (!totals) return std::unexpected(totals.error());
-  if (output.is_json()) output.line(to_json(*totals));
-  if (!totals->failure.empty()) {
-    return failure("cannot restore " + escaped(command.key) + ": " + totals->failure,
+      }));
+  output.printed_json(api::dump({{"type", "summary"},
+                                 {"shown", totals.shown},
+                                 {"more", totals.more},
+                                 {"restored", totals.restored},
+                                 {"failure", totals.failure},
+                                 {"rules", totals.rules}}));
+  if (!totals.failure.empty()) {
+    return failure("cannot restore " + escaped(command.key) + ": " + totals.failure,
                    command_for("show", command, context.access));
   }
-  if (is_for_people) show_conflicts(command, conflicts, *totals, context);
-  if (command.is_for_all && totals->is_restored) {
+  if (is_for_people) show_conflicts(command, conflicts, totals, context);
+  if (command.is_for_all && totals.restored) {
     if (is_element) {
       return failure(
           "the write was restored, but no rule was added: conflict rules apply to strings only, "
           "not to hashes, sets, sorted sets or increments",
           "starling conflicts restore KEY, without --always");
     }
-    return keep_decision(command, totals->rules, context);
+    return keep_decision(command, totals.rules, context);
   }
-  const bool is_found = command.action == Conflicts::Action::list || totals->shown > 0;
+  const bool is_found = command.action == Conflicts::Action::list || totals.shown > 0;
   return is_found ? Exit::yes : Exit::no;
 }
 

@@ -1,15 +1,19 @@
 // diff of two members: the node compares and counts. This file asks for one page after the other,
 // so the comparison goes no faster than its output is read.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "api/json.h"
+#include "api/keys.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/format/diff_printer.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
+#include "api/legacy.h"
 
 namespace starling::cli {
 namespace {
@@ -44,72 +48,67 @@ Outcome<Pair> resolve(const Roster& roster, const std::vector<std::string>& side
 
 // ---- the node's JSON ----------------------------------------------------------------------------
 
-KeyState reported_state(const Json& object, bool has_values) {
-  KeyState state{.type = text_field(object, "type"),
-                 .elements = number_field(object, "elements"),
-                 .expiry_ms = number_field(object, "expiry"),
-                 .bytes = number_field(object, "bytes"),
-                 .hlc = text_field(object, "hlc"),
-                 .origin = text_field(object, "origin")};
-  if (has_values && state.exists() && state.elements == 0) {
-    state.value = bytes_field(object, "value").value_or("");
-  }
+KeyState reported_state(const api::DiffState& report, bool has_values) {
+  KeyState state{.type = report.type,
+                 .elements = report.elements.value_or(0),
+                 .expiry_ms = report.expiry.value_or(0),
+                 .bytes = report.bytes.value_or(0),
+                 .hlc = report.hlc.value_or(""),
+                 .origin = report.origin.value_or("")};
+  if (has_values && state.exists() && state.elements == 0) state.value = report.value.value_or("");
   return state;
 }
 
-std::optional<KeyDifference> reported_difference(const Json& object, bool has_values) {
-  const auto kind = std::ranges::find(diff_kind_names, text_field(object, "kind"));
-  const auto winner = std::ranges::find(winner_names, text_field(object, "winner"));
-  auto key = key_field(object);
-  if (!key || kind == diff_kind_names.end() || winner == winner_names.end()) return std::nullopt;
-  const auto database = static_cast<unsigned>(number_field(object, "db"));
-  has_values &= database != documents_database;
-  KeyDifference difference{.database = database,
-                           .key = *std::move(key),
+std::optional<KeyDifference> reported_difference(const api::Json& line, bool has_values) {
+  const auto entry = api::decode<api::DiffEntry>(line).value_or(api::DiffEntry{});
+  const auto kind = std::ranges::find(diff_kind_names, entry.kind.text);
+  const auto winner = std::ranges::find(winner_names, entry.winner.text);
+  if (!entry.key || kind == diff_kind_names.end() || winner == winner_names.end())
+    return std::nullopt;
+  has_values &= entry.db != documents_database;
+  KeyDifference difference{.database = entry.db,
+                           .key = *entry.key,
                            .kind = static_cast<DiffKind>(kind - diff_kind_names.begin()),
-                           .a = reported_state(part(object, "a"), has_values),
-                           .b = reported_state(part(object, "b"), has_values),
-                           .winner = static_cast<Winner>(winner - winner_names.begin()),
-                           .age_ms = number_field(object, "age_ms"),
-                           .elements_differ = number_field(object, "elements_differ")};
-  for (const auto& element : part(object, "elements")) {
-    difference.elements.push_back({bytes_field(element, "element").value_or(""),
-                                   reported_state(part(element, "a"), has_values),
-                                   reported_state(part(element, "b"), has_values)});
+                           .a = reported_state(entry.a, has_values),
+                           .b = reported_state(entry.b, has_values),
+                           .winner = static_cast<DiffWinner>(winner - winner_names.begin()),
+                           .age_ms = entry.age_ms,
+                           .elements_differ = entry.elements_differ.value_or(0)};
+  if (!entry.elements) return difference;
+  for (const auto& [name, a, b] : *entry.elements) {
+    difference.elements.push_back(
+        {name.value_or(""), reported_state(a, has_values), reported_state(b, has_values)});
   }
   return difference;
 }
 
-DiffEnd reported_end(const Json& summary, const Pair& pair) {
-  DiffEnd end{.in_flight = number_field(summary, "in_flight"),
-              .cost = size_text(number_field(summary, "bytes"))};
-  for (const char* const name : {"records", "questions", "bytes"}) {
-    end.figures.emplace_back(name, number_field(summary, name));
-  }
-  for (const auto& object : part(summary, "groups")) {
-    DiffGroup group{.database = static_cast<unsigned>(number_field(object, "db")),
-                    .prefix = bytes_field(object, "prefix").value_or(""),
-                    .oldest_ms = number_field(object, "oldest_age_ms")};
-    for (std::size_t at = 0; at < group.kinds.size(); ++at) {
-      group.kinds[at] =
-          number_field(part(object, "kinds"), std::string{diff_kind_names[at]}.c_str());
-    }
-    (end.groups ? *end.groups : end.groups.emplace()).push_back(std::move(group));
+DiffEnd reported_end(const api::DiffSummary& summary, const Pair& pair) {
+  DiffEnd end{.in_flight = summary.in_flight,
+              .figures = {{"records", summary.records},
+                          {"questions", summary.questions},
+                          {"bytes", summary.bytes}},
+              .cost = size_text(summary.bytes)};
+  if (!summary.groups.empty()) end.groups.emplace();
+  for (const auto& group : summary.groups) {
+    end.groups->push_back({.database = group.db,
+                           .prefix = group.prefix.value_or(""),
+                           .kinds = group.kinds.numbers,
+                           .oldest_ms = group.oldest_age_ms});
   }
   for (const auto* const member : {&pair.a, &pair.b}) {
     if (const auto disk = disk_problem(*member); !disk.empty()) {
       end.notes.push_back(escaped(member->name) + " " + disk +
                           ", which can block repair. Run `starling doctor` on it.");
     }
-    if (!is_true(summary, member == &pair.a ? "a_frozen" : "b_frozen")) continue;
+    if (!(member == &pair.a ? summary.a_frozen : summary.b_frozen)) continue;
     end.notes.push_back(
         escaped(member->name) +
         " is frozen and does not replicate until you run `starling node thaw` on it.");
   }
-  if (const auto why = text_field(summary, "failure"); !why.empty()) {
+  if (const auto& why = summary.failure; !why.empty()) {
     end.failure = {
         escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
-        why.contains("no link")
+        api::code_or_legacy(summary.failure_code, why) == api::Reason::no_link
             ? "starling members   (the member may be stopped, unreachable, or over two hops away)"
             : "the same command again, then starling status"};
   }
@@ -136,13 +135,13 @@ Outcome<DiffEnd> read_pages(const Pair& pair, const DiffView& view, DiffPrinter&
     const auto page = STARLING_TRY(client.ask(words));
     if (page.elements.empty()) return cannot_parse("the node's reply to STARLING DIFF");
     for (const auto& line : page.elements) {
-      const auto object = parse_json(line.text);
-      const auto type = text_field(object, "type");
-      if (type == "summary") return reported_end(object, pair);
-      if (type == "progress") {
-        printer.progress(plural(number_field(object, "records"), "record", "records") + " read, " +
-                         plural(number_field(object, "keys"), "key differs", "keys differ") +
-                         " so far");
+      const auto object = api::parse_json(line.text);
+      if (const auto summary = api::decode_line<api::DiffSummary>(object))
+        return reported_end(*summary, pair);
+      if (const auto progress = api::decode_line<api::DiffProgress>(object)) {
+        printer.progress(fmt::format("{} read, {} so far",
+                                     plural(progress->records, "record", "records"),
+                                     plural(progress->keys, "key differs", "keys differ")));
       } else if (auto difference = reported_difference(object, view.has_values)) {
         printer.add(*std::move(difference));
       } else {
@@ -156,7 +155,7 @@ Outcome<DiffEnd> read_pages(const Pair& pair, const DiffView& view, DiffPrinter&
 Exit compare_members(const Diff& command, const Pair& pair, Context context) {
   const DiffView view{.names = {pair.a.name, pair.b.name},
                       .command = "starling diff " +
-                                 (pair.a.is_self ? "" : shell_word(pair.a.name) + " ") +
+                                 (pair.a.self ? "" : shell_word(pair.a.name) + " ") +
                                  shell_word(pair.b.name),
                       .filter = {context.access.database, command.prefixes, command.excluded},
                       .is_stat = command.is_stat,
@@ -174,7 +173,7 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   }
   std::vector<Pair> pairs;
   for (const auto& member : roster.members) {
-    if (member.is_self) continue;
+    if (member.self) continue;
     auto pair = STARLING_TRY(resolve(roster, {member.id}));
     pairs.push_back(std::move(pair));
   }

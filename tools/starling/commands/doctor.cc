@@ -16,9 +16,10 @@
 #include <cstring>
 #include <filesystem>
 
+#include "api/json.h"
+#include "api/monitor.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -31,39 +32,36 @@ struct Doctor {
 namespace fs = std::filesystem;
 constexpr Milliseconds doctor_timeout{3'000};
 
-struct Line {
-  std::string level;  // "ok", "warning" or "failure", as the node says it.
-  std::string topic;
-  std::string text;
-  std::string fix{};
-};
-using Lines = std::vector<Line>;
+using api::Level;
+using Findings = std::vector<api::Finding>;
 
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
-Line configuration(const std::string& config, Settings& settings) {
+api::Finding configuration(const std::string& config, Settings& settings) {
   if (access(config.c_str(), F_OK) != 0) {
-    return {"warning", "config", "cannot find " + config,
+    return {"config", Level::warning, "cannot find " + config,
             "starling init, or specify the file: starling doctor --config FILE"};
   }
   if (access(config.c_str(), R_OK) != 0) {
-    return {"warning", "config", config + " cannot be read by this user", "sudo starling doctor"};
+    return {"config", Level::warning, config + " cannot be read by this user",
+            "sudo starling doctor"};
   }
   const auto checked = run_program({daemon_program(), "--config", config, "check-config"});
   if (checked.exit_code == 127) {
-    return {"failure", "config", "starlingd is not installed", "apt install ./starling_*.deb"};
+    return {"config", Level::failure, "starlingd is not installed", "apt install ./starling_*.deb"};
   }
   if (checked.exit_code != 0) {
     auto why = first_line(checked.output);
     if (why.starts_with("starlingd: ")) why = why.substr(11);
-    return {"failure", "config", why, "edit " + config};
+    return {"config", Level::failure, why, "edit " + config};
   }
   settings = settings_in(config);
   const auto warning = checked.output.find("warning: ");
   if (warning != std::string::npos) {
-    return {"warning", "config", first_line(checked.output.substr(warning + 9)), "edit " + config};
+    return {"config", Level::warning, first_line(checked.output.substr(warning + 9)),
+            "edit " + config};
   }
-  return {"ok", "config", config + " is valid"};
+  return {"config", Level::ok, config + " is valid"};
 }
 
 // In a container, flags and the environment replace the standard file. But an enabled service needs
@@ -93,38 +91,38 @@ bool is_taken(const std::string& address) {
   return is_refused && why == EADDRINUSE;
 }
 
-Lines ports(const Settings& settings) {
-  Lines taken;
+Findings ports(const Settings& settings) {
+  Findings taken;
   for (const auto* const name : {"resp.listen", "admin.listen", "peers.listen"}) {
     const auto listen = settings.find(name);
     if (listen == settings.end()) continue;
     for (const auto& address : addresses_in(listen->second)) {
       if (!is_taken(address)) continue;
       const auto port = address.substr(address.rfind(':') + 1);
-      taken.push_back({"failure", "port", address + " is in use by another program",
+      taken.push_back({"port", Level::failure, address + " is in use by another program",
                        "ss -ltnp 'sport = :" + port +
                            "' shows which one; or change the address in the configuration"});
     }
   }
-  if (taken.empty()) taken.push_back({"ok", "port", "the configured ports are free"});
+  if (taken.empty()) taken.push_back({"port", Level::ok, "the configured ports are free"});
   return taken;
 }
 
 // Who owns the data directory, and whether it has free space. `service`: the user of the unit file.
-Line data_directory(const std::string& folder) {
+api::Finding data_directory(const std::string& folder) {
   struct stat status{};
   if (stat(folder.c_str(), &status) != 0) {
-    return {"failure", "data", folder + ": " + std::strerror(errno),
+    return {"data", Level::failure, folder + ": " + std::strerror(errno),
             "install -d -o starling -g starling -m 0700 " + shell_word(folder)};
   }
   const auto* const service = getpwnam("starling");
   const bool is_service_folder = service != nullptr && folder.starts_with("/var/lib/");
   if (is_service_folder && status.st_uid != service->pw_uid) {
-    return {"failure", "data", folder + " is not owned by the user starling",
+    return {"data", Level::failure, folder + " is not owned by the user starling",
             "chown -R starling: " + shell_word(folder)};
   }
   if (access(folder.c_str(), W_OK) != 0) {
-    return {"failure", "data", folder + " cannot be written by this user",
+    return {"data", Level::failure, folder + " cannot be written by this user",
             "if the node runs as another user: sudo starling doctor"};
   }
   struct statvfs disk{};
@@ -132,72 +130,60 @@ Line data_directory(const std::string& folder) {
   constexpr std::uint64_t free_bytes_least = 16 * 1024 * 1024;
   if (statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks > 0 &&
       disk.f_bavail * disk.f_frsize < free_bytes_least) {
-    return {"failure", "disk", "the disk that holds " + folder + " has less than 16 MiB free",
+    return {"disk", Level::failure, "the disk that holds " + folder + " has less than 16 MiB free",
             "free up disk space: df -h " + shell_word(folder)};
   }
-  return {"ok", "data", folder + " is usable"};
+  return {"data", Level::ok, folder + " is usable"};
 }
 
 // A board without a battery for its clock boots in 1970, or when its image was made.
-Line host_clock(fs::file_time_type written) {
+api::Finding host_clock(fs::file_time_type written) {
   if (written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
-    return {"warning", "clock", "the system time is earlier than the node's last write",
+    return {"clock", Level::warning, "the system time is earlier than the node's last write",
             "correct the clock: timedatectl status, chronyc tracking"};
   }
-  return {"ok", "clock", "the system time is later than the node's last write"};
+  return {"clock", Level::ok, "the system time is later than the node's last write"};
 }
 
-Lines from_node(Outcome<Client> client) {
-  Lines lines;
+Findings from_node(Outcome<Client> client) {
   if (!client) {
-    lines.push_back({"failure", "node", client.error().what,
-                     "systemctl status starlingd; journalctl -u starlingd -n 20"});
-    return lines;
+    return {{"node", Level::failure, client.error().what,
+             "systemctl status starlingd; journalctl -u starlingd -n 20"}};
   }
   const auto reply = client->ask({"STARLING", "MONITOR"});
-  const auto monitor = reply ? parse_json(reply->text) : Json{};
-  const auto findings = monitor.is_object() ? monitor.find("findings") : monitor.end();
-  if (!reply || findings == monitor.end() || !findings->is_array()) {
-    lines.push_back({"failure", "node",
-                     reply ? "cannot parse the node's reply" : reply.error().what,
-                     reply ? "starling version; starlingd --version" : reply.error().remedy});
-    return lines;
+  if (!reply) return {{"node", Level::failure, reply.error().what, reply.error().remedy}};
+  auto monitor = api::parse<api::Monitor>(reply->text);
+  // Every node has something to say about its health.
+  if (!monitor || monitor->findings.empty()) {
+    return {{"node", Level::failure, "cannot parse the node's reply",
+             "starling version; starlingd --version"}};
   }
-  for (const auto& finding : *findings) {
-    lines.push_back({text_field(finding, "level"), text_field(finding, "topic"),
-                     text_field(finding, "text"), text_field(finding, "fix")});
-  }
-  return lines;
+  return std::move(monitor->findings);
 }
 
-std::string shown(const Output& output, const std::string& level) {
-  if (level == "ok") return output.painted(Paint::good, "ok");
-  return output.painted(Paint::bad, level == "warning" ? "warn" : "fail");
+std::string shown(const Output& output, const api::Code<Level>& level) {
+  if (level == Level::ok) return output.painted(Paint::good, "ok");
+  return output.painted(Paint::bad, level == Level::warning ? "warn" : "fail");
 }
 
 // Prints all lines and the verdict.
-Outcome<Exit> show_findings(const Lines& lines, Output& output) {
-  const auto failures = std::ranges::count(lines, "failure", &Line::level);
-  const auto warnings = std::ranges::count(lines, "warning", &Line::level);
+Outcome<Exit> show_findings(const Findings& lines, Output& output) {
+  const auto failures = std::ranges::count(lines, api::Code{Level::failure}, &api::Finding::level);
+  const auto warnings = std::ranges::count(lines, api::Code{Level::warning}, &api::Finding::level);
   const auto exit = failures > 0 ? Exit::no : Exit::yes;
   if (output.is_json()) {
-    auto findings = Json::array();
-    for (const auto& [level, topic, text, fix] : lines) {
-      findings.push_back({{"topic", topic}, {"level", level}, {"text", text}, {"fix", fix}});
-    }
-    output.line(Json{{"type", "doctor"},
-                     {"failures", failures},
-                     {"warnings", warnings},
-                     {"findings", std::move(findings)}}
-                    .dump(-1, ' ', false, Json::error_handler_t::replace));
+    output.line(api::dump({{"type", "doctor"},
+                           {"failures", failures},
+                           {"warnings", warnings},
+                           {"findings", api::encode(lines)}}));
     return exit;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& [level, topic, text, fix] : lines) {
+  for (const auto& [topic, level, text, fix] : lines) {
     if (output.is_plain()) {
-      rows.push_back({level, topic, escaped(text), escaped(fix)});
+      rows.push_back({level.text, topic, escaped(text), escaped(fix)});
     } else {
-      output.line(shown(output, level) + std::string(level == "ok" ? 4 : 2, ' ') + topic +
+      output.line(shown(output, level) + std::string(level == Level::ok ? 4 : 2, ' ') + topic +
                   std::string(13 - std::min<std::size_t>(topic.size(), 12), ' ') + escaped(text));
       if (!fix.empty()) output.line(std::string(19, ' ') + "fix: " + targeted(escaped(fix)));
     }
@@ -215,7 +201,7 @@ Outcome<Exit> show_findings(const Lines& lines, Output& output) {
 
 Outcome<Exit> run(const Doctor& command, Context context) {
   Settings settings;
-  Lines lines{configuration(command.config, settings)};
+  Findings lines{configuration(command.config, settings)};
   auto access_to_node = context.access;
   access_to_node.timeout = std::min(access_to_node.timeout, doctor_timeout);
   // Without --addr, the node of this configuration is meant.
@@ -225,14 +211,14 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   }
   const auto& socket = access_to_node.address.socket;
   if (!socket.empty() && access(socket.c_str(), W_OK) != 0 && errno == EACCES) {
-    lines.push_back({"failure", "node", "this user does not have permission to use " + socket,
+    lines.push_back({"node", Level::failure, "this user does not have permission to use " + socket,
                      "sudo starling doctor"});
     return show_findings(lines, context.output);
   }
   auto client = Client::connect(access_to_node);
   const bool is_down = !client;
   if (!is_down && runs_without(command.config)) {
-    lines.front() = {"ok", "config", "the node is running without " + command.config};
+    lines.front() = {"config", Level::ok, "the node is running without " + command.config};
   }
   std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
   if (is_down && settings.contains("data_dir")) {

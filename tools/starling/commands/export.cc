@@ -22,7 +22,7 @@
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/format/entries.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -262,9 +262,8 @@ class Exporter {
 // keys as expired. A server without STARLING MEMBERS has no lead.
 void warn_of_lead(Client& client, const Output& output) {
   const auto roster = ask_roster(client);
-  const auto* const self = roster ? roster->self() : nullptr;
-  if (self == nullptr || std::abs(self->clock_lead_ms) <= ignored_lead_ms_max) return;
-  output.note(lead_text(self->clock_lead_ms) +
+  if (!roster || std::abs(roster->clock_lead_ms) <= ignored_lead_ms_max) return;
+  output.note(lead_text(roster->clock_lead_ms) +
               ". Expiry times in the file are based on the host's clock. If that clock is wrong, "
               "correct it and export again");
 }

@@ -14,7 +14,7 @@
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 
 namespace starling::cli {

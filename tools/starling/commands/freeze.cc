@@ -1,8 +1,8 @@
 // freeze and thaw: stop and resume replication on one node.
 
+#include "api/json.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -19,7 +19,7 @@ Outcome<Exit> run(const Freeze& command, Context context) {
   const auto* const self = roster.self();
   const auto name = self != nullptr ? escaped(self->name) : "this node";
   if (context.output.is_json()) {
-    context.output.line(Json{
+    context.output.line(api::Json{
         {"type", command.is_on ? "freeze" : "thaw"},
         {"name", self != nullptr ? self->name : ""},
         {"frozen",

@@ -7,7 +7,7 @@
 #include "tools/starling/client/past.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/entries.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -1,5 +1,7 @@
 // health: reports by its exit code whether a node is ready.
 
+#include "api/json.h"
+#include "api/monitor.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -10,21 +12,20 @@ namespace {
 // For supervisors: prints nothing on stdout, and the reason for exit code 1 on stderr.
 Outcome<Exit> run(const Health& command, Context context) {
   if (command.specification) return health_by_rules(command, context);
-  const auto asked =
-      STARLING_TRY(ask_for_object(context.access, {"STARLING", "MONITOR", "PASSIVE"}));
-  const bool is_ready = is_true(part(asked.object, "node"), "ready");
-  auto reasons = Json::array();
-  for (const auto& finding : part(asked.object, "findings")) {
-    if (text_field(finding, "level") == "ok") continue;
-    reasons.push_back(finding);
-    context.output.note(targeted(escaped(text_field(finding, "text")) + "; " +
-                                 escaped(text_field(finding, "fix"))));
+  const auto monitor =
+      STARLING_TRY(call<api::Monitor>(context.access, {"STARLING", "MONITOR", "PASSIVE"}));
+  const auto is_problem = [](const api::Finding& one) { return one.level != api::Level::ok; };
+  for (const auto& finding : monitor.findings) {
+    if (is_problem(finding))
+      context.output.note(targeted(escaped(finding.text) + "; " + escaped(finding.fix)));
   }
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "health"}, {"ready", is_ready}, {"findings", reasons}}.dump(
-        -1, ' ', false, Json::error_handler_t::replace));
+    const auto problems =
+        filter_rows<api::Finding>(api::parse_json(monitor.line)["findings"], is_problem);
+    context.output.line(
+        api::dump({{"type", "health"}, {"ready", monitor.node.ready}, {"findings", problems}}));
   }
-  return is_ready ? Exit::yes : Exit::no;
+  return monitor.node.ready ? Exit::yes : Exit::no;
 }
 
 }

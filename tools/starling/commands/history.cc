@@ -1,6 +1,8 @@
 // history: shows the bursts of changes in a period, the keys that they concern, or the changes of
 // one key.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <map>
@@ -25,30 +27,36 @@ constexpr std::size_t preview_columns = 32;
 // A burst with more prefixes has probably hit all keys, also those whose deletes do not stand out.
 constexpr std::size_t burst_prefixes_max = 3;
 
-std::string preview_text(const Json& value) {
-  if (!value.is_object()) return "–";
-  return '"' + shortened(bytes_field(value, "value").value_or(""), preview_columns) + '"';
+using api::ChangeKind;
+using api::UndoOutcome;
+
+struct ListedChange : api::Verbatim<api::PastChange> {
+  std::uint64_t elements_deleted = 0;  // Together with their key.
+};
+
+std::string preview_text(const api::Omittable<api::PastValue>& past) {
+  if (!past) return "–";
+  return '"' + shortened(past->value.value_or(""), preview_columns) + '"';
 }
 
-std::string change_text(const Json& change, const Past& past) {
-  const auto kind = text_field(change, "change");
-  const auto& before = part(change, "before");
-  const auto& after = part(change, "after");
-  const bool has_value = text_field(change, "key_type") != "set";
-  const auto expiry = number_field(after, "expiry");
+std::string change_text(const ListedChange& change, const Past& past) {
+  const auto& kind = change.change;
+  const auto& before = change.before;
+  const auto& after = change.after;
+  const bool has_value = change.subject.key_type != set_type.name;
+  const auto expiry = after ? after->expiry.value_or(0) : 0;
   const auto expires = "expires " + past.time_text(expiry);
-  if (kind == "ttl_changed") return expiry == 0 ? "no TTL" : expires;
-  const auto ended = number_field(change, "elements_deleted");
+  if (kind == ChangeKind::ttl_changed) return expiry == 0 ? "no TTL" : expires;
+  const auto ended = change.elements_deleted;
   const auto elements = plural(ended, "element", "elements");
-  if (kind == "deleted") {
+  if (kind == ChangeKind::deleted) {
     if (ended > 0) return "deleted, with " + elements;
-    return has_value && before.is_object() ? "deleted, was " + preview_text(before) : "deleted";
+    return has_value && before ? "deleted, was " + preview_text(before) : "deleted";
   }
   if (!has_value) return "added";
-  return (kind == "incremented" ? "counted, " : "") +
-         (ended > 0 ? elements : preview_text(before)) + " → " +
-         (after.is_object() ? preview_text(after) : "not kept") +
-         (expiry == 0 ? "" : ", " + expires);
+  return fmt::format("{}{} → {}{}", kind == ChangeKind::incremented ? "counted, " : "",
+                     ended > 0 ? elements : preview_text(before),
+                     after ? preview_text(after) : "not kept", expiry == 0 ? "" : ", " + expires);
 }
 
 // Keeps the newest changes of a key. Elements that were deleted with their key are only counted.
@@ -56,28 +64,30 @@ class NewestChanges {
  public:
   explicit NewestChanges(std::size_t rows_max) : rows_max_{rows_max} {}
 
-  void add(Json change) {
-    const auto hlc = text_field(change, "hlc");
+  void add(ListedChange change) {
+    const auto& hlc = change.hlc;
     const auto order = milliseconds_of_stamp(hlc).value_or(0) << 16 |
                        std::strtoull(hlc.c_str() + (hlc.find('+') + 1), nullptr, 10);
-    has_earlier |= is_true(change, "has_earlier");
-    if (text_field(change, "change") != "deleted_with_key") {
+    has_earlier |= change.has_earlier.value_or(false);
+    if (change.change != ChangeKind::deleted_with_key) {
       changes.emplace(order, std::move(change));
-    } else if (change.contains("before")) {
+    } else if (change.before) {
       auto of_key = changes.find(order);
       if (of_key == changes.end()) {
-        for (const auto* name : {"element", "element_b64", "before"}) change.erase(name);
-        change["change"] = "deleted";
+        change.subject.element.reset();
+        change.before.reset();
+        change.change = ChangeKind::deleted;
+        change.json = api::to_line(change);
         of_key = changes.emplace(order, std::move(change));
       }
-      of_key->second["elements_deleted"] = number_field(of_key->second, "elements_deleted") + 1;
+      ++of_key->second.elements_deleted;
     }
     if (changes.size() <= rows_max_) return;
     changes.erase(std::prev(changes.end()));
     has_more = true;
   }
 
-  std::multimap<std::uint64_t, Json, std::greater<>> changes;
+  std::multimap<std::uint64_t, ListedChange, std::greater<>> changes;
   bool has_more = false;
   bool has_earlier = false;  // The node has left some out.
 
@@ -92,11 +102,14 @@ class HistoryView {
 
   Outcome<Exit> show_changes() {
     NewestChanges newest{rows_max_};
-    STARLING_TRY(read("PAST", {}, [&](const Json& change, unsigned) { newest.add(change); }));
+    STARLING_TRY(read<api::Verbatim<api::PastChange>>(
+        "PAST", {}, [&](const auto& change, unsigned) { newest.add({change}); }));
     for (const auto& [order, change] : newest.changes) {
-      const auto element = bytes_field(change, "element");
-      add_row(change, {time_cell(order >> 16), escaped(text_field(change, "origin")),
-                       name_cell(element.value_or("–")), change_text(change, past_)});
+      auto object = api::parse_json(change.json);
+      if (change.elements_deleted > 0) object["elements_deleted"] = change.elements_deleted;
+      add_row(api::dump(object),
+              {time_cell(order >> 16), escaped(change.origin),
+               name_cell(change.subject.element.value_or("–")), change_text(change, past_)});
     }
     has_more_ = newest.has_more;
     finish({"WHEN (UTC)", "BY", "ELEMENT", "CHANGE"});
@@ -104,46 +117,30 @@ class HistoryView {
       output_.note("there are also earlier changes; use --until TIME to see them");
     if (newest.changes.empty()) return Exit::no;
     const auto& last = newest.changes.begin()->second;
-    const auto ms = number_field(last, "until_ms");
-    suggest({selection_.scope, ms - 1000, ms, {text_field(last, "origin_id")}});
+    const auto ms = last.until_ms.value_or(0);
+    suggest({selection_.scope, ms - 1000, ms, {last.origin_id}});
     return Exit::yes;
   }
 
   Outcome<Exit> show_keys() {
     STARLING_TRY(past_.wait_for(selection_.until_ms));
-    const auto done =
-        read("UNDO", {"DRYRUN", "PARTIAL", "STALE", "LIST"}, [&](const Json& key, unsigned) {
-          auto outcome = text_field(key, "outcome");
-          if (!output_.is_plain()) std::ranges::replace(outcome, '_', ' ');
-          const auto space = space_field(key);
-          const auto type = text_field(key, "key_type");
-          const bool has_elements = collection_type(type) != nullptr;
-          const bool is_there = outcome != "deleted" && text_field(key, "outcome") != "not_kept" &&
-                                (has_elements || outcome.ends_with("created"));
-          add_row(key,
-                  {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
-                   escaped(outcome), has_elements ? "a " + type : preview_text(part(key, "wanted")),
-                   is_there && !key.contains("present") ? "exists"
-                                                        : preview_text(part(key, "present"))});
-        });
-    if (!done) return std::unexpected(done.error());
+    STARLING_TRY(
+        read<api::Verbatim<api::UndoPlan>>("UNDO", {"DRYRUN", "PARTIAL", "STALE", "LIST"},
+                                           [&](const auto& plan, unsigned) { add_key(plan); }));
     finish({"KEY", "CHANGE", "IF UNDONE", "NOW"});
-    if (past_.query_error().is_null()) return Exit::yes;
+    if (!past_.query_error()) return Exit::yes;
     output_.note("the list may be incomplete. " + past_.query_failure().what);
     return Exit::no;
   }
 
   Outcome<Exit> show_bursts() {
     BurstFinder finder;
-    const auto done = read("PAST", {"SUMMARY"}, [&](const Json& one, unsigned database) {
-      auto prefix = bytes_field(one, "prefix").value_or("");
-      finder.add({database, text_field(one, "origin_id"), std::move(prefix)},
-                 number_field(one, "until_ms"),
-                 {number_field(one, "written"), number_field(one, "deleted"),
-                  number_field(one, "ttl_shortened")});
-    });
-    if (!done) return std::unexpected(done.error());
-    const auto bursts = finder.bursts(selection_.until_ms, number_field(past_.reach(), "days_ms"));
+    STARLING_TRY(
+        read<api::PastActivity>("PAST", {"SUMMARY"}, [&](const auto& one, unsigned database) {
+          finder.add({database, one.origin_id, one.prefix.value_or("")}, one.until_ms.value_or(0),
+                     {one.written, one.deleted, one.ttl_shortened});
+        }));
+    const auto bursts = finder.bursts(selection_.until_ms, past_.reach().days_ms.value_or(0));
     for (const auto& burst : bursts) add_burst(burst);
     finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL REDUCED", "KEYS"});
     if (bursts.empty() || bursts.front().is_steady) {
@@ -154,7 +151,7 @@ class HistoryView {
       auto further = past_.program(selection_.scope.database) + " history --since 30d";
       for (const auto& prefix : selection_.scope.prefixes)
         further += " --prefix " + shell_word(prefix);
-      if (selection_.since_ms > number_field(past_.reach(), "days_ms")) output_.next(further);
+      if (selection_.since_ms > past_.reach().days_ms.value_or(0)) output_.next(further);
       return Exit::yes;
     }
     if (output_.shape() == Shape::people) suggest_undo(bursts);
@@ -188,31 +185,40 @@ class HistoryView {
     const auto narrow = selection_of(burst);
     auto words = narrow.words({"DRYRUN", "STALE"});
     if (spares_created(burst)) words.emplace_back("KEEPCREATED");
-    std::uint64_t unchanged = 0;
+    std::uint64_t restored = 0;
     const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
-      const auto& counts = part(page, "counts");
-      for (const auto* work : {"deleted", "recreated", "overwritten", "counted", "ttl_changed",
-                               "created", "popped", "not_kept", "elements"}) {
-        if (number_field(counts, work) > 0) return failure("it is not undone");
+      using enum UndoOutcome;
+      const auto counts = counts_in(page);
+      for (const auto work :
+           {deleted, recreated, overwritten, counted, ttl_changed, created, popped, not_kept}) {
+        if (counts.keys[work] > 0) return failure("it is not undone");
       }
-      unchanged += number_field(counts, "unchanged");
-      output_.progress(plural(unchanged, "key is", "keys are") + " already restored");
+      if (counts.elements > 0) return failure("it is not undone");
+      restored += counts.keys[unchanged];
+      output_.progress(plural(restored, "key is", "keys are") + " already restored");
       return {};
     };
-    return past_.read("UNDO", narrow.scope, words, take) && unchanged > 0;
+    return past_.read("UNDO", narrow.scope, words, take) && restored > 0;
+  }
+
+  // All zero unless the line ends a page.
+  static api::UndoCounts counts_in(const Json& line) {
+    const auto page = api::decode_line<api::PastPage>(line);
+    return page && page->counts ? *page->counts : api::UndoCounts{};
   }
 
   static bool removes(const Burst& burst) { return burst.counts.lost() > burst.counts.written; }
 
+  template <typename Entry>
   Outcome<void> read(const char* subcommand, const std::vector<std::string>& options,
-                     const std::function<void(const Json&, unsigned)>& take) {
+                     const std::function<void(const Entry&, unsigned)>& take) {
     std::uint64_t pages = 0;
     return past_.read(subcommand, selection_.scope, selection_.words(options),
                       [&](const Json& object, unsigned database) {
-                        if (text_field(object, "type") == "page") {
+                        if (api::decode_line<api::PastPage>(object)) {
                           output_.progress("reading the history, page " + grouped(++pages));
-                        } else {
-                          take(object, database);
+                        } else if (const auto entry = api::decode<Entry>(object)) {
+                          take(*entry, database);
                         }
                         return Outcome<void>{};
                       });
@@ -242,9 +248,10 @@ class HistoryView {
     const auto narrow = selection_of(burst);
     bool is_refill = false;
     const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
-      const auto count = [&](const char* name) { return number_field(part(page, "counts"), name); };
-      const auto refilled = count("recreated") + count("overwritten");
-      const auto others = count("deleted") + count("ttl_changed") + count("unchanged");
+      using enum UndoOutcome;
+      const auto keys = counts_in(page).keys;
+      const auto refilled = keys[recreated] + keys[overwritten];
+      const auto others = keys[deleted] + keys[ttl_changed] + keys[unchanged];
       is_refill = refilled > 0 && refilled >= others;
       if (refilled + others > 0) return failure("it is decided");
       return {};
@@ -257,6 +264,22 @@ class HistoryView {
   std::string undo_of(const Burst& burst) {
     return past_.undo_command(selection_of(burst)) +
            (spares_created(burst) ? " --keep-created" : "");
+  }
+
+  void add_key(const api::Verbatim<api::UndoPlan>& plan) {
+    using enum UndoOutcome;
+    auto outcome = plan.outcome.text;
+    if (!output_.is_plain()) std::ranges::replace(outcome, '_', ' ');
+    const auto& subject = plan.subject;
+    const auto type = subject.key_type.value_or("");
+    const bool has_elements = collection_type(type) != nullptr;
+    const bool was_created = plan.outcome == created || plan.outcome == recreated;
+    const bool is_there =
+        plan.outcome != deleted && plan.outcome != not_kept && (has_elements || was_created);
+    add_row(plan.json,
+            {name_cell((subject.space ? *subject.space + " " : "") + subject.key.value_or("")),
+             escaped(outcome), has_elements ? "a " + type : preview_text(plan.wanted),
+             is_there && !plan.present ? "exists" : preview_text(plan.present)});
   }
 
   void add_burst(const Burst& burst) {
@@ -285,7 +308,7 @@ class HistoryView {
     cells.push_back((burst.database == 0 ? "" : "db" + std::to_string(burst.database) + " ") +
                     (keys.empty() ? "(various)" : keys));
     if (output_.is_json() && found_ < rows_max_) object["undo"] = undo_of(burst);
-    add_row(object, std::move(cells));
+    add_row(api::dump(object), std::move(cells));
   }
 
   std::string time_cell(std::uint64_t ms) const {
@@ -298,10 +321,10 @@ class HistoryView {
     output_.next(past_.undo_command(selection) + " --dry-run");
   }
 
-  void add_row(const Json& object, std::vector<std::string> cells) {
+  void add_row(const std::string& json, std::vector<std::string> cells) {
     has_more_ = ++found_ > rows_max_;
     if (has_more_) return;
-    if (output_.is_json()) return output_.line(object.dump());
+    if (output_.printed_json(json)) return;
     if (output_.is_plain()) return output_.table({}, {cells});
     rows_.push_back(std::move(cells));
   }
@@ -312,7 +335,8 @@ class HistoryView {
       summary["since_ms"] = selection_.since_ms;
       summary["until_ms"] = selection_.until_ms;
       summary["more"] = has_more_;
-      summary["reach"] = past_.reach();
+      const auto& reach = past_.reach().json;
+      summary["reach"] = reach.empty() ? Json() : api::parse_json(reach);
       output_.line(summary.dump());
     }
     if (output_.shape() != Shape::people) return;
@@ -345,7 +369,7 @@ Outcome<Exit> run(const History& command, Context context) {
       past.select(scope, command.changes.since, command.changes.until, command.changes.by));
   if (!command.changes.since && !command.key) {
     const auto end = selection.until_ms;
-    const auto kept = command.lists_keys ? number_field(past.reach(), "seconds_ms") : 0;
+    const auto kept = command.lists_keys ? past.reach().seconds_ms.value_or(0) : 0;
     selection.since_ms = std::clamp(kept, end - std::min<std::uint64_t>(end, 3'600'000), end);
   }
   const auto rows_max = command.rows_max.value_or(

@@ -12,6 +12,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "api/legacy.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/key_updater.h"
 #include "tools/starling/client/redis_source.h"
@@ -20,7 +21,7 @@
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/copy/spool.h"
 #include "tools/starling/format/entries.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -455,7 +456,8 @@ class Importer {
   // Whether the node would refuse this write again, and may accept all others.
   static bool concerns_this_key(const std::string& error) {
     return error.contains("exceeds maximum allowed size") ||
-           error.contains("invalid expire time") || error.starts_with("ERR the stored record ") ||
+           error.contains("invalid expire time") ||
+           api::from_legacy_text(error).code == api::Reason::unwritable_record ||
            error.starts_with("WRONGTYPE") || error.contains("too many results to unpack");
   }
 

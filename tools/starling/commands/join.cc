@@ -2,18 +2,22 @@
 
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <chrono>
+#include <optional>
 #include <thread>
 #include <utility>
 
+#include "api/legacy.h"
+#include "api/membership.h"
+#include "api/status.h"
+#include "api/votes.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -47,15 +51,12 @@ constexpr std::chrono::minutes stalled_after{3};
 
 // The state of the node as soon as `holds` accepts it. The node may be starting.
 template <typename Holds>
-Outcome<Json> await_status(const Access& access, Milliseconds timeout, const char* otherwise,
-                           Holds holds) {
+Outcome<api::Status> await_status(const Access& access, Milliseconds timeout, const char* otherwise,
+                                  Holds holds) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (std::chrono::steady_clock::now() < deadline) {
-    if (auto client = Client::connect(access)) {
-      const auto reply = client->ask({"STARLING", "STATUS"});
-      auto status = reply ? parse_json(reply->text) : Json{};
-      if (status.is_object() && holds(status)) return status;
-    }
+    const auto status = call<api::Status>(access, {"STARLING", "STATUS"});
+    if (status && holds(*status)) return *status;
     std::this_thread::sleep_for(try_again_after);
   }
   return failure(otherwise, "starling status, and check the starlingd log");
@@ -63,17 +64,18 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
 
 // Its hash; empty: none, or the daemon knows no votes.
 std::string followed_decision(const Access& access) {
-  const auto asked = ask_for_object(access, {"STARLING", "VOTERS"});
-  return asked ? text_field(part(asked->object, "decision"), "hash") : "";
+  const auto voters = call<api::Voters>(access, {"STARLING", "VOTERS"});
+  return voters && voters->decision ? voters->decision->proposal.decision.hash : "";
 }
 
 // A node that has missed a change of the voters keeps the maximum TTLs of its last decision.
-std::string first_sync_progress(const Json& status, const Access& access) {
-  if (status.is_null()) return "the node is not responding";
-  const auto progress = escaped(text_field(part(status, "first_sync"), "progress"));
-  if (part(status, "max_ttl").empty() || !progress.contains("maximum TTL") ||
-      followed_decision(access).empty())
-    return progress;
+std::string first_sync_progress(const std::optional<api::Status>& status, const Access& access) {
+  if (!status) return "the node is not responding";
+  const auto sync = status->first_sync.value_or(api::FirstSync{});
+  const auto progress = escaped(sync.progress);
+  const bool rejects =
+      api::code_or_legacy(sync.progress_code, sync.progress) == api::Reason::records_rejected;
+  if (status->max_ttl.empty() || !rejects || followed_decision(access).empty()) return progress;
   return progress +
          ". If starling policy voters on a member shows a newer decision, run this here: starling "
          "policy voters trust HASH";
@@ -81,25 +83,24 @@ std::string first_sync_progress(const Json& status, const Access& access) {
 
 // Shows the progress of the first sync until it ends, or the node is ready without it.
 Outcome<void> await_first_sync(Context context) {
-  Json status;
-  const auto has_ended = [&](const Json& now) {
+  std::optional<api::Status> status;
+  const auto has_ended = [&](const api::Status& now) {
     status = now;
-    return is_true(now, "ready") || !is_true(now, "in_first_sync");
+    return now.ready || !now.in_first_sync;
   };
   std::uint64_t received = 0;
   auto received_at = std::chrono::steady_clock::now();
   while (!await_status(context.access, progress_interval, "", has_ended)) {
     const auto progress = first_sync_progress(status, context.access);
     const auto now = std::chrono::steady_clock::now();
-    const auto count =
-        status.is_null() ? received : number_field(part(status, "counters"), "exchanged_in");
+    const auto count = status ? status->counters.exchanged_in : received;
     if (std::exchange(received, count) != count) received_at = now;
     if (now >= received_at + stalled_after) {
       return failure("this node joined, but its first sync has stalled: " + progress,
                      "starling doctor; the node keeps trying");
     }
     context.output.note("first sync: " + progress);
-    status = {};
+    status.reset();
   }
   return {};
 }
@@ -109,7 +110,7 @@ bool has_equal_member(const Access& access, std::uint64_t cut) {
   // While somebody asks, the node asks the others for their roots.
   if (!client || !client->ask({"STARLING", "CHECK", "ANY"})) return false;
   const auto roster = ask_roster(*client);
-  return roster && !roster->is_in_first_sync && judge(*roster, cut, false).equal > 1;
+  return roster && !roster->in_first_sync && judge(*roster, cut, false).equal > 1;
 }
 
 Outcome<void> start_service(Context context) {
@@ -125,17 +126,18 @@ Outcome<void> start_service(Context context) {
   if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
     return failure("the starlingd service failed to start", "journalctl -u starlingd");
   }
-  STARLING_TRY(
-      await_status(context.access, member_timeout, "the new node did not start within 30 s",
-                   [](const Json& status) { return number_field(status, "roster_members") > 0; }));
+  STARLING_TRY(await_status(context.access, member_timeout,
+                            "the new node did not start within 30 s",
+                            [](const api::Status& status) { return status.roster_members > 0; }));
   return {};
 }
 
 // Sends STARLING JOIN, and explains a long wait.
-Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& words) {
+Outcome<api::CodedText> ask_to_join(Context context, const std::vector<std::string>& words) {
   auto access = context.access;
   access.timeout += welcome_timeout;
   auto client = STARLING_TRY(Client::connect(access));
+  const bool has_codes = STARLING_TRY(enable_codes(client));
   STARLING_TRY(client.send(words));
   const auto early = STARLING_TRY(client.receive_within(wait_explained_after));
   if (!early) {
@@ -143,16 +145,15 @@ Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& word
         "the inviting member has not responded yet; waiting up to 45 s for it to connect to this "
         "node, which it will do if this address belonged to a member before");
   }
-  auto reply = early ? Outcome<Reply>{*early} : client.receive();
-  if (!reply || reply->kind != Reply::Kind::error) return reply;
-  return std::unexpected(failure_of_error(reply->text));
+  const auto reply = STARLING_TRY(early ? Outcome<Reply>{*early} : client.receive());
+  return coded_text(reply, has_codes);
 }
 
 // A FLUSHDB on a spare host would delete the keys of the whole fleet.
 Outcome<bool> may_bring_deletes(const Join& command, Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
-  const auto deletes = number_field(asked.object, "tombstones");
-  const auto expired = number_field(asked.object, "expired_records");
+  const auto status = STARLING_TRY(call<api::Status>(context.access, {"STARLING", "STATUS"}));
+  const auto deletes = status.tombstones;
+  const auto expired = status.expired_records;
   if (deletes + expired == 0) return true;
   context.output.note("This node will bring " + plural(deletes, "delete", "deletes") + " and " +
                       plural(expired, "expired record", "expired records") +
@@ -163,20 +164,18 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
 }
 
 Outcome<Exit> list_invitations(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "INVITE", "LIST"}));
+  const auto list =
+      STARLING_TRY(call<api::InvitationList>(context.access, {"STARLING", "INVITE", "LIST"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked.object, "invitations")) {
+  for (const auto& one : list.invitations) {
     std::string hosts;
-    for (const auto& host : part(one, "hosts")) {
-      if (host.is_string()) hosts += (hosts.empty() ? "" : " ") + escaped(host.get<std::string>());
-    }
-    const auto end = number_field(one, "expires_ms");
-    rows.push_back({escaped(text_field(one, "id")), escaped(text_field(one, "state")),
-                    date_text(end) + " " + clock_text(end, false),
-                    grouped(number_field(one, "uses_left")), hosts});
+    for (const auto& host : one.hosts) hosts += (hosts.empty() ? "" : " ") + escaped(host);
+    const auto end = static_cast<std::uint64_t>(one.expires_ms);
+    rows.push_back({escaped(one.id), escaped(one.state),
+                    date_text(end) + " " + clock_text(end, false), grouped(one.uses_left), hosts});
   }
   if (context.output.is_json()) {
-    context.output.line(asked.text);
+    context.output.line(list.line);
   } else if (rows.empty()) {
     context.output.note("this node has no unexpired invitations");
   } else {
@@ -229,7 +228,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   if (command.is_forced) words.emplace_back("FORCE");
   if (!command.decision.empty()) words.insert(words.end(), {"VOTERS", command.decision});
   const auto reply = STARLING_TRY(ask_to_join(context, words));
-  const bool was_member = reply.text.ends_with("already");
+  const bool was_member = reply.code == api::Reason::already_member;
   if (was_member && !command.decision.empty() &&
       !followed_decision(context.access).starts_with(command.decision)) {
     return failure("this node is already a member, but does not follow that decision",
@@ -244,31 +243,27 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.next("starling status");
     return Exit::yes;
   }
-  const auto status =
-      await_status(context.access, member_timeout, "this node did not become a member within 30 s",
-                   [](const Json& now) {
-                     return (is_true(now, "ready") || is_true(now, "in_first_sync")) &&
-                            number_field(now, "roster_members") > 1 && !is_true(now, "rejoining");
-                   });
-  if (!status) return std::unexpected(status.error());
-  const auto others = number_field(*status, "roster_members") - 1;
+  const auto is_member = [](const api::Status& now) {
+    return (now.ready || now.in_first_sync) && now.roster_members > 1 && !now.rejoining;
+  };
+  const auto status = STARLING_TRY(await_status(
+      context.access, member_timeout, "this node did not become a member within 30 s", is_member));
+  const auto others = status.roster_members - 1;
   // Roots of an earlier cut do not show what was written just before.
-  const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
+  const auto cut = cut_after(milliseconds_of_stamp(status.hlc).value_or(0));
   STARLING_TRY(await_first_sync(context));
-  const auto after = await_status(context.access, data_timeout, "", [&](const Json&) {
+  const auto after = await_status(context.access, data_timeout, "", [&](const api::Status&) {
     return has_equal_member(context.access, cut);
   });
   const bool has_data = after.has_value();
-  const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
-  const auto unmarked = has_data ? number_field(*after, "rescued_unmarked") : 0;
+  const auto rescued = has_data ? after->rescued_records : 0;
+  const auto unmarked = has_data ? after->rescued_unmarked : 0;
   // The node has restarted, so it has counted only these.
-  const auto lost =
-      has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
+  const auto lost = has_data ? after->counters.conflicts : 0;
   const auto decision = followed_decision(context.access);
-  const auto warning =
-      reply.text.substr(std::min(reply.text.find("this node had forgotten"), reply.text.size()));
+  const auto warning = reply.code == api::Reason::forgotten_members ? reply.detail : "";
   if (context.output.is_json()) {
-    Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
+    Json result{{"type", "join"}, {"id", status.id}, {"others", others}};
     result["equal"] = has_data;
     result["set_aside"] = rescued;
     if (unmarked > 0) result["set_aside_unmarked"] = unmarked;
@@ -278,7 +273,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(result.dump());
     return Exit::yes;
   }
-  context.output.line(escaped(text_field(*status, "name")) + " is now in a cluster with " +
+  context.output.line(escaped(status.name) + " is now in a cluster with " +
                       plural(others, "other node", "other nodes") +
                       (has_data ? " and is in sync" : "; data is still syncing"));
   if (!decision.empty())

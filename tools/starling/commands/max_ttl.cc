@@ -1,8 +1,12 @@
 // max-ttl: lists the maximum TTLs of the databases, or changes one.
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <thread>
 
+#include "api/json.h"
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
@@ -22,35 +26,35 @@ struct MaxTtl {
 constexpr Milliseconds confirmation_poll{200};
 
 // The members that have not confirmed the raise of this limit; empty: no raise waits.
-std::string awaited_by(const Json& limit) {
+std::string awaited_by(const api::MaxTtl& limit) {
   std::string names;
-  for (const auto& name : part(limit, "waits_for")) {
-    if (name.is_string()) names += (names.empty() ? "" : ", ") + escaped(name.get<std::string>());
-  }
+  if (!limit.waits_for) return names;
+  for (const auto& name : *limit.waits_for) names += (names.empty() ? "" : ", ") + escaped(name);
   return names;
 }
 
-void show_limits(const Json& limits, Output& output) {
+void show_limits(const Received<api::Status>& status, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  for (const auto& limit : limits) {
-    const auto seconds = number_field(limit, "seconds");
-    const auto ttl =
-        output.is_plain() ? std::to_string(seconds) : age_text(Milliseconds{seconds * 1000});
-    rows.push_back({std::to_string(number_field(limit, "database")), ttl});
+  for (const auto& limit : status.max_ttl) {
+    const auto ttl = output.is_plain() ? std::to_string(limit.seconds)
+                                       : age_text(Milliseconds{limit.seconds * 1000});
+    rows.push_back({std::to_string(limit.database), ttl});
   }
   if (output.is_json()) {
-    output.line(Json{{"type", "max_ttl"}, {"databases", limits}}.dump());
+    const auto limits = api::parse_json(status.line)["max_ttl"];
+    output.line(api::dump({{"type", "max_ttl"}, {"databases", limits}}));
   } else if (rows.empty()) {
     output.note("no database has a maximum TTL");
     output.next("starling kv max-ttl --help");
   } else {
     output.table({"DATABASE", "MAX TTL"}, rows);
   }
-  for (const auto& limit : limits) {
+  for (const auto& limit : status.max_ttl) {
     const auto names = awaited_by(limit);
     if (names.empty()) continue;
-    output.note("database " + std::to_string(number_field(limit, "database")) +
-                " keeps its limit until these members have confirmed the change: " + names);
+    output.note(
+        fmt::format("database {} keeps its limit until these members have confirmed the change: {}",
+                    limit.database, names));
     output.note(
         "start those members, or remove any that are permanently gone with starling cluster "
         "forget");
@@ -68,35 +72,35 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
                             "starling kv max-ttl " + command.typed + " --db " + database +
                                 (command.allows_database_0 ? " --allow-db-0" : ""));
   if (!meant || !*meant) return meant;
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  // The outcome is read from the status, so change nothing if that is not available.
+  STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
   std::vector<std::string> words{"STARLING", "MAXTTL",
                                  lifts ? "NONE" : std::to_string(command.ttl.count() / 1000)};
   if (command.allows_database_0) words.emplace_back("ALLOWDB0");
-  auto done = asked.client.ask(words);
-  if (!done && done.error().what.contains("PROPOSETTL")) {
+  auto reply = STARLING_TRY(ask_with_code(client, words));
+  if (reply.code == api::Reason::needs_vote) {
     words[1] = "PROPOSETTL";
-    done = asked.client.ask(words);
+    reply = STARLING_TRY(ask_with_code(client, words));
   }
-  if (!done) return std::unexpected(done.error());
-  return !show_if_proposal(done->text, context.output);
+  return !show_if_proposal(reply, context.output);
 }
 
 Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
   const auto deadline = std::chrono::steady_clock::now() + command.within;
   for (;;) {
-    const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
-    const auto& limits = part(asked.object, "max_ttl");
+    const auto status = STARLING_TRY(call<api::Status>(context.access, {"STARLING", "STATUS"}));
     std::string awaited;
     Milliseconds in_force{};
-    for (const auto& limit : limits) {
-      if (number_field(limit, "database") != *context.access.database) continue;
+    for (const auto& limit : status.max_ttl) {
+      if (limit.database != *context.access.database) continue;
       awaited = awaited_by(limit);
-      in_force = Milliseconds{number_field(limit, "seconds") * 1000};
+      in_force = Milliseconds{limit.seconds * 1000};
     }
     const bool is_done = in_force == command.ttl;
     if (is_done || awaited.empty() || std::chrono::steady_clock::now() >= deadline) {
       context.output.end_progress();
-      show_limits(limits, context.output);
+      show_limits(status, context.output);
       if (!is_done && awaited.empty()) {
         context.output.note("another member set a different limit in the meantime; try again");
       }
@@ -113,8 +117,8 @@ Outcome<Exit> run(const MaxTtl& command, Context context) {
     if (!is_set) return Exit::no;
     return await_limit(command, context);
   }
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
-  show_limits(part(asked.object, "max_ttl"), context.output);
+  const auto status = STARLING_TRY(call<api::Status>(context.access, {"STARLING", "STATUS"}));
+  show_limits(status, context.output);
   return Exit::yes;
 }
 

@@ -1,10 +1,14 @@
 // members: the members of the cluster. Of a large one: counts, and the members with a problem.
 
+#include "api/members.h"
+
+#include <fmt/core.h>
 #include <fnmatch.h>
 
 #include <algorithm>
 #include <map>
 
+#include "api/json.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
@@ -26,49 +30,55 @@ constexpr std::size_t members_listed_max = 30;
 // The table without --verbose, which is about 100 characters wide.
 constexpr std::size_t brief_member_columns = 7;
 
+// "X25519MLKEM768, ML-DSA-65"; empty without a link.
+std::string protection_of(const Member& member) {
+  return member.key_exchange.empty() ? "" : escaped(member.key_exchange + ", " + member.signature);
+}
+
 // For scripts: numbers without units, times in milliseconds, empty fields for unknown values.
 std::vector<std::string> plain_row_of(const Member& member) {
   const auto number_of = [](const auto& value) { return value ? std::to_string(*value) : ""; };
+  const auto& traffic = member.traffic;
   return {escaped(member.name),
           member.id,
-          escaped(member.state),
+          escaped(member.state.text),
           escaped(member.address),
-          member.is_self      ? "self"
-          : member.is_linked  ? "up"
-          : member.is_distant ? "none"
-                              : "down",
-          member.is_frozen ? "frozen" : "repairs",
-          member.differs       ? "differs"
-          : member.is_outdated ? "not compared"
-          : member.equal_at    ? "equal"
-                               : "",
+          member.self      ? "self"
+          : member.linked  ? "up"
+          : member.distant ? "none"
+                           : "down",
+          member.frozen ? "frozen" : "repairs",
+          member.differs    ? "differs"
+          : member.outdated ? "not compared"
+          : member.equal_at ? "equal"
+                            : "",
           number_of(member.equal_at),
           number_of(member.heard_ago_ms),
           number_of(member.offset_ms),
-          escaped(member.protection),
-          member.inviter,
+          protection_of(member),
+          escaped(member.invited_by.value_or("")),
           escaped(member.site),
-          member.is_metered ? "metered" : "",
-          number_of(member.bytes_in),
-          number_of(member.bytes_out),
-          number_of(member.monthly_bytes)};
+          member.metered.value_or(false) ? "metered" : "",
+          traffic ? std::to_string(traffic->bytes_in) : "",
+          traffic ? std::to_string(traffic->bytes_out) : "",
+          traffic ? number_of(traffic->monthly_bytes) : ""};
 }
 
 // The name of the member that has invited this one, while it is a member itself.
 std::string inviter_of(const Member& member, const Roster& roster) {
-  if (member.inviter.empty()) return "–";
-  const auto* const inviter = roster.find(member.inviter);
-  return inviter == nullptr ? member.inviter : escaped(inviter->name);
+  if (!member.invited_by) return "–";
+  const auto* const inviter = roster.find(*member.invited_by);
+  return escaped(inviter == nullptr ? *member.invited_by : inviter->name);
 }
 
 std::string link_of(const Member& member) {
-  if (member.is_self) return "–";
-  if (member.is_linked) {
-    return std::string{member.is_metered ? "up, metered" : "up"} +
-           (member.is_udp_blocked ? ", UDP blocked" : "");
+  if (member.self) return "–";
+  if (member.linked) {
+    return std::string{member.metered.value_or(false) ? "up, metered" : "up"} +
+           (member.udp_blocked ? ", UDP blocked" : "");
   }
-  if (member.is_tcp_blocked) return "down, TCP blocked";
-  if (member.is_distant && member.state == "alive") return "indirect";
+  if (member.tcp_blocked) return "down, TCP blocked";
+  if (member.distant && member.is_alive()) return "indirect";
   return "down";
 }
 
@@ -77,54 +87,54 @@ std::string clock_offset_text(std::int64_t ms) {
   return (ms < 0 ? "-" : "") + age_text(Milliseconds{std::abs(ms)});
 }
 
-std::vector<std::string> row_of(const Member& member, const Roster& roster) {
+std::vector<std::string> member_row(const Member& member, const Roster& roster) {
   const auto shown = [](const auto& value, auto&& text_of) {
     return value ? text_of(*value) : std::string{"–"};
   };
-  auto state = escaped(member.state) + (member.is_frozen ? ", frozen" : "");
-  if (member.role == "hub") state += ", hub";
-  const bool is_disk_full = std::ranges::contains(member.problems, "disk full");
+  auto state = escaped(member.state.text) + (member.frozen ? ", frozen" : "");
+  if (member.role == api::MemberRole::hub) state += ", hub";
   for (const auto& problem : member.problems) {
-    if (is_disk_full && (problem == "low on disk space" || problem == "refuses writes")) continue;
+    using enum api::MemberProblem;
+    if (member.has(disk_full) && (problem == disk_low || problem == refuses_writes)) continue;
     // These have their own places in the row.
-    if (problem != "frozen" && !problem.ends_with("its neighbours"))
-      state += ", " + escaped(problem);
+    if (problem == frozen || problem == differs || problem == uncompared) continue;
+    state += ", " + escaped(problem.text);
   }
-  return {
-      escaped(member.name) + (member.is_self ? " (this node)" : ""),
-      state + (member.is_in_roster ? "" : ", not in the roster"),
-      escaped(member.address),
-      link_of(member),
-      shown(member.heard_ago_ms,
-            [](std::uint64_t ms) { return age_text(Milliseconds{ms}) + " ago"; }),
-      member.is_self       ? "–"
-      : member.differs     ? "differs"
-      : member.is_outdated ? "not compared"
-      : member.equal_at    ? "in sync at " + clock_text(member.equal_at_wall_ms(), false)
-      : member.is_distant && member.state == "alive" ? "via neighbours"
-                                                     : "?",
-      shown(member.offset_ms, clock_offset_text),
-      shown(member.bytes_in, size_text),
-      shown(member.bytes_out, size_text),
-      shown(member.monthly_bytes, size_text),
-      member.protection.empty() ? (member.is_linked ? "none" : "–") : escaped(member.protection),
-      inviter_of(member, roster)};
+  const auto& traffic = member.traffic;
+  return {escaped(member.name) + (member.self ? " (this node)" : ""),
+          state + (member.in_roster ? "" : ", not in the roster"),
+          escaped(member.address),
+          link_of(member),
+          shown(member.heard_ago_ms,
+                [](std::int64_t ms) { return age_text(Milliseconds{ms}) + " ago"; }),
+          member.self       ? "–"
+          : member.differs  ? "differs"
+          : member.outdated ? "not compared"
+          : member.equal_at ? "in sync at " + clock_text(roster.equal_at_wall_ms(member), false)
+          : member.distant && member.is_alive() ? "via neighbours"
+                                                : "?",
+          shown(member.offset_ms, clock_offset_text),
+          traffic ? size_text(traffic->bytes_in) : "–",
+          traffic ? size_text(traffic->bytes_out) : "–",
+          traffic ? shown(traffic->monthly_bytes, size_text) : "–",
+          member.key_exchange.empty() ? (member.linked ? "none" : "–") : protection_of(member),
+          inviter_of(member, roster)};
 }
 
 bool is_meant(const Member& member, const Members& command) {
-  return (command.state.empty() || member.state == command.state) &&
+  return (command.state.empty() || member.state.text == command.state) &&
          (command.site.empty() || member.site == command.site) &&
          (command.name.empty() || fnmatch(command.name.c_str(), member.name.c_str(), 0) == 0);
 }
 
 enum class Urgency { dead, suspect, differs, has_problem, left, none };
 Urgency urgency_of(const Member* member) {
-  if (member->state == "dead") return Urgency::dead;
-  if (member->state == "suspect") return Urgency::suspect;
-  if (member->state == "left") return Urgency::left;
+  if (member->state == api::MemberState::dead) return Urgency::dead;
+  if (member->state == api::MemberState::suspect) return Urgency::suspect;
+  if (member->state == api::MemberState::left) return Urgency::left;
   if (member->differs) return Urgency::differs;
-  const bool is_fine = member->problems.empty() && !member->is_outdated && !member->is_frozen &&
-                       !member->is_tcp_blocked && member->is_in_roster;
+  const bool is_fine = member->problems.empty() && !member->outdated && !member->frozen &&
+                       !member->tcp_blocked && member->in_roster;
   return is_fine ? Urgency::none : Urgency::has_problem;
 }
 
@@ -134,15 +144,17 @@ std::string summary_of(const Roster& roster) {
     return static_cast<std::uint64_t>(std::ranges::count_if(roster.members, is_counted));
   };
   std::string states;
-  for (const auto* state : {"alive", "suspect", "dead", "left"}) {
-    const auto number = count([&](const Member& member) { return member.state == state; });
-    if (number > 0) states += (states.empty() ? "" : ", ") + grouped(number) + " " + state;
+  for (const auto state : spellings(api::MemberState{})) {
+    const auto number = count([&](const Member& member) { return member.state.text == state; });
+    if (number > 0)
+      states += fmt::format("{}{} {}", states.empty() ? "" : ", ", grouped(number), state);
   }
   const auto different =
       count([](const Member& member) { return urgency_of(&member) == Urgency::differs; });
-  return plural(roster.members.size(), "member", "members") + ": " + states + "; " +
-         (different > 0 ? plural(different, "differs", "differ") + "; " : "") +
-         plural(count(&Member::is_linked), "is", "are") + " connected to this node";
+  return fmt::format("{}: {}; {}{} connected to this node",
+                     plural(roster.members.size(), "member", "members"), states,
+                     different > 0 ? plural(different, "differs", "differ") + "; " : "",
+                     plural(count(&Member::linked), "is", "are"));
 }
 
 void print_table(const std::vector<const Member*>& members, const Roster& roster, bool is_verbose,
@@ -151,7 +163,7 @@ void print_table(const std::vector<const Member*>& members, const Roster& roster
   for (const auto& member : roster.members) ++namesakes[member.name];
   std::vector<std::vector<std::string>> rows;
   for (const auto* member : members) {
-    rows.push_back(output.is_plain() ? plain_row_of(*member) : row_of(*member, roster));
+    rows.push_back(output.is_plain() ? plain_row_of(*member) : member_row(*member, roster));
     // Members with the same name can only be told apart, and forgotten, by id.
     if (namesakes[member->name] > 1 && !output.is_plain())
       rows.back().front() += "  " + escaped(member->id);
@@ -182,8 +194,8 @@ void print_problems(std::vector<const Member*> members, const Roster& roster, bo
 }
 
 Outcome<Exit> run(const Members& command, Context context) {
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "MEMBERS"}));
-  const auto roster = STARLING_TRY(parse_roster(asked.text));
+  const auto reply = STARLING_TRY(call<api::Members>(context.access, {"STARLING", "MEMBERS"})).line;
+  const auto roster = STARLING_TRY(parse_roster(reply));
   auto& output = context.output;
   std::vector<const Member*> members;
   for (const auto& member : roster.members) {
@@ -191,16 +203,12 @@ Outcome<Exit> run(const Members& command, Context context) {
   }
   const bool has_filter = !(command.state + command.site + command.name).empty();
   const auto exit = members.empty() && has_filter ? Exit::no : Exit::yes;
-  if (output.is_json() && !has_filter) {
-    output.line(asked.text);
-    return exit;
-  }
+  if (!has_filter && output.printed_json(reply)) return exit;
   if (output.is_json()) {
-    auto& rows = asked.object["members"].get_ref<Json::array_t&>();
-    std::erase_if(rows, [&](const Json& row) {
-      return !std::ranges::contains(members, text_field(row, "id"), &Member::id);
-    });
-    output.line(asked.object.dump(-1, ' ', false, Json::error_handler_t::replace));
+    auto json = api::parse_json(reply);
+    json["members"] = filter_rows<Member>(
+        json["members"], [&](const Member& member) { return is_meant(member, command); });
+    output.line(api::dump(json));
     return exit;
   }
   const bool lists_all =
@@ -209,7 +217,7 @@ Outcome<Exit> run(const Members& command, Context context) {
             : print_problems(members, roster, command.is_verbose, output);
   if (exit == Exit::no)
     output.note("no match among " + plural(roster.members.size(), "member", "members"));
-  for (const auto& peer : refused_peers(asked.object)) output.note("no link to " + peer);
+  for (const auto& peer : roster.refused_peers) output.note("no link to " + refusal_text(peer));
   const auto different = std::ranges::find_if(members, &Member::differs);
   if (different != members.end()) output.next(diff_command(**different));
   return exit;

@@ -1,13 +1,17 @@
 // leave, forget, rotate-key, meet and clock: change the roster, or this node's key, links or time.
 
+#include "api/membership.h"
+
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <iostream>
 #include <thread>
 
+#include "api/json.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -45,7 +49,7 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
 }
 
 // Begins the leave, and shows its progress. Returns the node's last report.
-Outcome<Json> await_leave(const Leave& command, Context context) {
+Outcome<Received<api::LeaveProgress>> await_leave(const Leave& command, Context context) {
   using namespace std::chrono_literals;
   constexpr auto removal_timeout = 10s;
   auto client = STARLING_TRY(Client::connect(context.access));
@@ -53,49 +57,43 @@ Outcome<Json> await_leave(const Leave& command, Context context) {
   auto note_at = began + 1s;
   std::optional<std::uint64_t> sent_before;
   for (auto argument = std::to_string(command.timeout.count());; argument = "STATUS") {
-    const auto reply = STARLING_TRY(client.ask({"STARLING", "LEAVE", argument}));
-    auto report = parse_json(reply.text);
-    const auto state = text_field(report, "state");
-    if (state.empty()) return cannot_parse("the node's reply to STARLING LEAVE");
+    auto report = STARLING_TRY(call<api::LeaveProgress>(client, {"STARLING", "LEAVE", argument}));
+    if (report.state.text.empty()) return cannot_parse("the node's reply to STARLING LEAVE");
     const auto now = std::chrono::steady_clock::now();
-    const bool awaits_removal =
-        state == "awaiting_removal" && now < began + command.timeout + removal_timeout;
-    if (state != "handing_over" && !awaits_removal) return report;
-    const auto sent = number_field(report, "records_sent");
+    const bool awaits_removal = report.state == api::LeaveState::awaiting_removal &&
+                                now < began + command.timeout + removal_timeout;
+    if (report.state != api::LeaveState::handing_over && !awaits_removal) return report;
+    const auto sent = report.records_sent;
     if (!sent_before) sent_before = sent;
     if (now >= note_at) {
       note_at = now + 5s;
-      context.output.note(escaped(text_field(report, "text")) + " (" +
-                          std::to_string(sent - *sent_before) + " records sent)");
+      context.output.note(
+          fmt::format("{} ({} records sent)", escaped(report.text), sent - *sent_before));
     }
     std::this_thread::sleep_for(100ms);
   }
 }
 
 Outcome<Exit> run(const Leave& command, Context context) {
-  if (auto sure = ask_first(command.is_sure, "leaving the cluster", "starling cluster leave");
-      !sure) {
-    return std::unexpected(sure.error());
-  }
+  STARLING_TRY(ask_first(command.is_sure, "leaving the cluster", "starling cluster leave"));
   const auto report = STARLING_TRY(await_leave(command, context));
-  const auto state = text_field(report, "state");
-  const auto text = escaped(text_field(report, "text"));
+  const auto text = escaped(report.text);
   auto& output = context.output;
-  if (output.is_json()) output.line(report.dump(-1, ' ', false, Json::error_handler_t::replace));
-  if (state == "awaiting_removal") {
+  if (output.is_json()) output.line(report.line);
+  if (report.state == api::LeaveState::awaiting_removal) {
     return failure(text,
                    "starling cluster leave --yes to keep waiting; or stop this node and run this "
                    "on another member: starling cluster forget " +
-                       escaped(text_field(report, "id")));
+                       escaped(report.id));
   }
   if (!output.is_json()) output.line(text);
-  if (state == "removed") {
+  if (report.state == api::LeaveState::removed) {
     output.next(
         "stop starlingd. You can delete its data directory, but keep the one on the host that took "
         "over, which may hold the only copy");
     return Exit::yes;
   }
-  if (is_true(report, "accepts_writes")) output.note("the node is accepting writes");
+  if (report.accepts_writes) output.note("the node is accepting writes");
   output.next("starling doctor");
   return Exit::no;
 }
@@ -103,9 +101,7 @@ Outcome<Exit> run(const Leave& command, Context context) {
 Outcome<Exit> run(const Forget& command, Context context) {
   const auto again = "starling cluster forget " + escaped(command.member) +
                      (command.is_expulsion ? " --expel" : "");
-  if (auto sure = ask_first(command.is_sure, "forgetting a member", again); !sure) {
-    return std::unexpected(sure.error());
-  }
+  STARLING_TRY(ask_first(command.is_sure, "forgetting a member", again));
   std::vector<std::string> words{"STARLING", "FORGET", command.member};
   if (command.is_expulsion) words.emplace_back("EXPEL");
   return carry_out(context, words, "forget", "starling members", command.member);
@@ -123,9 +119,7 @@ Outcome<Exit> run(const FollowClock& command, Context context) {
   const auto again = "starling node clock follow " + shell_word(command.member);
   const auto* const what =
       "changing this node's time can expire keys or move writes to the rescue list, and";
-  if (auto sure = ask_first(command.is_sure, what, again); !sure) {
-    return std::unexpected(sure.error());
-  }
+  STARLING_TRY(ask_first(command.is_sure, what, again));
   return carry_out(context, {"STARLING", "CLOCK", "FOLLOW", command.member}, "clock",
                    "starling doctor");
 }
@@ -150,8 +144,7 @@ starling conflicts rescue list. The host's system clock is never changed.
 Exit show_done(Context context, const std::string& text, const char* type,
                const std::string& argument, const char* next) {
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", type}, {"argument", argument}, {"text", text}}.dump(
-        -1, ' ', false, Json::error_handler_t::replace));
+    context.output.line(api::dump({{"type", type}, {"argument", argument}, {"text", text}}));
   } else {
     context.output.line(escaped(text));
     context.output.next(next);

@@ -1,5 +1,9 @@
 // metrics: lists the metrics of a node, with their meanings.
 
+#include <variant>
+
+#include "api/json.h"
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -12,22 +16,22 @@ struct Metrics {
 };
 
 Outcome<Exit> run(const Metrics& command, Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "METRICS"}));
+  const auto list = STARLING_TRY(call<api::MetricList>(context.access, {"STARLING", "METRICS"}));
+  const auto is_chosen = [&](const api::DescribedMetric& metric) {
+    return escaped(metric.name).contains(command.word);
+  };
+  const auto* const unknown = context.output.is_plain() ? "" : "–";
   std::vector<std::vector<std::string>> rows;
-  Json chosen = Json::array();
-  for (const auto& metric : part(asked.object, "figures")) {
-    const auto name = escaped(text_field(metric, "name"));
-    if (!metric.contains("value") || !name.contains(command.word)) continue;
-    const auto& value = metric["value"];
-    const auto shown =
-        value.is_null() ? std::string{context.output.is_plain() ? "" : "–"} : value.dump();
-    const auto label = escaped(text_field(metric, "label"));
-    rows.push_back(
-        {name, shown, escaped(text_field(metric, "help")) + (label.empty() ? "" : " " + label)});
-    chosen.push_back(metric);
+  for (const auto& metric : list.figures) {
+    if (!is_chosen(metric)) continue;
+    const bool is_unknown = std::holds_alternative<std::monostate>(metric.value);
+    rows.push_back({escaped(metric.name), is_unknown ? unknown : api::to_line(metric.value),
+                    escaped(metric.help + (metric.label.empty() ? "" : " " + metric.label))});
   }
   if (context.output.is_json()) {
-    context.output.line(Json{{"type", "figures"}, {"figures", std::move(chosen)}}.dump());
+    const auto chosen =
+        filter_rows<api::DescribedMetric>(api::parse_json(list.line)["figures"], is_chosen);
+    context.output.line(api::dump({{"type", "figures"}, {"figures", chosen}}));
   } else if (!rows.empty()) {
     context.output.table({"NAME", "VALUE", "MEANING"}, rows);
   }

@@ -5,6 +5,8 @@
 #include <set>
 #include <thread>
 
+#include "api/keys.h"
+#include "api/rules.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/roster.h"
@@ -45,10 +47,10 @@ struct Followers {
 };
 
 // Empty: the member follows the document.
-std::string why_unreached(const Member& member, bool holds) {
-  if (member.is_self || holds) return "";
-  if (member.state != "alive") return "is unreachable";
-  return member.is_frozen ? "is frozen" : "did not confirm in time";
+std::string why_unreached(const api::Member& member, bool holds) {
+  if (member.self || holds) return "";
+  if (!member.is_alive()) return "is unreachable";
+  return member.frozen ? "is frozen" : "did not confirm in time";
 }
 
 // `question` is answered like STARLING WHY. Answers that come after `within` do not count.
@@ -57,23 +59,21 @@ Outcome<Followers> await_followers(Client& client, const std::vector<std::string
   const auto deadline = std::chrono::steady_clock::now() + within;
   const auto roster = STARLING_TRY(ask_roster(client));
   std::set<std::string> holders;
-  const auto is_awaited = [&](const Member& member) {
-    return member.is_in_roster && !member.is_self && member.state == "alive" &&
-           !holders.contains(member.id);
+  const auto is_awaited = [&](const api::Member& member) {
+    return member.in_roster && !member.self && member.is_alive() && !holders.contains(member.id);
   };
   while (std::ranges::any_of(roster.members, is_awaited)) {
     std::this_thread::sleep_for(holders_poll);
-    const auto reply = client.ask(question);
+    const auto reply = call<api::WhyReport>(client, question);
     if (std::chrono::steady_clock::now() > deadline) break;
     if (!reply) continue;  // The document is written, so a busy node is no reason to fail.
-    const auto report = parse_json(reply->text);
-    for (const auto& row : part(report, "members")) {
-      if (text_field(row, "verdict") == "wins") holders.insert(text_field(row, "id"));
+    for (const auto& row : reply->members) {
+      if (row.verdict == api::WhyVerdict::wins) holders.insert(row.id);
     }
   }
   Followers followers;
   for (const auto& member : roster.members) {
-    if (!member.is_in_roster) continue;
+    if (!member.in_roster) continue;
     ++followers.members;
     auto why = why_unreached(member, holders.contains(member.id));
     if (!why.empty()) followers.unreached.emplace_back(member.name, std::move(why));
@@ -103,18 +103,18 @@ Exit show_followers(const Followers& followers, Json json, const std::string& he
 }
 
 Outcome<Exit> list_points(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "POINT", "LIST"}));
+  const auto asked =
+      STARLING_TRY(call<api::RestorePoints>(context.access, {"STARLING", "POINT", "LIST"}));
+  if (context.output.printed_json(asked.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& point : part(asked.object, "points")) {
-    auto here = escaped(text_field(point, "here"));
-    if (const auto nearest = number_field(point, "nearest_ms"))
+  for (const auto& point : asked.points) {
+    auto here = escaped(point.here.text);
+    if (const auto nearest = point.nearest_ms.value_or(0))
       here += "; nearest kept time " + moment_word(nearest);
-    rows.push_back({escaped(text_field(point, "name")), moment_word(number_field(point, "at_ms")),
-                    moment_word(number_field(point, "ends_ms")), here});
+    rows.push_back(
+        {escaped(point.name), moment_word(point.at_ms), moment_word(point.ends_ms), here});
   }
-  if (context.output.is_json()) {
-    context.output.line(asked.text);
-  } else if (rows.empty()) {
+  if (rows.empty()) {
     context.output.note("there are no restore points");
     context.output.next("starling history points add NAME");
   } else {
@@ -124,18 +124,16 @@ Outcome<Exit> list_points(Context context) {
 }
 
 struct PendingPoint {
-  Json point;
+  api::Verbatim<api::RestorePoint> point;
   Milliseconds left;  // Until its second has passed on the node.
 };
 
 Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
-  const auto reply = STARLING_TRY(client.ask({"STARLING", "POINT", "LIST"}));
-  const auto list = parse_json(reply.text);
-  for (const auto& point : part(list, "points")) {
-    if (text_field(point, "name") != name) continue;
-    const auto passed_ms = number_field(point, "at_ms") + 1;
-    return PendingPoint{
-        point, Milliseconds{passed_ms - std::min(passed_ms, number_field(list, "now_ms"))}};
+  const auto list = STARLING_TRY(call<api::RestorePoints>(client, {"STARLING", "POINT", "LIST"}));
+  for (const auto& point : list.points) {
+    if (point.name != name) continue;
+    const auto passed_ms = point.at_ms + 1;
+    return PendingPoint{point, Milliseconds{passed_ms - std::min(passed_ms, list.now_ms)}};
   }
   return failure("the restore point " + name + " was removed in the meantime",
                  "starling history points");
@@ -147,7 +145,7 @@ Outcome<Exit> add_point(const Points& command, Context context) {
       {"STARLING", "POINT", "ADD", command.name, std::to_string(command.lasts.count() / 1000)}));
   auto found = look_at_point(client, command.name);
   if (!found) return std::unexpected(found.error());
-  const auto at = clock_text(number_field(found->point, "at_ms"), false) + " UTC";
+  const auto at = clock_text(found->point.at_ms, false) + " UTC";
   context.output.progress("waiting until " + at);
   const auto followers = STARLING_TRY(await_followers(
       client, {"STARLING", "POINT", "WHY", command.name}, found->left - document_delay));
@@ -158,14 +156,14 @@ Outcome<Exit> add_point(const Points& command, Context context) {
   context.output.end_progress();
   if (!found) return std::unexpected(found.error());
   Json json{{"type", "point"}};
-  json.update(found->point);
-  const auto here = text_field(found->point, "here");
+  json.update(api::parse_json(found->point.json));
+  const auto& here = found->point.here;
   const auto exit = show_followers(followers, std::move(json),
                                    command.name + " marks " + at + " " + followers.text() +
                                        ", kept for " + age_text(command.lasts),
                                    context.output);
-  if (here == "exact") return exit;
-  context.output.note("the restore point is not exact on this node: " + escaped(here));
+  if (here == api::PointState::exact) return exit;
+  context.output.note("the restore point is not exact on this node: " + escaped(here.text));
   context.output.next("starling history points");
   return Exit::no;
 }
@@ -213,8 +211,8 @@ Outcome<Exit> erase_history(const Erase& command, Context context) {
                               " will be erased on all members. This cannot be undone.",
                           "starling history erase " + options));
   if (!meant) return Exit::no;
-  const auto id = STARLING_TRY(client.ask(words));
-  if (show_if_proposal(id.text, output)) return Exit::no;
+  const auto id = STARLING_TRY(ask_with_code(client, words));
+  if (show_if_proposal(id, output)) return Exit::no;
   const auto followers =
       STARLING_TRY(await_followers(client, {"STARLING", "ERASE", "WHY", id.text}, erasure_timeout));
   if (followers.count() > 1) std::this_thread::sleep_for(document_delay);

@@ -7,7 +7,7 @@
 
 #include "text/encoding.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 

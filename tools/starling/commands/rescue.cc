@@ -1,6 +1,9 @@
 // rescue: lists, applies or discards the records on the rescue list. Applying can bring back
 // deleted keys, so it asks first.
 
+#include <variant>
+
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
@@ -36,7 +39,7 @@ class Round {
   }
 
   // Reads the rescue list page by page, or only the keys that were named.
-  Outcome<RescueTotals> list() {
+  Outcome<api::RescueSummary> list() {
     std::vector<std::string> words{"STARLING", "RESCUE", "LIST"};
     if (!command_.keys.empty()) {
       words.push_back("KEYS");
@@ -44,7 +47,7 @@ class Round {
     } else if (includes_unmarked(command_)) {
       words.push_back("ALL");
     }
-    RescueTotals all;
+    api::RescueSummary all;
     for (std::optional<std::string> after; all.shown == 0 || after;) {
       auto page = words;
       if (command_.keys.empty()) {
@@ -52,7 +55,7 @@ class Round {
         if (after) page.insert(page.end(), {"AFTER", *after});
       }
       const auto reply = STARLING_TRY(client_.ask(page));
-      RescueTotals totals;
+      api::RescueSummary totals;
       for (const auto& element : reply.elements) {
         STARLING_TRY(handle_item(element.text, totals));
       }
@@ -62,9 +65,8 @@ class Round {
       all.not_listed += totals.not_listed;
       all.left = totals.left;
       all.left_unmarked = totals.left_unmarked;
-      after = shown_ < shown_max_ || command_.action != Rescue::Action::list ? totals.next
-                                                                             : std::nullopt;
-      if (!after) break;
+      after = totals.next;
+      if (!after || (command_.action == Rescue::Action::list && shown_ >= shown_max_)) break;
       show_progress(all.left + (includes_unmarked(command_) ? all.left_unmarked : 0));
     }
     context_.output.end_progress();
@@ -72,16 +74,14 @@ class Round {
   }
 
   // Applies or discards records. The node sends one reply for each record, then the totals.
-  Outcome<RescueTotals> change(std::uint64_t expected) {
-    if (auto on = client_.ask({"STARLING", "STREAM", "ON"}); !on) {
-      return std::unexpected(on.error());
-    }
+  Outcome<api::RescueSummary> change(std::uint64_t expected) {
+    STARLING_TRY(client_.ask({"STARLING", "STREAM", "ON"}));
     const bool is_apply = command_.action == Rescue::Action::apply;
     std::vector<std::string> words{"STARLING", "RESCUE", is_apply ? "APPLY" : "DISCARD"};
     words.insert(words.end(), command_.keys.begin(), command_.keys.end());
     if (command_.is_all) words.emplace_back("ALL");
     STARLING_TRY(client_.send(words));
-    for (RescueTotals totals;;) {
+    for (api::RescueSummary totals;;) {
       const auto reply = STARLING_TRY(client_.receive([&] { show_progress(expected); }));
       if (reply.kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply.text));
       const auto is_last = STARLING_TRY(handle_item(reply.text, totals));
@@ -102,10 +102,11 @@ class Round {
 
  private:
   // Returns true for the last item.
-  Outcome<bool> handle_item(const std::string& json, RescueTotals& totals) {
+  Outcome<bool> handle_item(const std::string& json, api::RescueSummary& totals) {
     const auto item = STARLING_TRY(parse_rescue_item(json));
-    if (item.totals) {
-      totals = *item.totals;
+    const auto* const rescued = std::get_if<api::Rescued>(&item);
+    if (rescued == nullptr) {
+      totals = std::get<api::RescueSummary>(item);
       return true;
     }
     ++seen_;
@@ -114,9 +115,9 @@ class Round {
     if (context_.output.is_json()) {
       context_.output.line(json);
     } else if (context_.output.is_plain()) {
-      context_.output.table({}, {plain_row(*item.rescued)});
+      context_.output.table({}, {plain_row(*rescued)});
     } else {
-      kept_.push_back(row_of(*item.rescued));
+      kept_.push_back(row_of(*rescued));
     }
     return false;
   }
@@ -154,7 +155,7 @@ std::string question_of(const Rescue& command, std::uint64_t waiting) {
   return records + " will be permanently deleted. This node may have the only copy.";
 }
 
-void say_next(const Rescue& command, const RescueTotals& totals, Output& output) {
+void say_next(const Rescue& command, const api::RescueSummary& totals, Output& output) {
   if (totals.left_unmarked > 0) {
     output.line(
         "the list has " + plural(totals.left_unmarked, "unmarked record", "unmarked records") +
@@ -175,17 +176,17 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
 }
 
 Outcome<Exit> run(const Rescue& command, Context context) {
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
   const bool is_list = command.action == Rescue::Action::list || command.is_dry_run;
   const auto waiting =
-      number_field(asked.object, "rescued_records") +
-      (includes_unmarked(command) ? number_field(asked.object, "rescued_unmarked") : 0);
+      status.rescued_records + (includes_unmarked(command) ? status.rescued_unmarked : 0);
   if (!is_list && waiting > 0) {
     const auto meant =
         STARLING_TRY(agreed(command.has_yes, question_of(command, waiting), command_of(command)));
     if (!meant) return Exit::no;
   }
-  Round round{command, context, std::move(asked.client)};
+  Round round{command, context, std::move(client)};
   const auto totals = STARLING_TRY(
       is_list ? round.list() : round.change(command.is_all ? waiting : command.keys.size()));
   if (context.output.is_json()) {

@@ -1,7 +1,7 @@
 // scan: lists keys.
 
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

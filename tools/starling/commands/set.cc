@@ -1,7 +1,7 @@
 // set and del: write a string, and delete keys.
 
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 

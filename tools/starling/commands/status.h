@@ -2,8 +2,10 @@
 // The verdict on the first line of `starling status`. Pure.
 
 #include <string>
-#include <string_view>
+#include <vector>
 
+#include "api/monitor.h"
+#include "api/status.h"
 #include "tools/starling/format/output.h"
 
 namespace starling::cli {
@@ -14,8 +16,8 @@ struct StatusVerdict {
   Paint paint = Paint::bad;
 };
 
-// Takes the replies to STARLING STATUS and STARLING MONITOR. The second has the findings that
-// `doctor` and `top` show. It is empty if it could not be read, and the verdict is then never OK.
-StatusVerdict status_verdict(std::string_view status_json, std::string_view monitor_json);
+// `findings` are those that `doctor` and `top` show. They are empty if they could not be read, and
+// the verdict is then never OK.
+StatusVerdict status_verdict(const api::Status& status, const std::vector<api::Finding>& findings);
 
 }

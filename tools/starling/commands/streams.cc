@@ -6,10 +6,11 @@
 #include <string>
 #include <vector>
 
+#include "api/json.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -17,6 +18,22 @@ namespace {
 
 struct Streams {
   std::string prefix;
+};
+
+struct StreamGroup {
+  api::Binary name{};
+  std::string owner{};
+  STARLING_FIELDS(name, owner)
+};
+
+struct StreamBacklog {
+  std::uint64_t entries = 0;
+  std::uint64_t oldest_ms = 0;
+  std::uint64_t waiting = 0;
+  std::uint64_t undelivered = 0;
+  std::uint64_t undelivered_since_ms = 0;
+  std::vector<StreamGroup> groups{};
+  STARLING_FIELDS(entries, oldest_ms, waiting, undelivered, undelivered_since_ms, groups)
 };
 
 // `reply`: to STARLING BACKLOG.
@@ -39,17 +56,13 @@ Json stream_object(const std::string& key, const Reply& reply) {
 
 std::vector<std::string> stream_row(const std::string& key, const Json& stream, bool is_plain,
                                     std::uint64_t now_ms) {
+  const auto [entries, oldest_ms, waiting, undelivered, since_ms, listed] =
+      api::decode<StreamBacklog>(stream).value_or(StreamBacklog{});
   std::string groups;
-  for (const auto& group : part(stream, "groups")) {
-    const auto owner = text_field(group, "owner");
-    groups += (groups.empty() ? "" : ", ") + escaped(bytes_field(group, "name").value_or("")) +
-              " (" + (owner.empty() ? "no owner yet" : escaped(owner)) + ")";
+  for (const auto& [name, owner] : listed) {
+    groups += (groups.empty() ? "" : ", ") + escaped(name.value_or("")) + " (" +
+              (owner.empty() ? "no owner yet" : escaped(owner)) + ")";
   }
-  const auto entries = number_field(stream, "entries");
-  const auto oldest_ms = number_field(stream, "oldest_ms");
-  const auto waiting = number_field(stream, "waiting");
-  const auto undelivered = number_field(stream, "undelivered");
-  const auto since_ms = number_field(stream, "undelivered_since_ms");
   if (is_plain) {
     return {escaped(key),
             std::to_string(entries),

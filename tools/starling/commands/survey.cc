@@ -1,7 +1,9 @@
 // survey: asks all members for some metrics, and shows their range and the members at its bad end.
 
 #include <algorithm>
+#include <optional>
 
+#include "api/members.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -11,39 +13,42 @@ namespace {
 
 constexpr std::size_t named_max = 8;
 
+using SurveyedMembers = std::vector<api::SurveyedMember>;
+
 struct Surveyed {
-  const char* field;
+  std::optional<std::uint64_t> api::SurveyAnswer::* field;
   const char* title;
   bool is_less_worse;
   std::string (*text_of)(std::uint64_t);
 };
 
 constexpr Surveyed surveyed[] = {
-    {"keys", "keys", true, grouped},
-    {"tombstones", "tombstones", false, grouped},
-    {"conflicts_last_hour", "conflicts, last hour", false, grouped},
-    {"disk_used_percent", "disk used", false,
+    {&api::SurveyAnswer::keys, "keys", true, grouped},
+    {&api::SurveyAnswer::tombstones, "tombstones", false, grouped},
+    {&api::SurveyAnswer::conflicts_last_hour, "conflicts, last hour", false, grouped},
+    {&api::SurveyAnswer::disk_used_percent, "disk used", false,
      [](std::uint64_t used) { return grouped(used) + " %"; }},
-    {"record_lag_p99_ms", "replication lag, p99", false,
+    {&api::SurveyAnswer::record_lag_p99_ms, "replication lag, p99", false,
      [](std::uint64_t ms) { return took_text(Milliseconds{ms}); }},
-    {"uptime_ms", "uptime", true, [](std::uint64_t ms) { return age_text(Milliseconds{ms}); }},
+    {&api::SurveyAnswer::uptime_ms, "uptime", true,
+     [](std::uint64_t ms) { return age_text(Milliseconds{ms}); }},
 };
 
 // "a, b, c and 5 more"
-std::string some_names(const std::vector<const Json*>& members) {
+std::string some_names(const SurveyedMembers& members) {
   std::string text;
   for (std::size_t at = 0; at < std::min(named_max, members.size()); ++at) {
-    text += (at > 0 ? ", " : "") + shortened(text_field(*members[at], "name"), origin_columns_max);
+    text += (at > 0 ? ", " : "") + shortened(members[at].name, origin_columns_max);
   }
   if (members.size() > named_max) text += " and " + grouped(members.size() - named_max) + " more";
   return text;
 }
 
 // Names the members that are worse than the median.
-std::vector<std::string> range_of(const Surveyed& metric, std::vector<const Json*> members) {
-  std::erase_if(members, [&](const Json* member) { return part(*member, metric.field).is_null(); });
+std::vector<std::string> range_of(const Surveyed& metric, SurveyedMembers members) {
+  std::erase_if(members, [&](const auto& member) { return !(member.answer.*metric.field); });
   if (members.empty()) return {metric.title, "–", "–", "–", "–"};
-  const auto value_of = [&](const Json* member) { return number_field(*member, metric.field); };
+  const auto value_of = [&](const auto& member) { return *(member.answer.*metric.field); };
   std::ranges::stable_sort(
       members, [&](auto a, auto b) { return metric.is_less_worse ? a < b : a > b; }, value_of);
   const auto [least, most] = std::ranges::minmax(members, {}, value_of);
@@ -54,33 +59,29 @@ std::vector<std::string> range_of(const Surveyed& metric, std::vector<const Json
           metric.text_of(value_of(most)), members.empty() ? "–" : some_names(members)};
 }
 
-void print_for_scripts(const std::vector<const Json*>& members, Output& output) {
+void print_for_scripts(const SurveyedMembers& members, Output& output) {
   std::vector<std::vector<std::string>> rows;
-  for (const auto* member : members) {
-    auto& row = rows.emplace_back(
-        std::vector{escaped(text_field(*member, "name")), escaped(text_field(*member, "id"))});
+  for (const auto& member : members) {
+    auto& row = rows.emplace_back(std::vector{escaped(member.name), escaped(member.id)});
     for (const auto& metric : surveyed) {
-      const auto& value = part(*member, metric.field);
-      row.push_back(value.is_number() ? value.dump() : "");
+      const auto& value = member.answer.*metric.field;
+      row.push_back(value ? std::to_string(*value) : "");
     }
   }
   output.table({}, rows);
 }
 
 Outcome<Exit> show_survey(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "SURVEY"}));
-  std::vector<const Json*> answered;
-  std::vector<const Json*> silent;
-  for (const auto& member : part(asked.object, "members")) {
-    (is_true(member, "answered") ? answered : silent).push_back(&member);
-  }
+  const auto survey = STARLING_TRY(call<api::Survey>(context.access, {"STARLING", "SURVEY"}));
+  SurveyedMembers answered;
+  SurveyedMembers silent;
+  for (const auto& member : survey.members) (member.answered ? answered : silent).push_back(member);
   if (answered.empty()) return cannot_parse("the node's reply to STARLING SURVEY");
-  for (auto* members : {&answered, &silent}) {
-    std::ranges::sort(*members, {}, [](const Json* one) { return text_field(*one, "name"); });
-  }
+  for (auto* members : {&answered, &silent})
+    std::ranges::sort(*members, {}, &api::SurveyedMember::name);
   auto& output = context.output;
   if (output.is_json()) {
-    output.line(asked.text);
+    output.line(survey.line);
   } else if (output.is_plain()) {
     print_for_scripts(answered, output);
   } else {

@@ -4,9 +4,10 @@
 
 #include <array>
 
+#include "api/membership.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -39,18 +40,16 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
 }
 
 Outcome<Exit> list_tokens(Context context) {
-  const auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "TOKEN", "LIST"}));
+  const auto list =
+      STARLING_TRY(call<api::TokenList>(context.access, {"STARLING", "TOKEN", "LIST"}));
   std::vector<std::vector<std::string>> rows;
-  for (const auto& one : part(asked.object, "tokens")) {
+  for (const auto& one : list.tokens) {
     std::string hosts;
-    for (const auto& host : part(one, "hosts")) {
-      if (host.is_string()) hosts += (hosts.empty() ? "" : " ") + escaped(host.get<std::string>());
-    }
-    rows.push_back({escaped(text_field(one, "id")), escaped(text_field(one, "state")),
-                    is_true(one, "configured") ? "yes" : "no", hosts});
+    for (const auto& host : one.hosts) hosts += (hosts.empty() ? "" : " ") + escaped(host);
+    rows.push_back({escaped(one.id), escaped(one.state), one.configured ? "yes" : "no", hosts});
   }
   if (context.output.is_json()) {
-    context.output.line(asked.text);
+    context.output.line(list.line);
   } else if (rows.empty()) {
     context.output.note("this cluster has no join tokens; see starling cluster token --help");
   } else {

@@ -1,5 +1,6 @@
 // top: the live view of a node and its cluster in a terminal.
 
+#include <fmt/core.h>
 #include <langinfo.h>
 #include <unistd.h>
 
@@ -15,9 +16,11 @@
 #include <string_view>
 #include <thread>
 
+#include "api/monitor.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/monitor_view.h"
+#include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
@@ -32,8 +35,8 @@ constexpr int columns_min = 40;
 constexpr std::size_t refreshes_kept = 60;
 constexpr Milliseconds refresh_timeout{2'000};
 
-Outcome<Asked> ask_monitor(const Access& access) {
-  return ask_for_object(access, {"STARLING", "MONITOR"});
+Outcome<Received<api::Monitor>> ask_monitor(const Access& access) {
+  return call<api::Monitor>(access, {"STARLING", "MONITOR"});
 }
 
 bool knows_utf8() {
@@ -51,7 +54,8 @@ int columns_wanted() {
 // Asks the node at regular times, in a thread of its own, because the terminal has the main one.
 class Refresher {
  public:
-  Refresher(const Access& access, Milliseconds every, Json first, std::function<void()> on_news)
+  Refresher(const Access& access, Milliseconds every, api::Monitor first,
+            std::function<void()> on_news)
       : access_{access}, every_{every}, on_news_{std::move(on_news)} {
     handle_reply(std::move(first));
     thread_ = std::thread{[this] { run(); }};
@@ -81,7 +85,8 @@ class Refresher {
       auto asked = ask_monitor(access_);
       lock.lock();
       if (asked) {
-        handle_reply(std::move(asked->object));
+        view_.peer_traffic = traffic_between(view_.reply, *asked);
+        handle_reply(*std::move(asked));
       } else {
         view_.failure = asked.error().what;
       }
@@ -89,26 +94,24 @@ class Refresher {
     }
   }
 
-  void handle_reply(Json reply) {
-    differing_.push_back(static_cast<int>(number_field(part(reply, "difference"), "keys")));
+  void handle_reply(api::Monitor reply) {
+    differing_.push_back(reply.difference ? static_cast<int>(reply.difference->keys) : 0);
     if (differing_.size() > refreshes_kept) differing_.pop_front();
     view_.differing.assign(differing_.begin(), differing_.end());
-    view_.rates = rates_between(view_.reply, reply);
     view_.reply = std::move(reply);
     view_.failure.clear();
-    const auto members = members_shown(view_);
+    const auto members = view_.reply.members.worst.size();
     if (view_.selected >= members) view_.selected = members == 0 ? 0 : members - 1;
   }
 
-  static std::vector<std::string> rates_between(const Json& before, const Json& after) {
-    if (!before.is_object()) return {};
-    const auto passed_ms = number_field(after, "time_ms") - number_field(before, "time_ms");
-    const auto rate = [&](const char* name) -> std::string {
-      const auto from = number_field(part(before, "counters"), name);
-      const auto to = number_field(part(after, "counters"), name);
+  static std::string traffic_between(const api::Monitor& before, const api::Monitor& after) {
+    const auto passed_ms =
+        static_cast<std::uint64_t>(after.time_ms) - static_cast<std::uint64_t>(before.time_ms);
+    const auto rate = [&](std::uint64_t from, std::uint64_t to) -> std::string {
       return to < from || passed_ms == 0 ? "?" : size_text((to - from) * 1000 / passed_ms) + "/s";
     };
-    return {"Peer traffic in / out\t" + rate("peer_bytes_in") + " / " + rate("peer_bytes_out")};
+    return fmt::format("{} / {}", rate(before.counters.peer_bytes_in, after.counters.peer_bytes_in),
+                       rate(before.counters.peer_bytes_out, after.counters.peer_bytes_out));
   }
 
   const Access& access_;
@@ -129,7 +132,7 @@ bool press(View& view, const ftxui::Event& event) {
     return true;
   };
   if (event == ftxui::Event::ArrowDown || event == ftxui::Event::Character('j')) {
-    if (view.selected + 1 < members_shown(view)) ++view.selected;
+    if (view.selected + 1 < view.reply.members.worst.size()) ++view.selected;
     return true;
   }
   if (event == ftxui::Event::ArrowUp || event == ftxui::Event::Character('k')) {
@@ -151,7 +154,7 @@ bool press(View& view, const ftxui::Event& event) {
   return false;
 }
 
-void show(const Access& access, Milliseconds every, Json first) {
+void show(const Access& access, Milliseconds every, api::Monitor first) {
   const bool is_ascii = !knows_utf8();
   auto screen = ftxui::ScreenInteractive::Fullscreen();
   screen.TrackMouse(false);  // So that a command on the screen can be selected.
@@ -178,7 +181,7 @@ Outcome<Exit> run(const Top& command, Context context) {
   const bool is_live = !command.is_once && (context.output.is_json() || isatty(STDOUT_FILENO) != 0);
   auto asked = ask_monitor(access);
   while (asked && context.output.is_json()) {
-    context.output.line(asked->text);
+    context.output.line(asked->line);
     context.output.flush();
     if (!is_live) return Exit::yes;
     std::this_thread::sleep_for(command.every);
@@ -189,10 +192,10 @@ Outcome<Exit> run(const Top& command, Context context) {
     if (!context.output.has_color()) {
       ftxui::Terminal::SetColorSupport(ftxui::Terminal::Color::Palette1);
     }
-    show(access, command.every, std::move(asked->object));
+    show(access, command.every, *std::move(asked));
   } else {
     context.output.bytes(
-        plain_frame({.reply = std::move(asked->object)}, columns_wanted(), !knows_utf8()));
+        plain_frame({.reply = *std::move(asked)}, columns_wanted(), !knows_utf8()));
   }
   return Exit::yes;
 }

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <variant>
 
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/past.h"
@@ -35,29 +36,36 @@ constexpr std::size_t undo_names_max = 20;  // Keys that are not kept, and membe
 constexpr std::uint64_t undo_near_ms =
     15'000;  // Advice may move --since back this far, out of a gap.
 
+using api::PastErrorKind;
+using api::UndoOutcome;
+
 struct UndoRow {
-  const char* field;
+  UndoOutcome outcome;
   const char* change;
   const char* planned;
   const char* done;  // Null: such keys stay.
+
+  std::string field() const { return api::Code<UndoOutcome>{outcome}.text; }
 };
 constexpr UndoRow undo_rows[] = {
-    {"deleted", "deleted", "would be restored", "restored"},
-    {"recreated", "deleted and recreated", "would be reverted", "reverted"},
-    {"overwritten", "overwritten", "would be reverted", "reverted"},
-    {"counted", "incremented", "would change by", "changed by"},
-    {"ttl_changed", "TTL changed", "TTL would be reverted", "TTL reverted"},
-    {"created", "created", "would be DELETED; use --keep-created to keep them", "deleted"},
-    {"changed_since", "changed again since",
+    {UndoOutcome::deleted, "deleted", "would be restored", "restored"},
+    {UndoOutcome::recreated, "deleted and recreated", "would be reverted", "reverted"},
+    {UndoOutcome::overwritten, "overwritten", "would be reverted", "reverted"},
+    {UndoOutcome::counted, "incremented", "would change by", "changed by"},
+    {UndoOutcome::ttl_changed, "TTL changed", "TTL would be reverted", "TTL reverted"},
+    {UndoOutcome::created, "created", "would be DELETED; use --keep-created to keep them",
+     "deleted"},
+    {UndoOutcome::changed_since, "changed again since",
      "left alone; --even-changed would DISCARD the later writes", nullptr},
-    {"expired", "earlier TTL has expired", "left alone; get --at shows the earlier values",
-     nullptr},
-    {"popped_elsewhere", "another member's queues",
+    {UndoOutcome::expired, "earlier TTL has expired",
+     "left alone; get --at shows the earlier values", nullptr},
+    {UndoOutcome::popped_elsewhere, "another member's queues",
      "NOT restored; run this command on the member with allow_pops", nullptr},
-    {"spared", "elements added", "kept because of --keep-created", nullptr},
-    {"popped", "items popped or removed", "left alone; use --popped to restore them", nullptr},
-    {"unchanged", "already restored", "nothing to do", nullptr},
-    {"not_kept", "not kept", "only known values can be restored", nullptr}};
+    {UndoOutcome::spared, "elements added", "kept because of --keep-created", nullptr},
+    {UndoOutcome::popped, "items popped or removed", "left alone; use --popped to restore them",
+     nullptr},
+    {UndoOutcome::unchanged, "already restored", "nothing to do", nullptr},
+    {UndoOutcome::not_kept, "not kept", "only known values can be restored", nullptr}};
 
 struct UndoTotals {
   std::array<std::uint64_t, std::size(undo_rows)> by_row{};
@@ -72,21 +80,21 @@ struct UndoTotals {
   bool skips_queues = false;
   bool removes_items = false;  // From lists. Only --popped takes that back.
 
-  void add(const Json& page) {
-    const auto& counts = part(page, "counts");
+  void add(const api::PastPage& page) {
+    const auto counts = page.counts.value_or(api::UndoCounts{});
     for (std::size_t at = 0; at < by_row.size(); ++at) {
-      const auto count = number_field(counts, undo_rows[at].field);
+      const auto count = counts.keys[undo_rows[at].outcome];
       by_row[at] += count;
       keys += count;
       if (undo_rows[at].done != nullptr) keys_to_write += count;
     }
-    keys_read += number_field(page, "keys_read");
-    elements += number_field(counts, "elements");
-    popped_items += number_field(counts, "popped_items");
-    skips_queues |= number_field(counts, "popped_elsewhere") > 0;
-    removes_items |= is_true(counts, "removes_items");
-    surplus += std::strtold(text_field(counts, "surplus").c_str(), nullptr);
-    written_until_ms = std::max(written_until_ms, number_field(page, "written_until_ms"));
+    keys_read += page.keys_read.value_or(0);
+    elements += counts.elements;
+    popped_items += counts.popped_items;
+    skips_queues |= counts.keys[UndoOutcome::popped_elsewhere] > 0;
+    removes_items |= counts.removes_items.value_or(false);
+    surplus += std::strtold(counts.surplus.c_str(), nullptr);
+    written_until_ms = std::max(written_until_ms, page.written_until_ms.value_or(0));
   }
   bool has_work() const { return keys_to_write + elements > 0; }
   std::string correction() const {
@@ -145,8 +153,7 @@ class UndoRun {
     if (done || totals_.written_until_ms != 0) report(false, done.has_value());
     if (done) return verdict();
     auto stopped = advice(done.error());
-    if (past_.query_error().is_null() ||
-        (command_.is_partial && past_.query_error().contains("at_ms"))) {
+    if (!past_.query_error() || (command_.is_partial && past_.query_error()->at_ms)) {
       stopped = {"the undo is not complete: " + stopped.what,
                  command_for(selection_) + " --yes   # resumes the undo"};
     } else if (totals_.written_until_ms != 0) {
@@ -164,7 +171,7 @@ class UndoRun {
       const auto next = STARLING_TRY(past_.next_second());
       begun_ms_ = std::max(begun_ms_, next);
     }
-    if (auto waited = past_.wait_for(begun_ms_); !waited) return waited;
+    STARLING_TRY(past_.wait_for(begun_ms_));
     if (is_undo_interrupted != 0) return failure("it was interrupted");
     std::vector<std::string> options;
     if (command_.is_even_changed) options = {"EVENCHANGED", std::to_string(begun_ms_)};
@@ -178,14 +185,16 @@ class UndoRun {
   }
 
   Outcome<void> handle_object(const Json& object, bool is_dry) {
-    if (text_field(object, "type") != "page") {
+    const auto page = api::decode_line<api::PastPage>(object);
+    if (!page) {
+      const auto subject = api::decode<api::Key>(object).value_or(api::Key{});
       if (output_.is_json()) output_.line(object.dump());
       if (totals_.not_kept.size() < undo_names_max)
         totals_.not_kept.push_back(
-            shortened_key(space_field(object), key_field(object).value_or("")));
+            shortened_key(subject.space.value_or(""), subject.key.value_or("")));
       return {};
     }
-    totals_.add(object);
+    totals_.add(*page);
     output_.progress(plural(totals_.keys_read, "key", "keys") + " read; " +
                      plural(totals_.keys_to_write, "key", "keys") + " and " +
                      plural(totals_.elements, "element", "elements") +
@@ -198,7 +207,7 @@ class UndoRun {
   // loses. It has mostly arrived when that member has confirmed the undo.
   Outcome<void> find_overwritten() {
     const auto peers = std::ranges::count_if(past_.roster().members, [](const auto& one) {
-      return !one.is_self && one.is_in_roster && one.state == "alive" && !one.is_frozen;
+      return !one.self && one.in_roster && one.is_alive() && !one.frozen;
     });
     auto reply = past_.client().ask({"WAIT", std::to_string(peers), "2000"});
     std::vector<std::string> words{"STARLING",
@@ -212,7 +221,9 @@ class UndoRun {
     while (reply && (reply = past_.client().ask(words)) && !reply->elements.empty()) {
       for (const auto& element : reply->elements) {
         const auto item = parse_conflict_item(element.text);
-        if (item && item->conflict) note_if_overwritten(*item->conflict);
+        if (!item) continue;
+        if (const auto* conflict = std::get_if<api::Conflict>(&*item))
+          note_if_overwritten(*conflict);
       }
       if (reply->elements.back().text.empty()) break;
       words.resize(fixed);
@@ -222,17 +233,19 @@ class UndoRun {
     return {};
   }
 
-  void note_if_overwritten(const Conflict& conflict) {
+  void note_if_overwritten(const api::Conflict& conflict) {
+    const auto lost_key = conflict.subject.key.value_or("");
+    const auto space = conflict.subject.space.value_or("");
     const auto& [database, key, prefixes] = selection_.scope;
-    const auto is_prefix = [&](const std::string& one) { return conflict.key.starts_with(one); };
+    const auto is_prefix = [&](const std::string& one) { return lost_key.starts_with(one); };
     const auto won_ms = milliseconds_of_stamp(conflict.won.hlc).value_or(0);
-    if (conflict.is_kept || conflict.won.origin != past_.roster().self()->name ||
-        won_ms < begun_ms_ || won_ms > totals_.written_until_ms ||
+    if (conflict.kept || conflict.won.origin != past_.roster().self()->name || won_ms < begun_ms_ ||
+        won_ms > totals_.written_until_ms ||
         milliseconds_of_stamp(conflict.lost.hlc).value_or(0) < selection_.until_ms)
       return;
-    const auto number = conflict.space.starts_with("db") ? conflict.space.substr(2) : "0";
+    const auto number = space.starts_with("db") ? space.substr(2) : "0";
     if (database && number != std::to_string(*database)) return;
-    if (key ? conflict.key != *key : !prefixes.empty() && std::ranges::none_of(prefixes, is_prefix))
+    if (key ? lost_key != *key : !prefixes.empty() && std::ranges::none_of(prefixes, is_prefix))
       return;
     if (lost_writes_++ == 0)
       output_.note(
@@ -240,14 +253,14 @@ class UndoRun {
           "one, run: " +
           targeted("starling conflicts restore KEY" +
                    (number == "0" ? "" : " --db " + shell_word(number))));
-    output_.note("lost write: " +
-                 conflict.element.behind((conflict.space.empty() ? "" : conflict.space + " ") +
-                                         escaped(conflict.key)));
+    output_.note(
+        "lost write: " +
+        with_element((space.empty() ? "" : space + " ") + escaped(lost_key), conflict.subject));
   }
 
   Exit verdict() const {
     const bool is_complete = totals_.not_kept.empty() && !totals_.skips_queues;
-    return is_complete && lost_writes_ == 0 && past_.query_error().is_null() ? Exit::yes : Exit::no;
+    return is_complete && lost_writes_ == 0 && !past_.query_error() ? Exit::yes : Exit::no;
   }
 
   std::string command_for(const Selection& selection) const {
@@ -262,7 +275,7 @@ class UndoRun {
   std::string partner_name() const {
     std::vector<std::string> others;
     for (const auto& member : past_.roster().members) {
-      if (member.is_in_roster && !member.is_self) others.push_back(member.id);
+      if (member.in_roster && !member.self) others.push_back(member.id);
     }
     return others.size() == 1 ? past_.name_of(others[0]) : std::string{};
   }
@@ -291,15 +304,14 @@ class UndoRun {
 
   // A member that made its mistake offline refuses to undo it, and the others have a gap. They can
   // still undo all of that member's changes in the gap. `wider` has one bound moved out of the gap.
-  std::string advice_for_whole_gap(Selection wider) const {
-    const auto writer = text_field(past_.query_error(), "origin_id");
+  std::string advice_for_whole_gap(Selection wider, const QueryError& gap) const {
+    const auto writer = gap.origin_id.value_or("");
     if (wider.by.empty() && !writer.empty()) wider.by = {writer};
     const bool has_grown =
         (wider.since_ms != 0 && wider.since_ms < selection_.since_ms) ||
         (wider.since_ms == selection_.since_ms && wider.until_ms > selection_.until_ms);
     if (!has_grown || wider.by.size() != 1 || command_.is_even_changed) return {};
-    wider.until_ms =
-        std::max<std::uint64_t>(wider.until_ms, number_field(past_.query_error(), "later_ms"));
+    wider.until_ms = std::max(wider.until_ms, gap.later_ms.value_or(0));
     return command_for(wider) + " --dry-run   # if " + escaped(past_.name_of(wider.by[0])) +
            " made the mistake while offline; also undoes its VALID changes to these keys in this "
            "longer period\n or: ";
@@ -307,19 +319,20 @@ class UndoRun {
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
   Failure advice(Failure refused) const {
-    const auto& query_error = past_.query_error();
-    const auto at = number_field(query_error, "at_ms");
-    if (text_field(query_error, "kind") == "was_offline") refused.remedy = advice_after_outage();
-    if (command_.is_partial || !query_error.contains("at_ms")) return refused;
-    const auto earlier = number_field(query_error, "earlier_ms");
-    const auto later = number_field(query_error, "later_ms");
+    if (!past_.query_error()) return refused;
+    const auto& query_error = *past_.query_error();
+    if (query_error.kind == PastErrorKind::was_offline) refused.remedy = advice_after_outage();
+    if (command_.is_partial || !query_error.at_ms) return refused;
+    const auto at = *query_error.at_ms;
+    const auto earlier = query_error.earlier_ms.value_or(0);
+    const auto later = query_error.later_ms.value_or(0);
     auto other = selection_;
     if (at == other.since_ms) other.since_ms = earlier != 0 ? earlier : later;
     if (at == other.until_ms) other.until_ms = later != 0 ? later : earlier;
     refused.remedy =
         command_for(selection_) +
         " --partial --dry-run   # restores what the history still has, and deletes nothing";
-    if (text_field(query_error, "kind") == "gap") {
+    if (query_error.kind == PastErrorKind::gap) {
       // A period that includes the whole gap would also undo the right writes in it.
       const std::string elsewhere =
           "the same command on another member; on the member where the mistake was made, add --by "
@@ -329,7 +342,7 @@ class UndoRun {
       const auto nearby =
           command_for(other) + " --dry-run   # also undoes VALID changes in the added seconds; or ";
       refused.remedy = (is_near ? nearby : "") + elsewhere +
-                       "\n or: " + advice_for_whole_gap(other) + refused.remedy;
+                       "\n or: " + advice_for_whole_gap(other, query_error) + refused.remedy;
       return refused;
     }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
@@ -337,10 +350,10 @@ class UndoRun {
       std::string caveat;
       if (other.since_ms > selection_.since_ms) {
         caveat = "   # only if the mistake came after " + past_.time_text(other.since_ms);
-      } else if (text_field(query_error, "kind") == "beyond_reach") {
+      } else if (query_error.kind == PastErrorKind::beyond_reach) {
         // Without the rows of the seconds, changes cannot be told apart.
         other.by.clear();
-        if (at == selection_.until_ms || other.until_ms < number_field(past_.reach(), "seconds_ms"))
+        if (at == selection_.until_ms || other.until_ms < past_.reach().seconds_ms.value_or(0))
           other.until_ms = past_.next_second().value_or(other.until_ms);
         caveat = "   # also undoes VALID changes to these keys in that period";
       }
@@ -351,12 +364,11 @@ class UndoRun {
 
   void warn_of_absent_members() {
     for (const auto& member : past_.roster().members) {
-      if (member.is_self || !member.is_in_roster || (member.state == "alive" && !member.is_frozen))
-        continue;
+      if (member.self || !member.in_roster || (member.is_alive() && !member.frozen)) continue;
       away_.push_back(member.name);
       if (away_.size() > undo_names_max) continue;
-      const auto state = member.state == "alive" ? " is frozen"
-                         : member.heard_ago_ms   ? " has been unreachable for " +
+      const auto state = member.is_alive()     ? " is frozen"
+                         : member.heard_ago_ms ? " has been unreachable for " +
                                                      age_text(Milliseconds{*member.heard_ago_ms})
                                                : " is unreachable";
       output_.note(escaped(member.name) + state +
@@ -379,7 +391,7 @@ class UndoRun {
     if (output_.is_json()) return report_json(is_dry, is_finished, revert_command);
     if (output_.is_plain()) {
       for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
-        output_.table({}, {{std::string{undo_rows[at].field}, std::to_string(totals_.by_row[at])}});
+        output_.table({}, {{undo_rows[at].field(), std::to_string(totals_.by_row[at])}});
       if (!revert_command.empty()) output_.line("revert_command\t" + revert_command);
     } else {
       report_counts(is_dry);
@@ -409,7 +421,7 @@ class UndoRun {
     if (totals_.keys == 0 &&
         std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
       output_.note("--prefix does not take a pattern; omit the *");
-    if (is_finished && !past_.query_error().is_null())
+    if (is_finished && past_.query_error())
       output_.note("the result may be incomplete. " + past_.query_failure().what);
   }
 
@@ -426,7 +438,7 @@ class UndoRun {
       if (totals_.by_row[at] == 0) continue;
       rows.push_back({grouped(totals_.by_row[at]), row.change,
                       is_dry || row.done == nullptr ? row.planned : row.done});
-      if (row.field == std::string_view{"counted"})
+      if (row.outcome == UndoOutcome::counted)
         rows.back().back() += " " + totals_.correction() + " in total";
     }
     if (!rows.empty()) output_.table({"KEYS", "CHANGE", "UNDO"}, rows);
@@ -442,13 +454,16 @@ class UndoRun {
     object["since_ms"] = selection_.since_ms;
     object["until_ms"] = selection_.until_ms;
     for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
-      object[undo_rows[at].field] = totals_.by_row[at];
+      object[undo_rows[at].field()] = totals_.by_row[at];
     object["elements"] = totals_.elements;
     object["popped_items"] = totals_.popped_items;
     object["correction"] = totals_.correction();
     object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
-    if (!past_.query_error().is_null()) object["reason"] = past_.query_error();
+    if (const auto& error = past_.query_error()) {
+      object["reason"] = api::parse_json(error->json);
+      object["reason"]["database"] = error->database;
+    }
     if (!revert_command.empty()) object["revert_command"] = revert_command;
     output_.line(object.dump());
   }

@@ -3,6 +3,8 @@
 
 #include <chrono>
 
+#include "api/json.h"
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -15,37 +17,25 @@ struct Verify {
   bool repairs = false;
 };
 
-struct Findings {
-  std::uint64_t leaves = 0;
-  std::uint64_t leaves_wrong = 0;
-  std::uint64_t records = 0;
-  std::uint64_t bytes = 0;
-  std::uint64_t corrupt = 0;
-  std::uint64_t counts = 0;  // Keys whose elements were counted.
-  std::uint64_t counts_wrong = 0;
-
-  bool is_sound() const { return leaves_wrong == 0 && corrupt == 0 && counts_wrong == 0; }
-};
-
-Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t leaves,
-                         Output& output) {
-  Findings all;
+Outcome<api::Verified> verify(const Verify& command, Client& client, Output& output) {
+  const auto leaves = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"})).leaves;
+  api::Verified all;
   std::string cursor = "0";
   do {
     std::vector<std::string> words{"STARLING", "VERIFY", cursor};
     if (!command.prefix.empty()) words.insert(words.end(), {"PREFIX", command.prefix});
     if (command.repairs) words.emplace_back("REPAIR");
     const auto reply = STARLING_TRY(client.ask(words));
-    const auto piece = parse_json(reply.text);
-    if (!piece.is_object()) return failure("cannot parse the node's reply to STARLING VERIFY");
-    all.leaves += number_field(piece, "leaves");
-    all.leaves_wrong += number_field(piece, "leaves_wrong");
-    all.records += number_field(piece, "records");
-    all.bytes += number_field(piece, "bytes");
-    all.corrupt += number_field(piece, "corrupt");
-    all.counts += number_field(piece, "counts");
-    all.counts_wrong += number_field(piece, "counts_wrong");
-    cursor = text_field(piece, "cursor");
+    const auto piece = api::parse<api::Verified>(reply.text);
+    if (!piece) return failure("cannot parse the node's reply to STARLING VERIFY");
+    all.leaves += piece->leaves;
+    all.leaves_wrong += piece->leaves_wrong;
+    all.records += piece->records;
+    all.bytes += piece->bytes;
+    all.corrupt += piece->corrupt;
+    all.counts += piece->counts;
+    all.counts_wrong += piece->counts_wrong;
+    cursor = piece->cursor;
     const auto of_all = command.prefix.empty() ? " of " + grouped(leaves) : std::string{};
     output.progress(grouped(all.leaves) + of_all + " key ranges, " + size_text(all.bytes));
   } while (!cursor.empty() && cursor != "0");
@@ -53,9 +43,9 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
   return all;
 }
 
-void report(const Findings& all, const Verify& command, Milliseconds took, Output& output) {
-  output.line(output.painted(all.is_sound() ? Paint::good : Paint::bad,
-                             all.is_sound() ? "intact" : "damaged") +
+void report(const api::Verified& all, const Verify& command, Milliseconds took, Output& output) {
+  output.line(output.painted(all.is_intact() ? Paint::good : Paint::bad,
+                             all.is_intact() ? "intact" : "damaged") +
               ": " + plural(all.records, "record", "records") + " in " +
               plural(all.leaves, "key range", "key ranges") + ", " + size_text(all.bytes) + ", " +
               took_text(took));
@@ -78,40 +68,35 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
 }
 
 Outcome<Exit> run(const Verify& command, Context context) {
-  auto asked = STARLING_TRY(ask_for_object(context.access, {"STARLING", "STATUS"}));
-  const auto leaves = number_field(asked.object, "leaves");
+  auto client = STARLING_TRY(Client::connect(context.access));
   const auto start = std::chrono::steady_clock::now();
-  const auto all = STARLING_TRY(verify(command, asked.client, leaves, context.output));
+  const auto all = STARLING_TRY(verify(command, client, context.output));
   const auto took =
       std::chrono::duration_cast<Milliseconds>(std::chrono::steady_clock::now() - start);
   if (context.output.is_json()) {
-    context.output.line(Json{
-        {"type", "verify"},
-        {"intact", all.is_sound()},
-        {"leaves", all.leaves},
-        {"leaves_wrong", all.leaves_wrong},
-        {"records", all.records},
-        {"bytes", all.bytes},
-        {"corrupt", all.corrupt},
-        {"counts", all.counts},
-        {"counts_wrong", all.counts_wrong},
-        {"took_ms",
-         took.count()}}.dump());
+    context.output.line(api::dump({{"type", "verify"},
+                                   {"intact", all.is_intact()},
+                                   {"leaves", all.leaves},
+                                   {"leaves_wrong", all.leaves_wrong},
+                                   {"records", all.records},
+                                   {"bytes", all.bytes},
+                                   {"corrupt", all.corrupt},
+                                   {"counts", all.counts},
+                                   {"counts_wrong", all.counts_wrong},
+                                   {"took_ms", took.count()}}));
   } else {
     report(all, command, took, context.output);
   }
-  return all.is_sound() ? Exit::yes : Exit::no;
+  return all.is_intact() ? Exit::yes : Exit::no;
 }
 
 }
 
 Outcome<bool> is_store_sound(Client& client, Output& output) {
-  const auto status = STARLING_TRY(client.ask({"STARLING", "STATUS"}));
-  const auto all = STARLING_TRY(
-      verify(Verify{}, client, number_field(parse_json(status.text), "leaves"), output));
+  const auto all = STARLING_TRY(verify(Verify{}, client, output));
   output.note("verified " + plural(all.records, "record", "records") +
-              (all.is_sound() ? ": intact" : ": damaged; see starling node verify"));
-  return all.is_sound();
+              (all.is_intact() ? ": intact" : ": damaged; see starling node verify"));
+  return all.is_intact();
 }
 
 Command declare_verify() {

@@ -21,9 +21,12 @@
 #include <utility>
 #include <vector>
 
+#include "api/members.h"
+#include "api/status.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 #include "tools/starling/format/watched.h"
@@ -316,29 +319,23 @@ class Watcher {
     return true;
   }
 
-  static Json ask_for_json(Client& data, const std::vector<std::string>& words) {
-    const auto reply = data.ask(words);
-    return parse_json(reply ? reply->text : "");
-  }
-
   static std::string id_of(Client& data) {
-    const auto status = ask_for_json(data, {"STARLING", "STATUS"});
-    return status.is_object() ? status.value("id", "") : "";
+    const auto status = call<api::Status>(data, {"STARLING", "STATUS"});
+    return status ? status->id : "";
   }
 
   static bool is_alone(Client& data) {
-    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
-    return check.is_object() && check.value("others", std::size_t{0}) == 0;
+    const auto check = call<api::SyncCheck>(data, {"STARLING", "CHECK", "ANY"});
+    return check && check->others == 0;
   }
 
   // Another member holds the same, or there is none. If the connection is broken, the next request
   // shows it.
   static bool has_caught_up(Client& data, bool needs_others) {
-    const auto check = ask_for_json(data, {"STARLING", "CHECK", "ANY"});
-    if (!check.is_object()) return true;
-    const auto others = check.value("others", std::size_t{0});
-    if (others == 0) return !needs_others;
-    return check.value("unequal", Json::array()).size() < others;
+    const auto check = call<api::SyncCheck>(data, {"STARLING", "CHECK", "ANY"});
+    if (!check) return true;
+    if (check->others == 0) return !needs_others;
+    return check->unequal.size() < check->others;
   }
 
   // Returns the keys that are there.

@@ -40,9 +40,9 @@ void add_disk_problems(KeyReport& key_report, const Access& access) {
   if (!reply) return;
   const auto roster = parse_roster(reply->text);
   if (!roster) return;
-  for (auto& holder : key_report.holders) {
-    if (const auto* const member = roster->find(holder.id))
-      holder.disk_problem = disk_problem(*member);
+  for (const auto& member : roster->members) {
+    if (auto problem = disk_problem(member); !problem.empty())
+      key_report.disk_problems.emplace(member.id, std::move(problem));
   }
 }
 
@@ -70,22 +70,25 @@ void fold(std::vector<std::vector<std::string>>& rows) {
 
 void show_holders(const KeyReport& key_report, Output& output) {
   std::vector<std::string> header{"NODE", "WRITTEN", "BY", "BYTES", "HASH", ""};
-  if (key_report.has_elements) header.insert(header.begin() + 1, "ELEMENTS");
+  if (key_report.has_elements()) header.insert(header.begin() + 1, "ELEMENTS");
   std::vector<std::vector<std::string>> rows;
-  for (const auto& holder : key_report.holders) {
+  for (const auto& holder : key_report.members) {
     auto& row = rows.emplace_back(output.is_plain() ? plain_row(holder) : row_of(holder));
-    if (!key_report.has_elements) continue;
+    if (!key_report.has_elements()) continue;
     if (output.is_plain()) {
-      row.insert(row.end(), {std::to_string(holder.elements), escaped(holder.elements_hash),
-                             escaped(holder.type), escaped(holder.sum)});
+      row.insert(
+          row.end(),
+          {std::to_string(holder.elements.value_or(0)), escaped(holder.elements_hash.value_or("")),
+           escaped(holder.reads_type.value_or("")), escaped(holder.sum.value_or(""))});
       continue;
     }
-    if (holder.verdict == "agrees") row.back().clear();  // Such a key needs no record of its own.
+    if (holder.verdict == api::WhyVerdict::agrees)
+      row.back().clear();  // Such a key needs no record of its own.
     row.insert(row.begin() + 1, elements_cell(holder));
   }
-  const bool has_record =
-      std::ranges::any_of(key_report.holders, [](const Holder& one) { return !one.hlc.empty(); });
-  if (!output.is_plain() && key_report.has_elements && !has_record) {
+  const bool has_record = std::ranges::any_of(
+      key_report.members, [](const Holder& one) { return !one.record.hlc.empty(); });
+  if (!output.is_plain() && key_report.has_elements() && !has_record) {
     // The columns from WRITTEN to HASH would be empty.
     header.erase(header.begin() + 2, header.end() - 1);
     for (auto& row : rows) row.erase(row.begin() + 2, row.end() - 1);
@@ -98,17 +101,13 @@ Outcome<Exit> run(const Why& command, Context context) {
   const auto reply = STARLING_TRY(ask_why(command, context.access));
   auto key_report = STARLING_TRY(parse_key_report(reply.text));
   auto& output = context.output;
-  if (output.is_json()) {
-    output.line(reply.text);
-  } else {
-    show_holders(key_report, output);
-  }
+  if (!output.printed_json(reply.text)) show_holders(key_report, output);
   if (output.shape() == Shape::people) {
-    if (!key_report.is_equal) add_disk_problems(key_report, context.access);
+    if (!key_report.equal) add_disk_problems(key_report, context.access);
     for (const auto& line : verdict_lines(key_report)) output.line(line);
     if (const auto next = next_step(key_report); !next.empty()) output.next(next);
   }
-  return key_report.is_equal ? Exit::yes : Exit::no;
+  return key_report.equal ? Exit::yes : Exit::no;
 }
 
 }

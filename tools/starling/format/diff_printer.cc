@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -30,13 +30,7 @@ std::vector<DiffGroup> largest_groups(std::vector<DiffGroup> groups) {
   return largest;
 }
 
-Json kinds_json(const DiffGroup& group) {
-  auto json = Json::object();
-  for (std::size_t at = 0; at < group.kinds.size(); ++at) {
-    json[std::string{diff_kind_names[at]}] = group.kinds[at];
-  }
-  return json;
-}
+Json kinds_json(const DiffGroup& group) { return api::encode(api::Counts<DiffKind>{group.kinds}); }
 
 }
 
@@ -133,7 +127,7 @@ void DiffPrinter::show_json(const std::vector<DiffGroup>& groups, const DiffGrou
   }
   for (const auto& [name, figure] : end.figures) object[name] = figure;
   if (end.failure) object["failure"] = end.failure->what;
-  output_.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
+  output_.line(api::dump(object));
 }
 
 void DiffPrinter::show_plain(const std::vector<DiffGroup>& groups) {

@@ -1,11 +1,13 @@
 #include "tools/starling/format/elements.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <functional>
 
 #include "tools/starling/format/entries.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -19,6 +21,23 @@ Json entry_json(const Element& entry) {
     put_bytes(fields.back(), "value", words[at + 1]);
   }
   return fields;
+}
+
+std::string record_part_text(const api::Key& subject) {
+  const auto part = subject.share_of ? "increments of " + escaped(*subject.share_of)
+                    : subject.ttl_of ? "TTL"
+                                     : "";
+  const auto& name = subject.element;
+  const auto type = subject.key_type.value_or("");
+  // Only operators are told the name.
+  if (!name) return part.empty() ? "an element" : part;
+  if (type == list_type.name) return "item " + escaped(*name);
+  if (type == stream_type.name) return escaped(*name);
+  const auto shown = shortened(*name, key_columns_max);
+  const auto element = type == hash_type.name  ? "field " + shown
+                       : type == set_type.name ? "member " + shown
+                                               : "score of " + shown;
+  return part.empty() ? element : element + ", " + part;
 }
 
 }
@@ -89,29 +108,18 @@ std::string elements_json(const KeyPart& whole) {
   return array.dump();
 }
 
-std::string ElementName::text() const {
-  const auto part = !share_of.empty() ? "increments of " + escaped(share_of)
-                    : ttl_of.empty()  ? ""
-                                      : "TTL";
-  // Only operators are told the name.
-  if (!name) return part.empty() ? "an element" : part;
-  if (type == list_type.name) return "item " + escaped(*name);
-  if (type == stream_type.name) return escaped(*name);
-  const auto shown = shortened(*name, key_columns_max);
-  const auto element = type == hash_type.name  ? "field " + shown
-                       : type == set_type.name ? "member " + shown
-                                               : "score of " + shown;
-  return part.empty() ? element : element + ", " + part;
+bool is_whole_key(const api::Key& subject) { return !subject.key_type && !subject.ttl_of; }
+
+std::string with_element(const std::string& key, const api::Key& subject) {
+  return is_whole_key(subject) ? key : fmt::format("{} ({})", key, record_part_text(subject));
 }
 
-std::string ElementName::behind(const std::string& key) const {
-  return is_of_key() ? key : key + " (" + text() + ")";
-}
-
-std::vector<std::string> ElementName::added_to(std::vector<std::string> row) const {
-  if (is_of_key()) return row;
-  row.insert(row.end(), {ttl_of.empty() ? escaped(type) : "ttl", escaped(name.value_or("")),
-                         escaped(share_of)});
+std::vector<std::string> with_element_columns(std::vector<std::string> row,
+                                              const api::Key& subject) {
+  if (is_whole_key(subject)) return row;
+  row.insert(row.end(),
+             {subject.ttl_of ? "ttl" : escaped(*subject.key_type),
+              escaped(subject.element.value_or("")), escaped(subject.share_of.value_or(""))});
   return row;
 }
 

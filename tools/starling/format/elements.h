@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "api/keys.h"
+
 namespace starling::cli {
 
 struct CollectionType {
@@ -66,20 +68,13 @@ void put_in_order(KeyPart& whole);
 // An item is {"value": …}, and an entry {"id": …, "fields": [{"field": …, "value": …}]}.
 std::string elements_json(const KeyPart& whole);
 
-// The part of a key that a record of a node belongs to.
-struct ElementName {
-  std::string type{};                 // The key's type. Empty: the record is the key itself.
-  std::optional<std::string> name{};  // The field or member. None: the key is a counter.
-  std::string share_of{};             // The record holds the increments of this member.
-  std::string ttl_of{};  // The record holds the TTL of this generation of the key or field.
-
-  bool is_of_key() const { return type.empty() && ttl_of.empty(); }
-  // "field price", "member tea", "score of ada", "increments of edge-a". Escaped.
-  std::string text() const;
-  // `key`, which is escaped, followed by text() in brackets.
-  std::string behind(const std::string& key) const;
-  // The row with type, name and `share_of` as further columns, unless is_of_key().
-  std::vector<std::string> added_to(std::vector<std::string> row) const;
-};
+// False if the record holds only an element, a share or a TTL.
+bool is_whole_key(const api::Key& subject);
+// `key`, which is escaped, followed in brackets by the part that the record holds, if any:
+// "field price", "member tea", "score of ada", "increments of edge-a".
+std::string with_element(const std::string& key, const api::Key& subject);
+// The row with type, element and `share_of` as further columns, unless is_whole_key().
+std::vector<std::string> with_element_columns(std::vector<std::string> row,
+                                              const api::Key& subject);
 
 }

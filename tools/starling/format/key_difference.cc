@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "tools/starling/format/elements.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -73,10 +73,10 @@ std::string what_differs(const KeyDifference& difference, const SideNames& names
 }
 
 std::string outcome_text(const KeyDifference& difference, const SideNames& names) {
-  if (difference.winner == Winner::none) return "";
-  auto text = difference.winner == Winner::merged
+  if (difference.winner == DiffWinner::none) return "";
+  auto text = difference.winner == DiffWinner::merged
                   ? "will be merged"
-                  : (difference.winner == Winner::a ? names.a : names.b) + " wins";
+                  : (difference.winner == DiffWinner::a ? names.a : names.b) + " wins";
   if (difference.age_ms) text += ", changed " + age_text(Milliseconds{*difference.age_ms}) + " ago";
   return text;
 }
@@ -161,7 +161,7 @@ std::string to_json(const KeyDifference& difference, const SideNames& names) {
   object["db"] = difference.database;
   put_bytes(object, "key", difference.key);
   object["kind"] = diff_kind_names[std::to_underlying(difference.kind)];
-  if (difference.winner != Winner::none) {
+  if (difference.winner != DiffWinner::none) {
     object["winner"] = winner_names[std::to_underlying(difference.winner)];
   }
   if (difference.age_ms) object["age_ms"] = *difference.age_ms;
@@ -175,7 +175,7 @@ std::string to_json(const KeyDifference& difference, const SideNames& names) {
     element["b"] = state_json(b);
     object["elements"].push_back(std::move(element));
   }
-  return object.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return api::dump(object);
 }
 
 std::vector<std::string> plain_row(const KeyDifference& difference, const SideNames& names,

@@ -9,24 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "api/keys.h"
+
 namespace starling::cli {
 
-// The first of these that applies to a key is its kind.
-enum class DiffKind : std::uint8_t {
-  only_a,  // Clients read the key on one side, and the other side has no trace of a delete.
-  only_b,
-  deleted,    // Clients read the key on one side, and the other side has deleted it.
-  type,       // Both have the key, with different types.
-  value,      // The string, or some elements.
-  ttl,        // Only the TTL of the key or of some fields.
-  invisible,  // The records differ, but clients read the same.
-};
-inline constexpr std::array<std::string_view, 7> diff_kind_names{
-    "only_a", "only_b", "deleted", "type", "value", "ttl", "invisible"};
-
-// The side whose version clients will read after repair. `none` if the sides do not replicate.
-enum class Winner : std::uint8_t { none, a, b, merged };
-inline constexpr std::array<std::string_view, 4> winner_names{"", "a", "b", "merged"};
+using api::DiffKind;
+using api::DiffWinner;
+inline constexpr auto diff_kind_names = spellings(DiffKind{});
+inline constexpr auto winner_names = spellings(DiffWinner{});
 
 // The pseudo-database for cluster documents, such as rules, which members also compare.
 inline constexpr unsigned documents_database = 16;
@@ -60,7 +50,7 @@ struct KeyDifference {
   DiffKind kind = DiffKind::value;
   KeyState a{};
   KeyState b{};
-  Winner winner = Winner::none;
+  DiffWinner winner = DiffWinner::none;
   std::optional<std::uint64_t> age_ms{};  // Since the last change that one side lacks.
   std::uint64_t elements_differ = 0;
   std::vector<ElementDifference> elements{};  // The first of these.

@@ -1,95 +1,78 @@
 #include "tools/starling/format/key_report.h"
 
-#include <algorithm>
+#include <fmt/core.h>
 
-#include "tools/starling/format/fields.h"
+#include <algorithm>
+#include <utility>
+
+#include "api/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
 
+using api::MergeRule;
+using api::WhyAnswer;
+using api::WhyKind;
+using api::WhyVerdict;
+
 constexpr std::size_t hash_digits_shown = 8;
 
-Holder holder_of(const Json& row) {
-  const bool has_size = row.contains("bytes") && !row["bytes"].is_null();
-  return {.name = text_field(row, "name"),
-          .is_self = is_true(row, "self"),
-          .answer = text_field(row, "answer"),
-          .verdict = text_field(row, "verdict"),
-          .because = text_field(row, "because"),
-          .hlc = text_field(row, "hlc"),
-          .origin = text_field(row, "origin"),
-          .hash = text_field(row, "hash"),
-          .age_ms = number_field(row, "age_ms"),
-          .bytes = has_size ? std::optional{number_field(row, "bytes")} : std::nullopt,
-          .expiry_ms = number_field(row, "expiry"),
-          .is_tombstone = is_true(row, "tombstone"),
-          .is_expired = is_true(row, "expired"),
-          .is_rescued = is_true(row, "rescued"),
-          .is_frozen = is_true(row, "frozen"),
-          .is_behind = is_true(row, "behind"),
-          .elements = number_field(row, "elements"),
-          .elements_hash = text_field(row, "elements_hash"),
-          .type = text_field(row, "reads_type"),
-          .sum = text_field(row, "sum"),
-          .id = text_field(row, "id"),
-          .conflict_rule = text_field(row, "conflict_rule"),
-          .siblings = number_field(row, "siblings"),
-          .reads_hash = text_field(row, "reads_hash")};
+std::string short_hash(const std::string& hash) {
+  return escaped(hash.substr(0, hash_digits_shown)) + "…";
 }
 
 std::string why_unknown(const Holder& holder) {
-  if (holder.answer == "unlinked") return "no link to it";
-  if (holder.answer == "silent") return "did not respond in time";
-  if (holder.answer == "omitted") return "its version is not among the newest";
-  if (holder.answer == "loading") return "opening its store";
-  return holder.answer == "busy" ? "it is overloaded" : holder.answer;
+  if (holder.answer == WhyAnswer::unlinked) return "no link to it";
+  if (holder.answer == WhyAnswer::silent) return "did not respond in time";
+  if (holder.answer == WhyAnswer::omitted) return "its version is not among the newest";
+  if (holder.answer == WhyAnswer::loading) return "opening its store";
+  return holder.answer == WhyAnswer::busy ? "it is overloaded" : holder.answer.text;
 }
 
-std::string why_it_loses(const std::string& rule) {
-  if (rule == "deleted") return "its key was deleted or replaced later";
-  if (rule == "hlc") return "older";
-  if (rule == "origin") return "same time, smaller node id";
-  if (rule == "amended") return "older TTL";
-  if (rule == "value_hash") return "same stamp, different bytes: corruption";
+std::string why_it_loses(const api::Code<MergeRule>& rule) {
+  if (rule == MergeRule::deleted) return "its key was deleted or replaced later";
+  if (rule == MergeRule::hlc) return "older";
+  if (rule == MergeRule::origin) return "same time, smaller node id";
+  if (rule == MergeRule::amended) return "older TTL";
+  if (rule == MergeRule::value_hash) return "same stamp, different bytes: corruption";
   return "same stamp, different flags: corruption";
 }
 
 // In the words of `starling diff`.
-std::string kind_text(const std::string& kind) {
-  if (kind == "missing") return "only on some members";
-  if (kind == "deleted") return "deleted on some members";
-  if (kind == "ttl") return "TTL differs";
-  return kind == "invisible" ? "invisible to clients" : "different " + escaped(kind);
+std::string kind_text(const api::Code<WhyKind>& kind) {
+  if (kind == WhyKind::missing) return "only on some members";
+  if (kind == WhyKind::deleted) return "deleted on some members";
+  if (kind == WhyKind::ttl) return "TTL differs";
+  return kind == WhyKind::invisible ? "invisible to clients" : "different " + escaped(kind.text);
 }
 
 // "reads 5f1c09ab… (max of 2 writes)"
 std::string fate_under_rule(const Holder& holder) {
-  if (holder.reads_hash.empty() && holder.type.empty()) return "reads as absent";
-  const auto value = holder.reads_hash.empty()
-                         ? "a value"
-                         : escaped(holder.reads_hash.substr(0, hash_digits_shown)) + "…";
-  const std::uint64_t writes = holder.siblings + (holder.hlc.empty() ? 0U : 1U);
-  return "reads " + value + " (" + escaped(holder.conflict_rule) + " of " + grouped(writes) +
-         (writes == 1 ? " write)" : " writes)");
+  if (!holder.reads_hash && !holder.reads_type) return "reads as absent";
+  const std::uint64_t writes = holder.siblings.value_or(0) + (holder.record.hlc.empty() ? 0U : 1U);
+  return fmt::format("reads {} ({} of {})",
+                     holder.reads_hash ? short_hash(*holder.reads_hash) : "a value",
+                     escaped(holder.conflict_rule.value_or("")), plural(writes, "write", "writes"));
 }
 
 std::string fate_of(const Holder& holder) {
-  if (holder.verdict == "ruled") return fate_under_rule(holder);
-  if (holder.verdict == "wins") return "wins";
-  if (holder.verdict == "loses") return "loses (" + why_it_loses(holder.because) + ")";
-  if (holder.verdict == "missing") return "missing";
-  if (holder.verdict == "agrees") return "absent, as expected";
-  if (holder.verdict == "corrupt") return "corrupt: treated as missing";
+  if (holder.verdict == WhyVerdict::ruled) return fate_under_rule(holder);
+  if (holder.verdict == WhyVerdict::wins) return "wins";
+  if (holder.verdict == WhyVerdict::loses)
+    return fmt::format("loses ({})", why_it_loses(holder.because.value_or(MergeRule::flags)));
+  if (holder.verdict == WhyVerdict::missing) return "missing";
+  if (holder.verdict == WhyVerdict::agrees) return "absent, as expected";
+  if (holder.verdict == WhyVerdict::corrupt) return "corrupt: treated as missing";
   return "?  " + why_unknown(holder);
 }
 
 std::string fate_with_state(const Holder& holder) {
   auto fate = fate_of(holder);
-  if (holder.is_expired) fate += ", expired";
-  if (holder.is_frozen) fate += ", frozen";
-  if (holder.is_behind) fate += ", behind";
-  if (holder.is_rescued) fate += ", another version rescued";
+  if (holder.expired.value_or(false)) fate += ", expired";
+  if (holder.state.frozen) fate += ", frozen";
+  if (holder.state.behind) fate += ", behind";
+  if (holder.state.rescued) fate += ", another version rescued";
   return fate;
 }
 
@@ -108,18 +91,21 @@ std::string names_of(const std::vector<const Holder*>& holders) {
 template <typename Predicate>
 std::vector<const Holder*> those(const KeyReport& key_report, Predicate is_meant) {
   std::vector<const Holder*> meant;
-  for (const auto& holder : key_report.holders) {
+  for (const auto& holder : key_report.members) {
     if (is_meant(holder)) meant.push_back(&holder);
   }
   return meant;
 }
 
 bool is_counter(const Holder& holder) {
-  return !holder.sum.empty() || (holder.type == "string" && holder.elements > 0);
+  return holder.sum || (holder.reads_type == "string" && holder.elements);
 }
 
+bool is_rescued(const Holder& holder) { return holder.state.rescued; }
+
 bool needs_winner(const Holder& holder) {
-  return holder.verdict == "loses" || holder.verdict == "missing" || holder.verdict == "corrupt";
+  return holder.verdict == WhyVerdict::loses || holder.verdict == WhyVerdict::missing ||
+         holder.verdict == WhyVerdict::corrupt;
 }
 
 std::string s_of(const std::vector<const Holder*>& subjects, const char* one, const char* many) {
@@ -127,162 +113,148 @@ std::string s_of(const std::vector<const Holder*>& subjects, const char* one, co
 }
 
 const Holder* winner_of(const KeyReport& key_report) {
-  const auto found = std::ranges::find(key_report.holders, "wins", &Holder::verdict);
-  return found == key_report.holders.end() ? nullptr : &*found;
+  const auto found = std::ranges::find(key_report.members, WhyVerdict::wins, &Holder::verdict);
+  return found == key_report.members.end() ? nullptr : &*found;
 }
 
 bool differs_under_rule(const KeyReport& key_report) {
-  return key_report.rule == "conflict_rule" && !key_report.kind.empty();
+  return key_report.rule == MergeRule::conflict_rule && key_report.kind;
 }
 
 std::string headline(const KeyReport& key_report) {
-  if (key_report.rule == "conflict_rule") {
-    return key_report.is_equal
+  if (key_report.rule == MergeRule::conflict_rule) {
+    return key_report.equal
                ? "All members agree; a conflict rule decides between concurrent writes."
                : "rule: a conflict rule decides between concurrent writes; otherwise the later "
                  "write wins.";
   }
   const auto* winner = winner_of(key_report);
-  if (key_report.rule == "deleted") {
+  if (key_report.rule == MergeRule::deleted) {
     return "rule: the key was deleted or replaced later, which removes this element.";
   }
-  if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
+  if (key_report.has_elements() && (winner == nullptr || winner->record.tombstone)) {
     if (winner != nullptr) return "rule: the latest delete wins and removes all older elements.";
     return those(key_report, is_counter).empty()
                ? "rule: a collection combines the elements written on all members."
                : "rule: a counter is the sum of the increments made on all members.";
   }
   if (winner == nullptr) {
-    const std::string what = key_report.is_element ? "a record of this element" : "this key";
-    const auto& holders = key_report.holders;
-    const auto silent = std::ranges::count(holders, "unknown", &Holder::verdict);
+    const std::string what = key_report.subject.key_type ? "a record of this element" : "this key";
+    const auto& holders = key_report.members;
+    const auto silent = std::ranges::count(holders, WhyVerdict::unknown, &Holder::verdict);
     if (silent == std::ssize(holders)) return "unknown: no member responded.";
-    if (std::ranges::contains(holders, "corrupt", &Holder::verdict))
+    if (std::ranges::contains(holders, WhyVerdict::corrupt, &Holder::verdict))
       return "unknown: the only copies that were found are corrupt.";
     return silent == 0 ? "rule: no member holds " + what + "."
                        : "unknown: only members that did not respond might hold " + what + ".";
   }
-  if (key_report.rule == "value_hash" || key_report.rule == "flags") {
+  if (key_report.rule == MergeRule::value_hash || key_report.rule == MergeRule::flags) {
     return "rule: different records have the same stamp, which indicates corruption. The larger "
            "(hash, flags, expiry) wins.";
   }
-  if (key_report.is_equal) {
-    const auto what = winner->is_tombstone ? "deleted " : "written ";
-    return "All members agree; " + (what + age_text(Milliseconds{winner->age_ms})) + " ago by " +
-           escaped(winner->origin) + ".";
+  if (key_report.equal) {
+    const auto& record = winner->record;
+    return fmt::format("All members agree; {} {} ago by {}.",
+                       record.tombstone ? "deleted" : "written",
+                       age_text(Milliseconds{record.age_ms}), escaped(record.origin));
   }
-  if (key_report.rule == "amended") {
+  if (key_report.rule == MergeRule::amended) {
     return "rule: all hold the same value; the latest TTL change wins.";
   }
-  if (key_report.rule == "origin")
+  if (key_report.rule == MergeRule::origin)
     return "rule: when writes have the same timestamp, the larger node id wins.";
   return "rule: the later write wins.";
 }
 
-bool cannot_receive(const Holder& holder) {
-  return holder.is_frozen || !holder.disk_problem.empty();
+bool cannot_receive(const Holder& holder, const KeyReport& key_report) {
+  return holder.state.frozen || key_report.disk_problems.contains(holder.id);
 }
 
 // The members that hold the winning record, if all of them are frozen.
 std::vector<const Holder*> frozen_sources(const KeyReport& key_report) {
-  auto winners = those(key_report, [](const Holder& one) { return one.verdict == "wins"; });
-  if (!std::ranges::all_of(winners, &Holder::is_frozen)) winners.clear();
+  auto winners =
+      those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::wins; });
+  if (!std::ranges::all_of(winners, [](const Holder* one) { return one->state.frozen; }))
+    winners.clear();
   return winners;
 }
 
 // When elements or concurrent writes differ, the report does not say which member is missing some.
 bool may_need_repair(const Holder& holder, const KeyReport& key_report) {
-  return needs_winner(holder) || !key_report.are_elements_equal || differs_under_rule(key_report);
+  return needs_winner(holder) || !key_report.are_elements_equal() || differs_under_rule(key_report);
 }
 
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the
 // winning record.
 bool is_stuck_below_horizon(const KeyReport& key_report) {
-  const auto winners = those(key_report, [](const Holder& one) { return one.verdict == "wins"; });
-  return key_report.is_below_horizon && !winners.empty() &&
-         std::ranges::all_of(winners, &Holder::is_behind);
+  const auto winners =
+      those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::wins; });
+  return key_report.below_horizon && !winners.empty() &&
+         std::ranges::all_of(winners, [](const Holder* one) { return one->state.behind; });
 }
 
 }
 
 Outcome<KeyReport> parse_key_report(const std::string& json) {
-  const auto object = parse_json(json);
-  const bool is_why = object.is_object() && text_field(object, "type") == "why" &&
-                      object.contains("members") && object["members"].is_array();
-  const auto key = is_why ? key_field(object) : std::nullopt;
-  if (!key) {
-    return cannot_parse("the node's reply to STARLING WHY");
-  }
-  KeyReport key_report{
-      .key = *key,
-      .is_equal = is_true(object, "equal"),
-      .rule = text_field(object, "rule"),
-      .is_below_horizon = is_true(object, "below_horizon"),
-      .horizon = text_field(object, "horizon"),
-      .holders = {},
-      .has_elements = object.contains("elements_equal"),
-      .are_elements_equal = !object.contains("elements_equal") || is_true(object, "elements_equal"),
-      .are_elements_partial = is_true(object, "elements_partial"),
-      .is_element = object.contains("key_type"),
-      .kind = text_field(object, "kind"),
-      .space = space_field(object)};
-  for (const auto& row : object["members"]) {
-    if (row.is_object()) key_report.holders.push_back(holder_of(row));
-  }
-  return key_report;
+  auto report = api::decode_line<api::WhyReport>(api::parse_json(json));
+  if (!report || !report->subject.key) return cannot_parse("the node's reply to STARLING WHY");
+  return KeyReport{*std::move(report)};
 }
 
 std::vector<std::string> row_of(const Holder& holder) {
-  const bool has_record = !holder.hlc.empty();
-  const auto size = holder.bytes ? grouped(*holder.bytes) : "–";
-  const auto bytes = !holder.is_tombstone ? size : holder.type.empty() ? "deleted" : "replaced";
+  const auto& record = holder.record;
+  if (record.hlc.empty())
+    return {escaped(holder.name), "–", "–", "–", "–", fate_with_state(holder)};
+  const auto size = record.size() ? grouped(*record.size()) : "–";
   return {escaped(holder.name),
-          has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
-          has_record ? shortened(holder.origin, origin_columns_max) : "–",
-          has_record ? bytes : "–",
-          has_record && !holder.is_tombstone && !holder.hash.empty()
-              ? escaped(holder.hash.substr(0, hash_digits_shown)) + "…"
-              : "–",
+          stamp_text(record.hlc, Milliseconds{record.age_ms}),
+          shortened(record.origin, origin_columns_max),
+          !record.tombstone   ? size
+          : holder.reads_type ? "replaced"
+                              : "deleted",
+          !record.tombstone && holder.hash ? short_hash(*holder.hash) : "–",
           fate_with_state(holder)};
 }
 
 std::vector<std::string> plain_row(const Holder& holder) {
+  const auto& record = holder.record;
   return {escaped(holder.name),
-          escaped(holder.answer),
-          escaped(holder.verdict),
-          escaped(holder.because),
-          escaped(holder.hlc),
-          escaped(holder.origin),
-          holder.bytes ? std::to_string(*holder.bytes) : "",
-          escaped(holder.hash),
-          holder.is_tombstone ? "tombstone" : "",
-          holder.expiry_ms == 0 ? "" : std::to_string(holder.expiry_ms)};
+          escaped(holder.answer.text),
+          escaped(holder.verdict.text),
+          holder.because ? escaped(holder.because->text) : "",
+          escaped(record.hlc),
+          escaped(record.origin),
+          record.size() ? std::to_string(*record.size()) : "",
+          escaped(holder.hash.value_or("")),
+          record.tombstone ? "tombstone" : "",
+          record.expiry == 0 ? "" : std::to_string(record.expiry)};
 }
 
 std::string elements_cell(const Holder& holder) {
-  if (holder.elements == 0) return "–";
-  auto content = (holder.type.empty() ? "" : holder.type + " of ") + grouped(holder.elements);
-  if (is_counter(holder)) content = holder.sum.empty() ? "a counter" : "sum " + holder.sum;
-  return escaped(content) + ", checksum " +
-         escaped(holder.elements_hash.substr(0, hash_digits_shown)) + "…";
+  if (!holder.elements) return "–";
+  auto content = (holder.reads_type ? *holder.reads_type + " of " : "") + grouped(*holder.elements);
+  if (is_counter(holder)) content = holder.sum ? "sum " + *holder.sum : "a counter";
+  return fmt::format("{}, checksum {}", escaped(content),
+                     short_hash(holder.elements_hash.value_or("")));
 }
 
 std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   std::vector<std::string> lines{headline(key_report)};
-  if (key_report.rule == "conflict_rule") {
+  if (key_report.rule == MergeRule::conflict_rule) {
     lines.push_back(
         "WRITTEN and BY describe the newest write, which may not be the one that clients read.");
   }
-  const auto takers = those(
-      key_report, [](const Holder& one) { return needs_winner(one) && !cannot_receive(one); });
+  const auto takers = those(key_report, [&](const Holder& one) {
+    return needs_winner(one) && !cannot_receive(one, key_report);
+  });
   const auto frozen = those(key_report, [&](const Holder& one) {
-    return may_need_repair(one, key_report) && one.is_frozen;
+    return may_need_repair(one, key_report) && one.state.frozen;
   });
   const auto unknown =
-      those(key_report, [](const Holder& one) { return one.verdict == "unknown"; });
-  const auto rescued = those(key_report, [](const Holder& one) { return one.is_rescued; });
-  const bool has_winner = winner_of(key_report) != nullptr || key_report.rule == "deleted";
-  if (is_stuck_below_horizon(key_report) && !key_report.is_equal) {
+      those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::unknown; });
+  const auto rescued = those(key_report, is_rescued);
+  const bool has_winner = winner_of(key_report) != nullptr || key_report.rule == MergeRule::deleted;
+  if (is_stuck_below_horizon(key_report) && !key_report.equal) {
     lines.push_back(
         "This record is not replicated, because it is older than the horizon and every member that "
         "holds it is behind.");
@@ -293,26 +265,27 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.front() += " " + s_of(takers, " will receive it in the next repair.",
                                 " will receive it in the next repair.");
   }
-  if ((has_winner || key_report.has_elements || differs_under_rule(key_report)) &&
+  if ((has_winner || key_report.has_elements() || differs_under_rule(key_report)) &&
       !frozen.empty()) {
     lines.push_back(s_of(frozen,
                          " is frozen and receives no records until you run `starling node thaw`.",
                          " are frozen and receive no records until you run `starling node thaw`."));
   }
-  for (const auto& holder : key_report.holders) {
-    if (holder.disk_problem.empty() || !may_need_repair(holder, key_report)) continue;
-    lines.push_back(escaped(holder.name) + " " + holder.disk_problem +
-                    ", which can block repair until you free up space.");
+  for (const auto& holder : key_report.members) {
+    const auto problem = key_report.disk_problems.find(holder.id);
+    if (problem == key_report.disk_problems.end() || !may_need_repair(holder, key_report)) continue;
+    lines.push_back(fmt::format("{} {}, which can block repair until you free up space.",
+                                escaped(holder.name), problem->second));
   }
-  if (key_report.has_elements) {
+  if (key_report.has_elements()) {
     lines.push_back(
-        !key_report.are_elements_equal
+        !key_report.are_elements_equal()
             ? "The members hold different elements or increments. These are merged one by one."
-        : key_report.are_elements_partial
+        : key_report.elements_partial.value_or(false)
             ? "Only the first elements were compared. Use starling diff to compare the rest."
             : "All members that responded hold the same elements and increments.");
   }
-  if (!key_report.kind.empty()) lines.push_back("difference: " + kind_text(key_report.kind) + ".");
+  if (key_report.kind) lines.push_back("difference: " + kind_text(*key_report.kind) + ".");
   if (!unknown.empty()) {
     lines.push_back(
         s_of(unknown, " could not be checked: ", " could not be checked; first reason: ") +
@@ -325,30 +298,33 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
 }
 
 std::string next_step(const KeyReport& key_report) {
-  if (std::ranges::any_of(key_report.holders, &Holder::is_rescued))
-    return "starling conflicts rescue list";
+  if (std::ranges::any_of(key_report.members, is_rescued)) return "starling conflicts rescue list";
   const auto* differs = [&]() -> const Holder* {
-    for (const auto& holder : key_report.holders) {
-      if (holder.verdict == "ruled") continue;
-      if (!holder.is_self && holder.verdict != "wins" && holder.verdict != "agrees") return &holder;
+    for (const auto& holder : key_report.members) {
+      if (holder.verdict == WhyVerdict::ruled) continue;
+      if (!holder.self && holder.verdict != WhyVerdict::wins &&
+          holder.verdict != WhyVerdict::agrees)
+        return &holder;
     }
     return nullptr;
   }();
-  if (key_report.is_equal) return "";
-  const bool is_blocked = !frozen_sources(key_report).empty() ||
-                          std::ranges::any_of(key_report.holders, [&](const Holder& one) {
-                            return may_need_repair(one, key_report) && cannot_receive(one);
-                          });
-  const auto& space = key_report.space;
+  if (key_report.equal) return "";
+  const bool is_blocked =
+      !frozen_sources(key_report).empty() ||
+      std::ranges::any_of(key_report.members, [&](const Holder& one) {
+        return may_need_repair(one, key_report) && cannot_receive(one, key_report);
+      });
+  const auto space = key_report.subject.space.value_or("");
   const auto database = space.starts_with("db") ? " --db " + shell_word(space.substr(2)) : "";
-  if (!key_report.are_elements_equal || key_report.are_elements_partial ||
+  if (!key_report.are_elements_equal() || key_report.elements_partial.value_or(false) ||
       differs_under_rule(key_report)) {
-    return "starling diff --all" + database + " --prefix " + shell_word(key_report.key) +
+    return "starling diff --all" + database + " --prefix " +
+           shell_word(key_report.subject.key.value_or("")) +
            (is_blocked ? "        starling doctor" : "");
   }
   if (is_blocked) return "starling doctor";
   if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
-  if (differs->verdict == "unknown") return "starling members";
+  if (differs->verdict == WhyVerdict::unknown) return "starling members";
   return "starling check --all --within 30s        starling diff " + shell_word(differs->name) +
          database;
 }

@@ -1,7 +1,9 @@
 #include "tools/starling/format/monitor_view.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <cmath>
+#include <cstdlib>
 #include <ftxui/dom/node.hpp>
 #include <ftxui/screen/screen.hpp>
 #include <limits>
@@ -23,36 +25,14 @@ constexpr int standard_columns = 100;
 constexpr int low_rows = 36;
 constexpr std::size_t findings_max = 4;  // Shown on top; `h` shows all.
 
-std::optional<std::int64_t> whole(const Json& value) {
-  if (!value.is_number()) return std::nullopt;
-  return value.is_number_float() ? std::llround(value.get<double>()) : value.get<std::int64_t>();
+// These four show an unknown value as "?".
+std::string count(std::optional<std::int64_t> number) {
+  return number ? grouped(static_cast<std::uint64_t>(std::max<std::int64_t>(*number, 0))) : "?";
 }
-
-// "?" for what is not known.
-template <typename TextOf>
-std::string shown(const Json& value, TextOf text_of) {
-  const auto number = whole(value);
-  return number ? text_of(*number) : std::string{"?"};
-}
-std::string count(const Json& value) {
-  return shown(value, [](std::int64_t number) {
-    return grouped(static_cast<std::uint64_t>(std::max<std::int64_t>(number, 0)));
-  });
-}
-std::string time(const Json& value) {
-  return shown(value, [](std::int64_t ms) { return took_text(Milliseconds{ms}); });
-}
-std::string age(const Json& value) {
-  return shown(value, [](std::int64_t ms) { return age_text(Milliseconds{ms}); });
-}
-std::string size(const Json& value) {
-  return shown(value, [](std::int64_t bytes) {
-    return size_text(static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 0)));
-  });
-}
-
-std::string words_in(const Json& object, const char* name) {
-  return escaped(text_field(object, name));
+std::string time(std::optional<std::int64_t> ms) { return ms ? took_text(Milliseconds{*ms}) : "?"; }
+std::string age(std::optional<std::int64_t> ms) { return ms ? age_text(Milliseconds{*ms}) : "?"; }
+std::string size(std::optional<std::int64_t> bytes) {
+  return bytes ? size_text(static_cast<std::uint64_t>(std::max<std::int64_t>(*bytes, 0))) : "?";
 }
 
 Element row(const std::string& label, const std::string& value) {
@@ -60,22 +40,21 @@ Element row(const std::string& label, const std::string& value) {
 }
 Element heading(const std::string& name) { return ftxui::text(" " + name) | ftxui::bold; }
 
-ftxui::Decorator paint_of(std::string_view level) {
-  return ftxui::color(level == "ok"        ? ftxui::Color::Green
-                      : level == "warning" ? ftxui::Color::Yellow
-                                           : ftxui::Color::RedLight);
+ftxui::Decorator paint_of(const api::Code<api::Level>& level) {
+  return ftxui::color(level == api::Level::ok        ? ftxui::Color::Green
+                      : level == api::Level::warning ? ftxui::Color::Yellow
+                                                     : ftxui::Color::RedLight);
 }
 
-std::string sign_of(std::string_view level) {
-  return level == "ok" ? "ok    " : level == "warning" ? "warn  " : "FAIL  ";
+std::string sign_of(const api::Code<api::Level>& level) {
+  return level == api::Level::ok ? "ok    " : level == api::Level::warning ? "warn  " : "FAIL  ";
 }
 
-Element line_of(const Json& finding) {
-  const auto level = words_in(finding, "level");
-  auto line = ftxui::hbox({ftxui::text(" " + sign_of(level)),
-                           ftxui::paragraph(words_in(finding, "text")) | ftxui::flex}) |
-              paint_of(level);
-  const auto fix = words_in(finding, "fix");
+Element line_of(const api::Finding& finding) {
+  auto line = ftxui::hbox({ftxui::text(" " + sign_of(finding.level)),
+                           ftxui::paragraph(escaped(finding.text)) | ftxui::flex}) |
+              paint_of(finding.level);
+  const auto fix = escaped(finding.fix);
   if (fix.empty()) return line;
   return ftxui::vbox(
       {line,
@@ -83,15 +62,13 @@ Element line_of(const Json& finding) {
 }
 
 // The worst first. If nothing is wrong, the sentence about the data.
-Element verdict(const Json& findings) {
+Element verdict(const std::vector<api::Finding>& findings) {
   Elements lines;
-  const Json* data = nullptr;
-  for (const auto* const level : {"failure", "warning"}) {
+  const api::Finding* data = nullptr;
+  for (const auto level : {api::Level::failure, api::Level::warning}) {
     for (const auto& finding : findings) {
-      if (words_in(finding, "topic") == "data") data = &finding;
-      if (words_in(finding, "level") == level && lines.size() < findings_max) {
-        lines.push_back(line_of(finding));
-      }
+      if (finding.topic == "data") data = &finding;
+      if (finding.level == level && lines.size() < findings_max) lines.push_back(line_of(finding));
     }
   }
   if (lines.empty() && data != nullptr) lines.push_back(line_of(*data));
@@ -101,83 +78,78 @@ Element verdict(const Json& findings) {
 // ---- metrics ------------------------------------------------------------------------------------
 
 // "14 ms (edge-d)"
-std::string largest_offset(const Json& reply) {
-  const Json* farthest = nullptr;
-  const auto offset = [](const Json& member) {
-    return std::abs(whole(part(member, "offset_ms")).value_or(-1));
-  };
-  for (const auto& member : part(part(reply, "members"), "worst")) {
-    if (!whole(part(member, "offset_ms"))) continue;
-    if (farthest == nullptr || offset(member) > offset(*farthest)) farthest = &member;
+std::string largest_offset(const api::Monitor& reply) {
+  const api::Member* farthest = nullptr;
+  for (const auto& shown : reply.members.worst) {
+    const auto& offset = shown.member.offset_ms;
+    if (!offset) continue;
+    if (farthest == nullptr || std::abs(*offset) > std::abs(*farthest->offset_ms))
+      farthest = &shown.member;
   }
-  const auto largest = time(part(part(reply, "figures"), "clock_offset_max_ms"));
-  return farthest == nullptr ? largest : largest + " (" + words_in(*farthest, "name") + ")";
+  const auto largest = time(reply.figures.clock_offset_max_ms);
+  return farthest == nullptr ? largest : fmt::format("{} ({})", largest, escaped(farthest->name));
 }
 
-std::string links(const Json& reply) {
+std::string links(const api::Monitor& reply) {
   std::string kind;
-  for (const auto& member : part(part(reply, "members"), "worst")) {
-    if (is_true(member, "linked")) kind = words_in(member, "key_exchange");
+  for (const auto& shown : reply.members.worst) {
+    if (shown.member.linked) kind = escaped(shown.member.key_exchange);
   }
-  return count(part(part(reply, "figures"), "peers_linked")) + (kind.empty() ? "" : "  " + kind);
+  return count(reply.figures.peers_linked) + (kind.empty() ? "" : "  " + kind);
+}
+
+// Two related values in one row.
+std::string slashed(const std::string& first, const std::string& second) {
+  return fmt::format("{} / {}", first, second);
 }
 
 // A node measures the lag of the writes that peers push to it.
-std::string record_lag(const Json& metrics) {
-  const auto& median = part(metrics, "record_lag_p50_ms");
-  if (median.is_null() && metrics.contains("record_lag_p50_ms")) return "none received";
-  return time(median) + " / " + time(part(metrics, "record_lag_p99_ms"));
+std::string record_lag(const api::MonitorGauges& metrics) {
+  const auto& median = metrics.record_lag_p50_ms;
+  if (median.has_value() && !median->has_value()) return "none received";
+  return slashed(time(median.value_or(std::nullopt)), time(metrics.record_lag_p99_ms));
 }
 
-Element members_and_data(const Json& reply) {
-  const auto& metrics = part(reply, "figures");
-  const auto& members = part(reply, "members");
-  const auto others = whole(part(members, "total")).value_or(1) - 1;
+Element members_and_data(const api::Monitor& reply) {
+  const auto& metrics = reply.figures;
+  const auto& members = reply.members;
+  const auto others = std::max<std::int64_t>(members.total, 1) - 1;
+  const auto reach = slashed(age(metrics.history_reach_ms), age(metrics.history_daily_reach_ms));
   return ftxui::vbox(
-      {heading("Members"),
-       row("Alive", count(part(members, "alive")) + " / " + count(part(members, "total"))),
-       row("In sync, last minute", count(part(members, "equal")) + " / " +
-                                       std::to_string(std::max<std::int64_t>(others, 0))),
+      {heading("Members"), row("Alive", slashed(count(members.alive), count(members.total))),
+       row("In sync, last minute", slashed(count(members.equal), std::to_string(others))),
        row("Replication lag p50/p99", record_lag(metrics)), heading("Divergence"),
-       row("Differing keys (max)", count(part(part(reply, "difference"), "keys"))),
-       row("Oldest unacknowledged write", age(part(metrics, "oldest_unacknowledged_write_ms"))),
-       row("Active repairs", count(part(metrics, "sessions_open"))),
-       row("Conflicts, last hour", count(part(metrics, "conflicts_last_hour"))), heading("History"),
-       row("Per-second / daily", part(metrics, "history_on") == false
-                                     ? "off"
-                                     : age(part(metrics, "history_reach_ms")) + " / " +
-                                           age(part(metrics, "history_daily_reach_ms")))});
+       row("Differing keys (max)", reply.difference ? grouped(reply.difference->keys) : "?"),
+       row("Oldest unacknowledged write", age(metrics.oldest_unacknowledged_write_ms)),
+       row("Active repairs", count(metrics.sessions_open)),
+       row("Conflicts, last hour", count(metrics.conflicts_last_hour)), heading("History"),
+       row("Per-second / daily", metrics.history_on ? reach : "off")});
 }
 
 Element clock_and_store(const View& view) {
-  const auto& metrics = part(view.reply, "figures");
-  const auto& held = part(view.reply, "horizon_held_by");
-  const auto free = part(metrics, "disk_free_ratio");
-  Elements rows{
-      heading("Clocks and links"), row("Largest clock offset", largest_offset(view.reply)),
-      row("Future records refused", count(part(part(view.reply, "counters"), "future_records"))),
-      row("Links", links(view.reply))};
-  for (const auto& rate : view.rates)
-    rows.push_back(row(rate.substr(0, rate.find('\t')), rate.substr(rate.find('\t') + 1)));
+  const auto& metrics = view.reply.figures;
+  const auto& held = view.reply.horizon_held_by;
+  const auto& ratio = metrics.disk_free_ratio;
+  const auto free = ratio ? fmt::format("{} %", static_cast<int>(*ratio * 100)) : "?";
+  Elements rows{heading("Clocks and links"),
+                row("Largest clock offset", largest_offset(view.reply)),
+                row("Future records refused", count(view.reply.counters.future_records)),
+                row("Links", links(view.reply))};
+  if (!view.peer_traffic.empty()) rows.push_back(row("Peer traffic in / out", view.peer_traffic));
   rows.push_back(heading("Store"));
-  rows.push_back(row("Keys / tombstones",
-                     count(part(metrics, "keys")) + " / " + count(part(metrics, "tombstones"))));
+  rows.push_back(row("Keys / tombstones", slashed(count(metrics.keys), count(metrics.tombstones))));
   rows.push_back(
       row("Purge blocked by",
-          held.is_object() ? words_in(held, "name") + "  " + age(part(held, "held_ms")) : "none"));
-  rows.push_back(
-      row("Memory / free disk",
-          size(part(metrics, "resident_bytes")) + " / " +
-              (free.is_number() ? std::to_string(static_cast<int>(free.get<double>() * 100)) + " %"
-                                : "?")));
+          held ? fmt::format("{}  {}", escaped(held->name), age(held->held_ms)) : "none"));
+  rows.push_back(row("Memory / free disk", slashed(size(metrics.resident_bytes), free)));
   return ftxui::vbox(std::move(rows));
 }
 
-Element assurance(const Json& reply) {
+Element assurance(const api::Monitor& reply) {
   Elements lines{heading("Assurance")};
-  for (const auto& line : part(reply, "assurance")) {
-    lines.push_back(ftxui::hbox({ftxui::text("  " + words_in(line, "label") + "  "),
-                                 ftxui::paragraphAlignRight(words_in(line, "text")) | ftxui::flex,
+  for (const auto& line : reply.assurance) {
+    lines.push_back(ftxui::hbox({ftxui::text(fmt::format("  {}  ", escaped(line.label))),
+                                 ftxui::paragraphAlignRight(escaped(line.text)) | ftxui::flex,
                                  ftxui::text(" ")}));
   }
   return ftxui::vbox(std::move(lines));
@@ -185,30 +157,27 @@ Element assurance(const Json& reply) {
 
 // ---- where members differ -----------------------------------------------------------------------
 
-std::string strip(const Json& cells) {
+std::string strip(const std::vector<std::uint32_t>& cells) {
   std::string drawn;
-  for (const auto& cell : cells) {
-    const auto keys = whole(cell).value_or(0);
+  for (const auto keys : cells) {
     drawn += keys == 0 ? "·" : keys < 10 ? "░" : keys < 100 ? "▒" : "█";
   }
   return drawn;
 }
 
-Element key_space(const Json& reply) {
+Element key_space(const api::Monitor& reply) {
   return ftxui::vbox(
       {ftxui::hbox({heading("Key space, first to last key"), ftxui::filler(),
                     ftxui::text("· in sync   ░ ▒ █ keys that differ ") | ftxui::dim}),
-       ftxui::text("  " + strip(part(part(reply, "difference"), "cells")))});
+       ftxui::text("  " + (reply.difference ? strip(reply.difference->cells) : ""))});
 }
 
-std::string verdict_of(const Json& member) {
-  const auto verdict = words_in(member, "verdict");
-  const auto& found = part(member, "difference");
-  if (verdict == "differs") {
-    if (const auto keys = number_field(found, "keys"); keys > 0) return plural(keys, "key", "keys");
-    return number_field(found, "invisible") > 0 ? "invisible" : "differs";
-  }
-  return verdict == "equal" ? "in sync" : "not compared";
+std::string verdict_of(const api::MonitoredMember& shown) {
+  if (shown.verdict == api::SyncVerdict::equal) return "in sync";
+  if (shown.verdict != api::SyncVerdict::differs) return "not compared";
+  const auto& found = shown.difference;
+  if (found && found->keys > 0) return plural(found->keys, "key", "keys");
+  return found && found->invisible > 0 ? "invisible" : "differs";
 }
 
 Element column(const std::string& text, int width) {
@@ -216,14 +185,13 @@ Element column(const std::string& text, int width) {
          ftxui::size(ftxui::WIDTH, ftxui::EQUAL, width);
 }
 
-Element member_line(const Json& member) {
+Element member_line(const api::MonitoredMember& shown) {
+  const auto& member = shown.member;
   return ftxui::hbox(
-      {column(" " + words_in(member, "name"), 20), column(words_in(member, "state"), 9),
-       column(time(part(member, "rtt_ms")), 9), column(verdict_of(member), 14),
-       column(words_in(member, "verdict") == "equal" ? "–" : age(part(member, "unequal_ms")), 14),
-       column(part(member, "heard_ago_ms").is_null() ? "–"
-                                                     : age(part(member, "heard_ago_ms")) + " ago",
-              14)});
+      {column(" " + escaped(member.name), 20), column(escaped(member.state.text), 9),
+       column(time(shown.rtt_ms), 9), column(verdict_of(shown), 14),
+       column(shown.verdict == api::SyncVerdict::equal ? "–" : age(shown.unequal_ms), 14),
+       column(member.heard_ago_ms ? age(member.heard_ago_ms) + " ago" : "–", 14)});
 }
 
 Element members(const View& view) {
@@ -232,22 +200,24 @@ Element members(const View& view) {
                    column("DIFFERS", 14), column("OUT OF SYNC", 14), column("LAST SEEN", 14)}) |
       ftxui::bold};
   std::size_t at = 0;
-  for (const auto& member : part(part(view.reply, "members"), "worst")) {
-    auto line = member_line(member);
-    const auto state = words_in(member, "state");
-    if (state == "suspect" || state == "dead") line = line | ftxui::color(ftxui::Color::RedLight);
-    if (words_in(member, "verdict") == "differs") line = line | ftxui::color(ftxui::Color::Yellow);
+  for (const auto& shown : view.reply.members.worst) {
+    auto line = member_line(shown);
+    const auto& state = shown.member.state;
+    if (state == api::MemberState::suspect || state == api::MemberState::dead)
+      line = line | ftxui::color(ftxui::Color::RedLight);
+    if (shown.verdict == api::SyncVerdict::differs)
+      line = line | ftxui::color(ftxui::Color::Yellow);
     // A list that is longer than the terminal scrolls to the selected member.
     lines.push_back(at++ == view.selected ? line | ftxui::inverted | ftxui::focus : line);
   }
   if (at == 0)
     lines.push_back(ftxui::text(" no other members yet; run starling invite") | ftxui::dim);
-  const auto all =
-      static_cast<std::size_t>(whole(part(part(view.reply, "members"), "total")).value_or(0));
+  const auto all = static_cast<std::size_t>(view.reply.members.total);
   if (all > at + 1) {
-    lines.push_back(ftxui::text(" and " + grouped(all - at - 1) +
-                                " more that need less attention; see starling members") |
-                    ftxui::dim);
+    lines.push_back(
+        ftxui::text(fmt::format(" and {} more that need less attention; see starling members",
+                                grouped(all - at - 1))) |
+        ftxui::dim);
   }
   return ftxui::vbox(std::move(lines));
 }
@@ -271,49 +241,49 @@ Element chart(const std::vector<int>& differing) {
 // ---- details ------------------------------------------------------------------------------------
 
 // The command with a key, or the key alone if a shell cannot pass it on.
-std::string about_key(const std::string& command, const Json& object) {
-  const auto key = key_field(object);
+std::string about_key(const std::string& command, const api::Key& named) {
+  const auto& key = named.key;
   if (!key) return "?";
   if (key->contains('\0')) return escaped(*key) + "  (contains a zero byte: see --json)";
-  const auto space = space_field(object);
+  const auto space = named.space.value_or("");
   const auto database = space.starts_with("db") ? " --db " + escaped(space.substr(2)) : "";
   return command + database + (key->starts_with('-') ? " -- " : " ") + shell_word(*key);
 }
 
 Element difference(const View& view) {
-  const auto& worst = part(part(view.reply, "members"), "worst");
+  const auto& worst = view.reply.members.worst;
   if (view.selected >= worst.size()) return ftxui::text(" no member is selected");
-  const auto& member = worst[view.selected];
-  const auto name = words_in(member, "name");
-  const auto& found = part(member, "difference");
-  Elements lines{heading(name + " at " + words_in(member, "address")),
-                 ftxui::text("  " + verdict_of(member) + ", out of sync for " +
-                             age(part(member, "unequal_ms")) + ", oldest difference " +
-                             age(part(found, "oldest_ms"))),
-                 ftxui::text("  " + strip(part(found, "cells")))};
-  for (const auto& key : part(found, "sample")) {
+  const auto& shown = worst[view.selected];
+  const auto name = escaped(shown.member.name);
+  const auto found = shown.difference.value_or(api::MemberDifference{});
+  Elements lines{
+      heading(fmt::format("{} at {}", name, escaped(shown.member.address))),
+      ftxui::text(fmt::format("  {}, out of sync for {}, oldest difference {}", verdict_of(shown),
+                              age(shown.unequal_ms), age(found.oldest_ms))),
+      ftxui::text("  " + strip(found.cells))};
+  for (const auto& [key, what] : found.sample) {
     lines.push_back(
-        ftxui::text("  " + about_key("starling why", key) + "   # " + words_in(key, "what")));
+        ftxui::text(fmt::format("  {}   # {}", about_key("starling why", key), escaped(what))));
   }
   lines.push_back(ftxui::text("  all keys: starling diff " + name) | ftxui::dim);
   return ftxui::vbox(std::move(lines));
 }
 
-Element conflicts(const Json& reply) {
+Element conflicts(const api::Monitor& reply) {
   Elements lines{heading("Writes that lost to concurrent writes, newest first")};
-  for (const auto& conflict : part(reply, "conflicts")) {
-    lines.push_back(ftxui::text("  " + clock_text(number_field(conflict, "found_ms"), false) +
-                                "  " + words_in(conflict, "lost_origin") + " lost to " +
-                                words_in(conflict, "won_origin") + "   " +
-                                about_key("starling conflicts show", conflict)));
+  for (const auto& conflict : reply.conflicts) {
+    lines.push_back(
+        ftxui::text(fmt::format("  {}  {} lost to {}   {}", clock_text(conflict.found_ms, false),
+                                escaped(conflict.lost_origin), escaped(conflict.won_origin),
+                                about_key("starling conflicts show", conflict.key))));
   }
   if (lines.size() == 1) lines.push_back(ftxui::text("  none") | ftxui::dim);
   return ftxui::vbox(std::move(lines));
 }
 
-Element health(const Json& reply) {
+Element health(const api::Monitor& reply) {
   Elements lines{heading("Health")};
-  for (const auto& finding : part(reply, "findings")) lines.push_back(line_of(finding));
+  for (const auto& finding : reply.findings) lines.push_back(line_of(finding));
   return ftxui::vbox(std::move(lines));
 }
 
@@ -396,21 +366,17 @@ int height_of(ftxui::Node& element, int columns) {
 
 }
 
-std::size_t members_shown(const View& view) {
-  return part(part(view.reply, "members"), "worst").size();
-}
-
 ftxui::Element draw(const View& view, int columns, int rows) {
   const bool is_low = rows < low_rows;
-  const auto& node = part(view.reply, "node");
+  const auto& node = view.reply.node;
   auto metrics = columns < narrow_columns
                      ? ftxui::vbox({members_and_data(view.reply), clock_and_store(view)})
                      : ftxui::hbox({members_and_data(view.reply) | ftxui::flex, ftxui::separator(),
                                     clock_and_store(view) | ftxui::flex});
   Elements parts{
       ftxui::hbox(
-          {ftxui::text(" STARLING  " + words_in(node, "name")) | ftxui::bold,
-           ftxui::text("  up " + age(part(node, "uptime_ms")) + "  "), ftxui::filler(),
+          {ftxui::text(" STARLING  " + escaped(node.name)) | ftxui::bold,
+           ftxui::text(fmt::format("  up {}  ", age(node.uptime_ms))), ftxui::filler(),
            ftxui::text(view.is_paused ? "paused  " : "") | ftxui::inverted,
            ftxui::text(columns < standard_columns
                            ? "? help  q quit "
@@ -421,12 +387,12 @@ ftxui::Element draw(const View& view, int columns, int rows) {
     parts.push_back(ftxui::text(" could not refresh: " + view.failure) |
                     ftxui::color(ftxui::Color::RedLight));
   }
-  parts.push_back(verdict(part(view.reply, "findings")));
+  parts.push_back(verdict(view.reply.findings));
   parts.push_back(ftxui::separator());
   if (!is_low) {
     parts.push_back(std::move(metrics));
     parts.push_back(ftxui::separator());
-    const auto lines = std::ssize(part(view.reply, "assurance"));
+    const auto lines = std::ssize(view.reply.assurance);
     if (lines > 0 && rows >= low_rows + lines) {
       parts.push_back(assurance(view.reply));
       parts.push_back(ftxui::separator());

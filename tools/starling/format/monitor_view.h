@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/starling/format/fields.h"
+#include "api/monitor.h"
 
 namespace starling::cli {
 
@@ -15,16 +15,14 @@ namespace starling::cli {
 enum class Panel : std::uint8_t { members, difference, conflicts, health, assurance, help };
 
 struct View {
-  Json reply;  // The reply to STARLING MONITOR.
+  api::Monitor reply;
   Panel panel = Panel::members;
-  std::size_t selected = 0;          // A row of the members shown.
-  std::vector<int> differing{};      // Keys that differed, at each of the last refreshes.
-  std::vector<std::string> rates{};  // "Traffic": rates since the previous refresh.
+  std::size_t selected = 0;      // A row of the members shown.
+  std::vector<int> differing{};  // Keys that differed, at each of the last refreshes.
+  std::string peer_traffic{};    // Rates since the previous refresh; empty at the first.
   bool is_paused = false;
   std::string failure{};  // Why the last refresh failed; empty: it succeeded.
 };
-
-std::size_t members_shown(const View& view);
 
 // `columns` and `rows` are the size of the terminal. A small terminal shows no metrics.
 ftxui::Element draw(const View& view, int columns, int rows);

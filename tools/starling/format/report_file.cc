@@ -1,11 +1,14 @@
 #include "tools/starling/format/report_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <vector>
 
+#include "api/json.h"
+#include "api/report.h"
 #include "text/encoding.h"
-#include "tools/starling/format/fields.h"
 #include "tools/starling/format/signature.h"
 #include "tools/starling/format/text.h"
 
@@ -14,7 +17,6 @@ namespace {
 
 constexpr std::string_view data_begin = R"({"type":"report",)";
 constexpr std::string_view signature_begin = R"({"type":"signature",)";
-constexpr std::string_view signed_for = "starling/report/v1";
 
 using Row = std::vector<std::string>;
 
@@ -31,88 +33,82 @@ struct Sheet {
   std::vector<Table> tables;
 };
 
-std::string words(const Json& object, const char* name) {
-  return escaped(text_field(object, name));
+// A report shows a negative time or metric as zero.
+std::uint64_t at_least_zero(std::int64_t number) {
+  return number < 0 ? 0 : static_cast<std::uint64_t>(number);
 }
 
 std::string when(std::uint64_t ms) {
   return ms == 0 ? "–" : date_text(ms) + " " + clock_text(ms, false);
 }
-std::string when(const Json& object, const char* name) { return when(number_field(object, name)); }
+std::string when(std::int64_t ms) { return when(at_least_zero(ms)); }
 
 // ---- rules and members --------------------------------------------------------------------------
 
-Table specifications(const Json& report) {
+Table specifications(const api::AuditReport& report) {
   Table table{
       "Specifications",
       {"SPECIFICATION", "VERSION", "STATE HERE", "SCORE", "LAST HOUR", "SHA-256 OF THE DOCUMENT"},
       {},
       "none"};
-  for (const auto& one : part(report, "specifications")) {
-    const auto& here = part(one, "here");
-    const auto& refused = part(part(one, "refused"), "version");
-    for (const auto& version : part(one, "versions")) {
-      const auto& number = part(version, "version");
-      const bool is_followed = number.is_number() && number == part(here, "version");
-      const bool is_refused = number.is_number() && number == refused;
+  for (const auto& one : report.specifications) {
+    for (const auto& version : one.versions) {
+      const bool is_followed = one.here && one.here->compliance.version == version.version;
+      const bool is_refused = one.refused && one.refused->version == version.version;
       if (!is_followed && !is_refused) continue;
-      table.rows.push_back({words(one, "id"), number.dump(), is_followed ? "followed" : "rejected",
-                            is_followed ? score_text(here) : "–",
-                            is_followed ? share_text(part(here, "hour")) : "–",
-                            hash_text(text_field(version, "text"))});
+      table.rows.push_back(
+          {escaped(one.id), std::to_string(version.version), is_followed ? "followed" : "rejected",
+           is_followed ? score_text(one.here->compliance) : "–",
+           is_followed ? share_text(one.here->hour) : "–", hash_text(version.text)});
     }
   }
   return table;
 }
 
-Table violations(const Json& report) {
+Table violations(const api::ReportedLog& log) {
   Table table{"Violations", {"FROM", "UNTIL", "SPECIFICATION", "CHECK", "EVIDENCE"}, {}, "none"};
-  for (const auto& one : part(report, "violations")) {
-    table.rows.push_back({when(one, "from_ms"),
-                          part(one, "until_ms").is_number() ? when(one, "until_ms")
-                          : is_true(one, "interrupted")     ? "the daemon stopped"
-                                                            : "ongoing",
-                          words(one, "specification"), words(one, "check"),
-                          words(one, "evidence")});
+  for (const auto& one : log.violations) {
+    table.rows.push_back({when(one.from_ms),
+                          one.until_ms      ? when(*one.until_ms)
+                          : one.interrupted ? "the daemon stopped"
+                                            : "ongoing",
+                          escaped(one.specification), escaped(one.check), escaped(one.evidence)});
   }
   return table;
 }
 
-Table corrections(const Json& report) {
+Table corrections(const api::AuditReport& report, const api::ReportedLog& log) {
   Table table{
       "Corrections", {"AT", "SPECIFICATION", "CHECK", "ACTION", "BEFORE", "AFTER"}, {}, "none"};
-  for (const auto& act : part(report, "corrections")) {
-    if (number_field(act, "at_ms") < number_field(report, "begin_ms")) continue;
-    table.rows.push_back({when(act, "at_ms"), words(act, "specification"), words(act, "check"),
-                          words(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : ""),
-                          words(act, "before"), words(act, "after")});
+  for (const auto& act : log.corrections) {
+    if (at_least_zero(act.at_ms) < at_least_zero(report.begin_ms)) continue;
+    table.rows.push_back({when(act.at_ms), escaped(act.specification), escaped(act.check),
+                          escaped(act.action) + (act.dry_run ? " (dry run)" : ""),
+                          escaped(act.before), escaped(act.after)});
   }
   return table;
 }
 
-Table members(const Json& report) {
+Table members(const api::AuditReport& report) {
   Table table{"Members", {"NAME", "ID", "STATE", "DATA", "VERSION", "LINK"}, {}, "none"};
-  for (const auto& member : part(report, "members")) {
-    const bool is_self = is_true(member, "self");
-    const auto version = words(member, "version");
-    const auto link = words(member, "key_exchange");
-    table.rows.push_back({words(member, "name"), words(member, "id"), words(member, "state"),
-                          is_self                      ? "this node"
-                          : is_true(member, "differs") ? "differs"
-                          : part(member, "equal_at").is_number() && !is_true(member, "outdated")
-                              ? "in sync"
-                              : "not compared",
-                          version.empty() ? "?" : version,
-                          is_self                      ? "–"
-                          : !is_true(member, "linked") ? "none"
-                                                       : link + ", " + words(member, "signature")});
+  for (const auto& [member, version] : report.members) {
+    table.rows.push_back({escaped(member.name), escaped(member.id), escaped(member.state.text),
+                          member.self                           ? "this node"
+                          : member.differs                      ? "differs"
+                          : member.equal_at && !member.outdated ? "in sync"
+                                                                : "not compared",
+                          version.value_or("").empty() ? "?" : escaped(*version),
+                          member.self ? "–"
+                          : !member.linked
+                              ? "none"
+                              : escaped(member.key_exchange) + ", " + escaped(member.signature)});
   }
   return table;
 }
 
 // ---- the audit log ------------------------------------------------------------------------------
 
-Table logged_hours(const Json& report) {
+Table logged_hours(const api::ReportedLog& log) {
   Table table{
       "Hourly summary (UTC): worst values, with totals for lost writes and traffic",
       {"FROM", "SCORE", "ALIVE", "IN SYNC", "LAG P99", "CLOCK OFFSET", "LOST WRITES", "SENT"},
@@ -125,63 +121,66 @@ Table logged_hours(const Json& report) {
     constexpr std::uint64_t ms_max = 1'000'000'000'000'000;  // The file may be forged.
     return took_text(Milliseconds{std::min(ms, ms_max)});
   };
-  for (const auto& one : part(report, "hours")) {
-    const auto cell = [&](const char* name, const auto& text_of) {
-      return one.contains(name) ? text_of(number_field(one, name)) : "?";
-    };
-    table.rows.push_back({when(one, "from_ms"), cell("rules_score", score),
-                          cell("members_alive", grouped), cell("members_equal", grouped),
-                          cell("record_lag_p99", took), cell("clock_offset_max", took),
-                          cell("conflicts", grouped), cell("peer_bytes_out", size_text)});
+  const auto cell = [](const std::optional<std::int64_t>& metric, const auto& text_of) {
+    return metric ? text_of(at_least_zero(*metric)) : "?";
+  };
+  for (const auto& one : log.hours) {
+    table.rows.push_back({when(one.from_ms), cell(one.rules_score, score),
+                          cell(one.members_alive, grouped), cell(one.members_equal, grouped),
+                          cell(one.record_lag_p99, took), cell(one.clock_offset_max, took),
+                          cell(one.conflicts, grouped), cell(one.peer_bytes_out, size_text)});
   }
   return table;
 }
 
-Table logged_gaps(const Json& report) {
+Table logged_gaps(const api::AuditReport& report, const api::ReportedLog& log) {
   constexpr std::uint64_t pause_ms_max = 5'000;
   Table table{"Gaps", {"FROM", "UNTIL", "MISSING"}, {}, "none"};
-  auto known_ms = number_field(report, "begin_ms");
+  auto known_ms = at_least_zero(report.begin_ms);
   const auto add_until = [&](std::uint64_t ms) {
     if (ms > known_ms + pause_ms_max)
       table.rows.push_back(
           {when(known_ms), when(ms),
            "metrics: the daemon was not running, or crashed before recording them"});
   };
-  for (const auto& one : part(report, "hours")) {
-    add_until(number_field(one, "from_ms"));
-    known_ms = std::max(known_ms, number_field(one, "until_ms"));
+  for (const auto& one : log.hours) {
+    add_until(at_least_zero(one.from_ms));
+    known_ms = std::max(known_ms, at_least_zero(one.until_ms));
   }
-  add_until(number_field(report, "end_ms"));
-  for (const auto* list : {"violations", "corrections", "events", "hours"}) {
-    if (const auto omitted = number_field(part(report, "omitted"), list); omitted > 0)
-      table.rows.push_back(
-          {when(report, "begin_ms"), "–",
-           grouped(omitted) + " older " + list + ", omitted to limit the size of the report"});
+  add_until(at_least_zero(report.end_ms));
+  for (const std::string list : {"violations", "corrections", "events", "hours"}) {
+    const auto omitted =
+        std::ranges::find(log.omitted, list, [](const auto& one) { return one.first; });
+    if (omitted == log.omitted.end() || omitted->second == 0) continue;
+    table.rows.push_back({when(report.begin_ms), "–",
+                          fmt::format("{} older {}, omitted to limit the size of the report",
+                                      grouped(omitted->second), list)});
   }
   return table;
 }
 
-Table logged_events(const Json& report) {
+Table logged_events(const api::ReportedLog& log) {
   Table table{"Events", {"AT", "EVENT"}, {}, "none"};
-  for (const auto& one : part(report, "events"))
-    table.rows.push_back({when(one, "at_ms"), words(one, "text")});
+  for (const auto& one : log.events) table.rows.push_back({when(one.at_ms), escaped(one.text)});
   return table;
 }
 
-Sheet sheet_of(const Json& report) {
-  const auto& node = part(report, "node");
-  Sheet sheet{"Report for " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
-                  when(report, "end_ms") + " UTC",
-              {"Node " + words(node, "id") + " has been running starling " +
-               words(node, "version") + " since " + when(node, "started_ms") + "."},
-              {specifications(report), violations(report), corrections(report), members(report),
-               logged_events(report), logged_hours(report), logged_gaps(report)}};
-  for (const auto& line : part(report, "assurance"))
-    sheet.facts.push_back(words(line, "label") + ": " + words(line, "text") + ".");
-  if (const auto& verified = part(report, "verification"); verified.is_object()) {
-    sheet.facts.push_back("Verified " +
-                          plural(number_field(verified, "records"), "record", "records") +
-                          (is_true(verified, "sound") ? ": intact." : ": damaged."));
+Sheet sheet_of(const api::Json& data) {
+  const auto report = api::decode<api::AuditReport>(data).value_or(api::AuditReport{});
+  const auto log = api::decode<api::ReportedLog>(data).value_or(api::ReportedLog{});
+  const auto& node = report.node;
+  Sheet sheet{fmt::format("Report for {}, {} to {} UTC", escaped(node.name), when(report.begin_ms),
+                          when(report.end_ms)),
+              {fmt::format("Node {} has been running starling {} since {}.", escaped(node.id),
+                           escaped(node.version), when(node.started_ms))},
+              {specifications(report), violations(log), corrections(report, log), members(report),
+               logged_events(log), logged_hours(log), logged_gaps(report, log)}};
+  for (const auto& line : report.assurance)
+    sheet.facts.push_back(fmt::format("{}: {}.", escaped(line.label), escaped(line.text)));
+  if (const auto& verified = log.verification) {
+    sheet.facts.push_back(fmt::format("Verified {}: {}.",
+                                      plural(verified->records, "record", "records"),
+                                      verified->sound ? "intact" : "damaged"));
   }
   return sheet;
 }
@@ -276,19 +275,17 @@ Outcome<std::string> signer_of(const SignedReport& report) {
   if (report.signature.empty()) {
     return failure("its signature is missing because the file was truncated");
   }
-  const auto signature = parse_json(report.signature);
-  const auto public_key = text::from_base64(text_field(signature, "public_key"));
-  const auto bytes = text::from_base64(text_field(signature, "signature"));
-  if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
+  const auto line =
+      api::parse<api::ReportSignature>(report.signature).value_or(api::ReportSignature{});
+  const auto public_key = text::from_base64(line.public_key);
+  const auto bytes = text::from_base64(line.signature);
+  if (!public_key || !bytes || !is_signed_by(*public_key, report.data, api::report_use, *bytes)) {
     return failure("its signature does not match its data, so one of them was changed");
   }
   // The line could say the same in other words.
-  const Json again{{"type", "signature"},
-                   {"algorithm", "ML-DSA-65"},
-                   {"use", signed_for},
-                   {"public_key", text::to_base64(*public_key)},
-                   {"signature", text::to_base64(*bytes)}};
-  if (again.dump() != report.signature) return failure("its signature line was changed");
+  const api::ReportSignature again{.public_key = text::to_base64(*public_key),
+                                   .signature = text::to_base64(*bytes)};
+  if (api::to_line(again) != report.signature) return failure("its signature line was changed");
   return hash_text(*public_key);
 }
 
@@ -311,7 +308,7 @@ Outcome<SignedReport> find_report(std::string_view text) {
 std::string report_file(const SignedReport& report, ReportFormat format) {
   const auto lines = report.data + "\n" + (report.signature.empty() ? "" : report.signature + "\n");
   if (format == ReportFormat::json) return lines;
-  const auto sheet = sheet_of(parse_json(report.data));
+  const auto sheet = sheet_of(api::parse_json(report.data));
   if (format == ReportFormat::html) {
     return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
   }

@@ -1,11 +1,14 @@
 #include "tools/starling/format/text.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
 #include <charconv>
 #include <cstdio>
 
+#include "api/rules.h"
 #include "text/encoding.h"
 
 namespace starling::cli {
@@ -196,6 +199,16 @@ std::string size_text(std::uint64_t bytes) {
     ++unit;
   }
   return format("%.1f %s", size, units[unit]);
+}
+
+std::string share_text(std::optional<double> share) {
+  if (!share) return "?";
+  const auto per_thousand = static_cast<int>(std::clamp(*share, 0.0, 1.0) * 1000 + 0.5);
+  return fmt::format("{}.{} %", per_thousand / 10, per_thousand % 10);
+}
+
+std::string score_text(const api::Compliance& compliance) {
+  return share_text(compliance.score) + (compliance.incomplete ? " (incomplete)" : "");
 }
 
 std::string plural(std::uint64_t count, std::string_view singular, std::string_view many) {

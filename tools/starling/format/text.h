@@ -8,6 +8,10 @@
 #include <string_view>
 #include <vector>
 
+namespace starling::api {
+struct Compliance;
+}
+
 namespace starling::cli {
 
 using Milliseconds = std::chrono::milliseconds;
@@ -41,6 +45,10 @@ std::string pattern_of_prefix(std::string_view prefix);
 std::string grouped(std::uint64_t number);   // 128,402
 std::string size_text(std::uint64_t bytes);  // 6.2 KiB
 std::string plural(std::uint64_t count, std::string_view singular, std::string_view many);
+// 0.99 → "99.0 %"; "?" if it is unknown.
+std::string share_text(std::optional<double> share);
+// The score under a specification: "75.0 % (incomplete)".
+std::string score_text(const api::Compliance& compliance);
 
 // "; did you mean status?" with the nearest of `words`; empty if no word is near.
 std::string did_you_mean(std::string_view typed, const std::vector<std::string>& words);

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "text/encoding.h"
-#include "tools/starling/format/fields.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
