@@ -338,7 +338,7 @@ core::Result<Manifest> fill_from(const BackupSource& source, const std::string& 
 
 core::Result<Manifest> fill_or_leave_empty(const BackupSource& source,
                                            const std::string& data_dir) {
-  STARLING_TRY(lock_for_restore(data_dir));
+  const auto lock = STARLING_TRY(lock_for_restore(data_dir));
   STARLING_TRY(clear_for_restore(data_dir));
   restrict_data_dir(data_dir, "");
   // Until now, its group may have been able to add a link.

@@ -29,9 +29,9 @@ core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
                                         [&](auto stream, auto, core::BytesView first) {
                                           join.peers.security().accept_inviter(stream, first);
                                         }};
-  STARLING_TRY(net::Listener::on_tcp(join.loop, join.settings.listen,
-                                     transport::DialOptions{}.limits,
-                                     [&](auto stream) { incoming.add(std::move(stream)); }));
+  const auto listener = STARLING_TRY(
+      net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,
+                            [&](auto stream) { incoming.add(std::move(stream)); }));
   while (true) {
     std::optional<core::Result<SecurePeers::Joined>> outcome;
     join.peers.join(invitation, join.self, join.prng, inviter_wait_at_start,
