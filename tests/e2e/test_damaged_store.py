@@ -72,16 +72,18 @@ def damage(node, family, where):
     return table.name
 
 
-def damage_live_table(node, family, where):
-    """The node runs again afterwards. A stop in the middle of a compaction leaves tables that no longer belong to the
-    store; the next start deletes them. If one of these was damaged, another one is chosen."""
+def damage_live_table(node, family, where, quarantined):
+    """Returns the table's name once so many files are in quarantine. A stop in the middle of a compaction leaves tables that
+    no longer belong to the store; the next start deletes them in the background. If one of these was damaged, another one is chosen."""
     while True:
         node.stop()  # A start writes the records of the log into tables.
         node.start().wait_ready()
         node.stop()
         name = damage(node, family, where)
         node.start().wait_ready(60)
-        if any((node.folder / "data").rglob(f"*{name}")):  # In its place, or moved aside.
+        data = node.folder / "data"
+        wait_until(lambda: read_into_it(node) == quarantined or not any(data.rglob(f"*{name}")), 60, f"{name} is moved aside")
+        if any(data.glob(f"quarantine/*{name}")):
             return name
 
 
@@ -115,8 +117,8 @@ def main():
         cluster.wait_equal()
         quarantined = 0
         for family, where in (("records", "middle"), ("records", "end"), ("leaves", "middle")):
-            name = damage_live_table(b, family, where)
             quarantined += 1
+            name = damage_live_table(b, family, where, quarantined)
             wait_until(lambda: read_into_it(b) == quarantined, 60, f"files in quarantine: {quarantined}")
             b.wait_ready(60)
             equal(len(list((b.folder / "data/quarantine").iterdir())), quarantined, "files in the folder")
