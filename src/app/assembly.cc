@@ -46,6 +46,7 @@
 #include "resp/resp_server.h"
 #include "store/takeover.h"
 #include "telemetry/metrics_page.h"
+#include "text/words.h"
 
 namespace starling::app {
 namespace {
@@ -439,8 +440,7 @@ void Assembly::Impl::reload() {
     if (auto loaded = client_tls.load(address.all(), address.announced()); !loaded)
       notice({core::Severity::warning, "reload", loaded.error().detail});
     const auto listed = [](const std::vector<std::string>& titles) {
-      std::string text;
-      for (const auto& title : titles) text += (text.empty() ? "" : ", ") + title;
+      const auto text = text::join(titles);
       return text.empty() ? "none" : text;
     };
     // Also shown if the log becomes quieter or was quiet before.

@@ -8,6 +8,7 @@
 #include "app/runtime/process.h"
 #include "config/text_file.h"
 #include "store/takeover.h"
+#include "text/words.h"
 
 namespace starling::app {
 namespace {
@@ -57,11 +58,9 @@ bool DataDirectory::schedule_repair(const core::Error& error) {
 }
 
 core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
-  std::string names;
-  for (const auto& name : salvage.damaged) names += (names.empty() ? "" : " ") + name;
   log_.write(core::Severity::alarm,
              "the store was damaged and has been repaired; peers will send the missing records",
-             {{"set_aside", names},
+             {{"set_aside", text::join(salvage.damaged, " ")},
               {"quarantine", settings_.data_dir + "/quarantine"},
               {"records_kept", std::to_string(salvage.records)},
               {"values_unreadable", std::to_string(salvage.lost_values)}},

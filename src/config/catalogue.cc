@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <chrono>
 
 #include "config/limits.h"
@@ -12,6 +11,7 @@
 #include "identity/invitation.h"
 #include "membership/founding.h"
 #include "net/host_addresses.h"
+#include "text/words.h"
 
 namespace starling::config {
 namespace {
@@ -547,11 +547,7 @@ std::string title_of(std::string_view section, std::string_view key) {
 }
 
 std::string variable_of(const Setting& setting) {
-  auto name = "STARLING_" + joined(setting, '_');
-  std::ranges::transform(name, name.begin(), [](unsigned char letter) {
-    return static_cast<char>(std::toupper(letter));
-  });
-  return name;
+  return "STARLING_" + text::upper_case(joined(setting, '_'));
 }
 
 std::string flag_of(const Setting& setting) {

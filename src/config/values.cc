@@ -2,23 +2,15 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 #include <span>
 
 #include "core/limits.h"
 #include "net/address.h"
+#include "text/numbers.h"
 
 namespace starling::config {
 namespace {
-
-template <typename Number>
-std::optional<Number> parse_whole(std::string_view text, int base) {
-  Number number{};
-  const auto [stopped, error] = std::from_chars(text.begin(), text.end(), number, base);
-  if (error != std::errc{} || stopped != text.end()) return {};
-  return number;
-}
 
 struct Unit {
   std::string_view name;
@@ -43,7 +35,7 @@ std::optional<std::uint64_t> parse_with_unit(std::string_view text, std::span<co
 }
 
 std::optional<std::uint64_t> parse_number(std::string_view text) {
-  return parse_whole<std::uint64_t>(text, 10);
+  return text::parse_number(text);
 }
 
 std::optional<std::uint64_t> parse_size(std::string_view text) {
@@ -61,7 +53,7 @@ std::optional<std::uint64_t> parse_milliseconds(std::string_view text) {
 }
 
 std::optional<unsigned> parse_mode(std::string_view text) {
-  const auto mode = parse_whole<unsigned>(text, 8);
+  const auto mode = text::parse_number<unsigned>(text, 8);
   return mode && *mode <= 0777 ? mode : std::nullopt;
 }
 

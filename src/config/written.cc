@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "core/bytes.h"
+#include "text/encoding.h"
 
 namespace starling::config {
 namespace {
@@ -22,22 +23,6 @@ std::vector<std::string> items_of(std::string_view words) {
     words.remove_prefix(std::min(comma + 1, words.size()));
   }
   return items;
-}
-
-std::string in_quotes(std::string_view text) {
-  constexpr auto digits = "0123456789abcdef";
-  std::string out = "\"";
-  for (const char byte : text) {
-    const auto value = static_cast<unsigned char>(byte);
-    if (byte == '"' || byte == '\\') {
-      out.append({'\\', byte});
-    } else if (value < 0x20 || value == 0x7F) {
-      out.append("\\u00").append({digits[value >> 4], digits[value & 15]});
-    } else {
-      out += byte;
-    }
-  }
-  return out + '"';
 }
 
 }
@@ -59,12 +44,12 @@ Written from_words(Shape wanted, std::string_view words) {
 }
 
 std::string to_toml(const Written& value) {
-  if (value.shape == Shape::text) return in_quotes(value.text);
+  if (value.shape == Shape::text) return text::in_quotes(value.text);
   if (value.shape != Shape::list) return value.text;
   std::string out = "[";
   for (const auto& item : value.items) {
     if (out.size() > 1) out += ", ";
-    out += in_quotes(item);
+    out += text::in_quotes(item);
   }
   return out + "]";
 }

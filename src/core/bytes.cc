@@ -12,16 +12,6 @@ Bytes end_of_prefix(BytesView prefix) {
   return end;
 }
 
-std::vector<BytesView> split(BytesView text, char separator) {
-  std::vector<BytesView> parts;
-  while (!text.empty()) {
-    const auto end = std::min(text.find(separator), text.size());
-    parts.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return parts;
-}
-
 BytesView trimmed(BytesView text) {
   constexpr auto white_space = " \t\r\n";
   const auto begin = text.find_first_not_of(white_space);

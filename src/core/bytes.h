@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "text/words.h"
+
 namespace starling::core {
 
 using Bytes = std::string;
@@ -33,8 +35,7 @@ Bytes concatenate(const Views&... parts) {
 // byte of `prefix` is 0xFF); as the end of a range, an empty string means "no upper end".
 Bytes end_of_prefix(BytesView prefix);
 
-// The parts of "a/b" are "a" and "b", and also those of "a/b/". An empty text has none.
-std::vector<BytesView> split(BytesView text, char separator);
+using text::split;
 
 // Without the spaces, tabs and line ends around it.
 BytesView trimmed(BytesView text);

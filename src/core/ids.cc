@@ -1,6 +1,6 @@
 #include "core/ids.h"
 
-#include <charconv>
+#include "text/numbers.h"
 
 namespace starling::core {
 
@@ -14,11 +14,7 @@ std::string to_hex(std::uint64_t value) {
 }
 
 std::optional<std::uint64_t> from_hex(std::string_view text) {
-  if (text.empty() || text.size() > 16) return std::nullopt;
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return text.size() > 16 ? std::nullopt : text::parse_number(text, 16);
 }
 
 }

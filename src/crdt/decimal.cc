@@ -1,8 +1,9 @@
 #include "crdt/decimal.h"
 
 #include <algorithm>
-#include <charconv>
 #include <string>
+
+#include "text/numbers.h"
 
 namespace starling::crdt {
 namespace {
@@ -26,10 +27,9 @@ bool take_sign(core::BytesView& text) {
 
 std::optional<int> parse_exponent(core::BytesView text) {
   const bool is_negative = take_sign(text);
-  std::uint16_t exponent = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), exponent);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return is_negative ? -exponent : exponent;
+  const auto exponent = text::parse_number<std::uint16_t>(text);
+  if (!exponent) return std::nullopt;
+  return is_negative ? -*exponent : *exponent;
 }
 
 // The number that the first `count` digits make, with zeros behind them if there are fewer. The

@@ -6,6 +6,7 @@
 #include "core/byte_reader.h"
 #include "core/little_endian.h"
 #include "text/encoding.h"
+#include "text/words.h"
 
 namespace starling::identity {
 namespace {
@@ -57,10 +58,7 @@ core::Bytes checksum(core::BytesView content, std::string_view addresses) {
 }
 
 std::string to_line(const Invitation& invitation) {
-  std::string addresses;
-  for (const auto& address : invitation.addresses) {
-    addresses += (addresses.empty() ? "" : ",") + address;
-  }
+  const auto addresses = text::join(invitation.addresses, ",");
   auto content = core::little_endian(invitation.cluster.value) + invitation.key + invitation.pass;
   content += checksum(content, addresses);
   return std::string{line_head} + to_letters(content) + "@" + addresses;

@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "text/words.h"
 
 namespace starling::membership {
 namespace {
 
 std::string list_of_names(const std::set<std::string>& names) {
-  std::string text;
-  for (const auto& name : names) text += (text.empty() ? "" : ", ") + name;
+  const auto text = text::join(names);
   return text.empty() ? "none" : text;
 }
 

@@ -3,23 +3,16 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 #include <span>
 
 #include "core/limits.h"
+#include "text/numbers.h"
 
 namespace starling::net {
 namespace {
 
 constexpr std::array<std::uint8_t, 12> ipv4_mapped = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
-
-std::optional<std::uint16_t> parse_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return port;
-}
 
 bool is_zero(std::span<const std::uint8_t> bytes) {
   return std::ranges::all_of(bytes, [](std::uint8_t byte) { return byte == 0; });
@@ -35,7 +28,7 @@ core::Result<HostPort> parse_host_port(std::string_view text) {
   if (text.size() > core::limits::address_bytes_max) return wrong("… is too long for an address");
   const auto colon = text.rfind(':');
   if (colon == text.npos) return wrong("has no port; use HOST:PORT");
-  const auto port = parse_port(text.substr(colon + 1));
+  const auto port = text::parse_number<std::uint16_t>(text.substr(colon + 1));
   if (!port) return wrong("does not end in a port from 0 to 65535");
   auto host = text.substr(0, colon);
   if (host.starts_with('[') != host.ends_with(']')) return wrong("has an unmatched bracket");

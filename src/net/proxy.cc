@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "core/bytes.h"
 #include "net/address.h"
 #include "text/encoding.h"
+#include "text/numbers.h"
 
 namespace starling::net {
 namespace {
@@ -15,24 +15,6 @@ namespace {
 constexpr std::size_t proxy_url_bytes_max = 1024;
 // Real proxies send less than 1 KiB of headers.
 constexpr std::size_t tunnel_reply_bytes_max = 8 * 1024;
-
-std::optional<unsigned> parse_digits(std::string_view text, int base = 10) {
-  unsigned number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
-std::string percent_decoded(std::string_view text) {
-  std::string decoded;
-  while (!text.empty()) {
-    const bool is_escape = text.size() >= 3 && text[0] == '%';
-    const auto byte = is_escape ? parse_digits(text.substr(1, 2), 16) : std::nullopt;
-    decoded += byte ? static_cast<char>(*byte) : text[0];
-    text.remove_prefix(byte ? 3 : 1);
-  }
-  return decoded;
-}
 
 // Peers choose their own addresses, and must not be able to add anything to a request.
 bool is_plain_address(std::string_view text) {
@@ -55,7 +37,8 @@ bool is_within_network(const SocketAddress& address, std::string_view network) {
   const auto base = parse_ip(network.substr(0, slash));
   if (!base || base->is_ipv4() != address.is_ipv4()) return false;
   const unsigned width = base->is_ipv4() ? 32 : 128;
-  const auto bits = slash == network.npos ? width : parse_digits(network.substr(slash + 1));
+  const auto bits =
+      slash == network.npos ? width : text::parse_number<unsigned>(network.substr(slash + 1));
   if (!bits || *bits > width) return false;
   for (unsigned bit = 0; bit < 128 - width + *bits; ++bit) {
     if (((address.ip()[bit / 8] ^ base->ip()[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
@@ -102,7 +85,7 @@ std::optional<Proxy> Proxy::parse(std::string_view url) {
   if (url.ends_with('/')) url.remove_suffix(1);
   Proxy proxy;
   if (const auto at = url.rfind('@'); at != url.npos) {
-    proxy.credentials = percent_decoded(url.substr(0, at));
+    proxy.credentials = text::percent_decoded(url.substr(0, at));
     if (!proxy.credentials.contains(':')) proxy.credentials += ':';
     url.remove_prefix(at + 1);
   }
@@ -132,7 +115,7 @@ std::string Proxy::request_for(const std::string& target) const {
 core::Result<bool> parse_tunnel_reply(std::string_view reply) {
   constexpr auto status_at = std::string_view{"HTTP/1.1 "}.size();
   if (reply.size() < status_at + 3) return false;
-  const auto status = parse_digits(reply.substr(status_at, 3));
+  const auto status = text::parse_number<unsigned>(reply.substr(status_at, 3));
   if (!reply.starts_with("HTTP/1.") || !status) {
     return core::fail(core::Errc::malformed, "the reply is not HTTP; check the proxy's port");
   }

@@ -1,10 +1,10 @@
 #include "policy/anchors.h"
 
 #include <algorithm>
-#include <charconv>
 #include <ranges>
 
 #include "core/hex.h"
+#include "text/numbers.h"
 
 namespace starling::policy {
 namespace {
@@ -12,12 +12,6 @@ namespace {
 // Time for writes to reach the witnesses. An operator is waiting for the first anchor.
 constexpr std::uint64_t anchor_delay_seconds = 60;
 constexpr std::uint64_t first_anchor_delay_seconds = 5;
-
-std::uint64_t decimal_or_zero(std::string_view text) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
 
 }
 
@@ -44,10 +38,10 @@ std::optional<Anchor> Anchor::parse(std::string_view text) {
   if (values.size() <= fixed_lines) return std::nullopt;
   for (auto& line : values) line.remove_prefix(line.find(' ') + 1);
   Anchor anchor{.cluster = {core::from_hex(values[0]).value_or(0)},
-                .hour = {decimal_or_zero(values[1])},
+                .hour = {text::leading_number(values[1])},
                 .witness = std::string{values[2]},
-                .excluded = decimal_or_zero(values[3]),
-                .items = decimal_or_zero(values[4]),
+                .excluded = text::leading_number(values[3]),
+                .items = text::leading_number(values[4]),
                 .root = std::string{values[5]},
                 .previous = std::string{values[6]}};
   for (const auto digits : values | std::views::drop(fixed_lines)) {
@@ -113,7 +107,7 @@ AnchoredHour AnchoredHour::decode(core::BytesView bytes) {
     const auto words = core::split(line, ' ');
     if (words.size() == 1) hour.own_root = line;
     if (words.size() < 4) continue;
-    hour.witnesses[std::string{words[0]}] = {decimal_or_zero(words[1]), std::string{words[2]},
+    hour.witnesses[std::string{words[0]}] = {text::leading_number(words[1]), std::string{words[2]},
                                              std::string{words[3]}};
   }
   return hour;

@@ -1,10 +1,10 @@
 #include "policy/observations.h"
 
 #include <algorithm>
-#include <charconv>
 #include <initializer_list>
 
 #include "policy/forecast.h"
+#include "text/numbers.h"
 
 namespace starling::policy {
 namespace {
@@ -29,12 +29,7 @@ class AuditFields {
     rest_.remove_prefix(std::min(rest_.size(), field.size() + 1));
     return std::string{field};
   }
-  std::int64_t number() {
-    const auto field = text();
-    std::int64_t found = 0;
-    std::from_chars(field.data(), field.data() + field.size(), found);
-    return found;
-  }
+  std::int64_t number() { return text::leading_number<std::int64_t>(text()); }
 
  private:
   core::BytesView rest_;

@@ -1,7 +1,6 @@
 #include "reports/element_texts.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <cstdio>
 #include <ctime>
@@ -12,6 +11,7 @@
 #include "core/ids.h"
 #include "crdt/list_position.h"
 #include "crdt/stream.h"
+#include "text/timestamp.h"
 
 namespace starling::reports {
 namespace {
@@ -24,12 +24,7 @@ constexpr std::pair<crdt::ListEnd, core::BytesView> push_labels[] = {
 constexpr const char* label_seconds = "%Y-%m-%dT%H:%M:%S";
 
 std::string time_label(core::Hlc hlc) {
-  const auto seconds = static_cast<std::time_t>(hlc.ms() / 1000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), label_seconds, &parts);
-  return std::string{text.data()} + '.' + std::to_string(1000 + hlc.ms() % 1000).substr(1) + 'Z' +
+  return text::utc_timestamp(static_cast<std::int64_t>(hlc.ms())) +
          (hlc.logical() == 0 ? "" : '+' + std::to_string(hlc.logical()));
 }
 

@@ -6,9 +6,10 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
-#include <cstdio>
 #include <string_view>
+
+#include "text/encoding.h"
+#include "text/timestamp.h"
 
 namespace starling::telemetry {
 namespace {
@@ -32,41 +33,6 @@ std::string_view name_of(core::Severity severity) {
       return "error";
   }
   return "error";
-}
-
-std::string text_of(core::WallTime at) {
-  using std::chrono::sys_time;
-  const sys_time<std::chrono::milliseconds> time{std::chrono::milliseconds{at.ms}};
-  const auto day = std::chrono::floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date{day};
-  const std::chrono::hh_mm_ss clock{time - day};
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
-                static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                static_cast<unsigned>(date.day()), static_cast<int>(clock.hours().count()),
-                static_cast<int>(clock.minutes().count()),
-                static_cast<int>(clock.seconds().count()),
-                static_cast<int>(clock.subseconds().count()));
-  return text.data();
-}
-
-// Quotes and escapes `text`, so that one event stays one line whatever a peer's name contains. Uses
-// the escapes of JSON; logfmt readers accept them, too.
-std::string quoted(std::string_view text) {
-  std::string out = "\"";
-  for (const char byte : text) {
-    if (byte == '"' || byte == '\\') {
-      out += '\\';
-      out += byte;
-    } else if (static_cast<unsigned char>(byte) < ' ' || byte == '\x7f') {
-      std::array<char, 8> escape{};
-      std::snprintf(escape.data(), escape.size(), "\\u%04x", static_cast<unsigned>(byte) & 0xffu);
-      out += escape.data();
-    } else {
-      out += byte;
-    }
-  }
-  return out + "\"";
 }
 
 // A colon ends a word only at its end, so that an address is one word.
@@ -97,12 +63,13 @@ std::string format_line(const LogOptions& options, core::WallTime at, core::Seve
   const auto add = [&](std::string_view name, std::string_view value) {
     if (line.size() > 1) line += is_json ? "," : " ";
     if (is_json) {
-      line += quoted(name) + ":" + quoted(value);
+      line += text::in_quotes(name) + ":" + text::in_quotes(value);
     } else {
-      line.append(name).append("=").append(is_bare(value) ? std::string{value} : quoted(value));
+      line.append(name).append("=").append(is_bare(value) ? std::string{value}
+                                                          : text::in_quotes(value));
     }
   };
-  add("ts", text_of(at));
+  add("ts", text::utc_timestamp(at.ms));
   add("level", name_of(severity));
   if (!options.node.empty()) add("node", options.node);
   for (const auto& [name, value] : fields) add(name, value);
@@ -216,7 +183,7 @@ void Log::write(const RepeatFilter::Sum& sum, core::WallTime at) {
   write(sum.last.severity, sum.last.text,
         {{"topic", sum.last.topic},
          {"repeated", std::to_string(sum.count)},
-         {"last", text_of(sum.at)}},
+         {"last", text::utc_timestamp(sum.at.ms)}},
         at);
 }
 

@@ -3,6 +3,8 @@
 #include <array>
 #include <cstdint>
 
+#include "text/numbers.h"
+
 namespace starling::text {
 namespace {
 
@@ -78,6 +80,53 @@ std::optional<std::string> from_base64(std::string_view text) {
     bytes += static_cast<char>(bits >> held & 0xffu);
   }
   return bytes;
+}
+
+std::string to_hex(std::string_view bytes) {
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text;
+  for (const char byte : bytes) {
+    const auto value = static_cast<unsigned char>(byte);
+    text += digits[value >> 4];
+    text += digits[value & 15];
+  }
+  return text;
+}
+
+std::optional<std::string> from_hex(std::string_view digits) {
+  if (digits.size() % 2 != 0) return std::nullopt;
+  std::string bytes;
+  for (; !digits.empty(); digits.remove_prefix(2)) {
+    const auto byte = parse_number<unsigned char>(digits.substr(0, 2), 16);
+    if (!byte) return std::nullopt;
+    bytes += static_cast<char>(*byte);
+  }
+  return bytes;
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    const bool is_escape = text.size() >= 3 && text[0] == '%';
+    const auto byte = is_escape ? parse_number(text.substr(1, 2), 16) : std::nullopt;
+    decoded += byte ? static_cast<char>(*byte) : text[0];
+    text.remove_prefix(byte ? 3 : 1);
+  }
+  return decoded;
+}
+
+std::string in_quotes(std::string_view text) {
+  std::string out = "\"";
+  for (const char byte : text) {
+    if (byte == '"' || byte == '\\') {
+      out += {'\\', byte};
+    } else if (static_cast<unsigned char>(byte) < ' ' || byte == '\x7f') {
+      out += "\\u00" + to_hex({&byte, 1});
+    } else {
+      out += byte;
+    }
+  }
+  return out + '"';
 }
 
 }

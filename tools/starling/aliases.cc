@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "text/numbers.h"
+#include "text/words.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -23,9 +24,7 @@ struct Alias {
 };
 
 unsigned alias_number(const std::string& text) {
-  unsigned number = 0;
-  const auto* const end = text.data() + text.size();
-  return std::from_chars(text.data(), end, number).ptr == end ? number : 0;
+  return text::parse_number<unsigned>(text).value_or(0);
 }
 
 AliasSteps init_edge_sync(const std::string& id, const std::string& nodes) {
@@ -92,8 +91,7 @@ const Alias aliases[] = {
 
 std::string allowed_values(const AliasOption& option) {
   if (option.most > 0) return "a number from 1 to " + grouped(option.most);
-  std::string text;
-  for (const auto& choice : option.choices) text += (text.empty() ? "" : " or ") + choice;
+  const auto text = text::join(option.choices, " or ");
   return text.empty() ? "a name" : text;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "text/words.h"
 #include "tools/starling/aliases.h"
 
 namespace starling::cli {
@@ -81,10 +82,6 @@ std::string help_text(const Command& command, const std::string& path) {
                       : "Show this help. For global options such as --json, see starling --help");
 }
 
-std::string comma_separated(const std::vector<std::string>& words) {
-  std::string text;
-  for (const auto& word : words) text += (text.empty() ? "" : ", ") + word;
-  return text;
-}
+std::string comma_separated(const std::vector<std::string>& words) { return text::join(words); }
 
 }

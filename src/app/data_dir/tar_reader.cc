@@ -6,9 +6,10 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <string_view>
 #include <system_error>
+
+#include "text/numbers.h"
 
 namespace starling::app {
 namespace {
@@ -35,9 +36,7 @@ bool is_padding(std::string_view bytes) { return bytes.find_first_not_of('\0') =
 std::optional<std::uint64_t> parse_octal(std::string_view field) {
   while (field.starts_with(' ')) field.remove_prefix(1);
   while (field.ends_with(' ') || field.ends_with('\0')) field.remove_suffix(1);
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(field.begin(), field.end(), number, 8);
-  return error == std::errc{} && end == field.end() ? std::optional{number} : std::nullopt;
+  return text::parse_number(field, 8);
 }
 
 // <tar.h> lists the offsets of the fields.

@@ -1,7 +1,6 @@
 #include "app/governance/vote_job.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 
 #include "app/data_dir/identity.h"
@@ -11,6 +10,7 @@
 #include "policy/audit.h"
 #include "replica/state/max_ttl.h"
 #include "reports/votes_json.h"
+#include "text/numbers.h"
 
 namespace starling::app {
 namespace {
@@ -45,11 +45,7 @@ bool is_firm_max_ttl(const std::string& key, const policy::GovernedDocument& doc
 // Why this new maximum TTL would end values that its proposer has not seen; empty: it would not.
 std::string harm_of_max_ttl(const std::string& key, const node::Status& status) {
   const auto parts = core::split(key, '/');  // "life", DB, SECONDS
-  const auto number = [&](std::size_t at) {
-    std::uint64_t value = 0;
-    std::from_chars(parts[at].data(), parts[at].data() + parts[at].size(), value);
-    return value;
-  };
+  const auto number = [&](std::size_t at) { return text::leading_number(parts[at]); };
   const auto database = static_cast<core::Space>(number(1));
   const auto known = status.max_ttls.find(database);
   const auto firm = known == status.max_ttls.end() ? std::nullopt : known->second.schedule.firm();

@@ -1,19 +1,14 @@
 #include "resp/data/streams.h"
 
-#include <charconv>
 #include <string>
 
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/limits.h"
+#include "text/numbers.h"
 
 namespace starling::resp {
 namespace {
-
-bool read_id_part(core::BytesView text, std::uint64_t& number) {
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  return error == std::errc{} && end == text.end();
-}
 
 std::optional<StreamId> range_end_of(DataCall& call, core::BytesView text, bool is_last) {
   if (text == "-") return StreamId{};
@@ -30,11 +25,11 @@ std::optional<StreamId> range_end_of(DataCall& call, core::BytesView text, bool 
 }
 
 std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequence) {
-  StreamId id{0, sequence};
   const auto dash = text.find('-');
-  if (!read_id_part(text.substr(0, dash), id.ms)) return std::nullopt;
-  if (dash != text.npos && !read_id_part(text.substr(dash + 1), id.sequence)) return std::nullopt;
-  return id;
+  const auto ms = text::parse_number(text.substr(0, dash));
+  const auto number = dash == text.npos ? sequence : text::parse_number(text.substr(dash + 1));
+  if (!ms || !number) return std::nullopt;
+  return StreamId{*ms, *number};
 }
 
 std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence) {

@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "resp/protocol/texts.h"
+#include "text/numbers.h"
 
 namespace starling::resp {
 namespace {
@@ -14,10 +15,7 @@ template <typename Number>
 std::optional<Number> parse(core::BytesView text, core::BytesView digits) {
   const bool is_canonical = !digits.empty() && (digits[0] != '0' || text == "0");
   if (!is_canonical || digits[0] < '0' || digits[0] > '9') return std::nullopt;
-  Number number{};
-  const auto [stop, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || stop != text.end()) return std::nullopt;
-  return number;
+  return text::parse_number<Number>(text);
 }
 
 }
@@ -49,8 +47,7 @@ std::string format_double(double number) {
       std::to_chars(buffer.begin(), buffer.end(), number, std::chars_format::scientific);
   const std::string_view text{buffer.begin(), written.ptr};  // As in "-1.25e+07".
   const auto e = text.find('e');
-  int magnitude = 0;
-  std::from_chars(text.data() + e + 2, written.ptr, magnitude);
+  const int magnitude = text::leading_number<int>(text.substr(e + 2));
   const int exponent = text[e + 1] == '-' ? -magnitude : magnitude;
   std::string digits{text.substr(0, e)};
   std::erase_if(digits, [](char digit) { return digit < '0'; });

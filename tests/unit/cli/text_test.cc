@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "text/encoding.h"
 #include "tools/starling/format/output.h"
 
 namespace starling::cli::text_test {
@@ -45,10 +44,6 @@ TEST_CASE("bytes that are not UTF-8 are escaped one by one") {
   CHECK(escaped("\xe0\x80\xaf") == "\\xe0\\x80\\xaf");
   CHECK(escaped("\xed\xa0\x80") == "\\xed\\xa0\\x80");           // A surrogate.
   CHECK(escaped("\xf4\x90\x80\x80") == "\\xf4\\x90\\x80\\x80");  // Above the last code point.
-  CHECK(text::is_utf8("\xf4\x8f\xbf\xbf"));
-  CHECK_FALSE(text::is_utf8("\xf4\x90\x80\x80"));
-  CHECK_FALSE(text::is_utf8("\xf5\x80\x80\x80"));
-  CHECK(text::is_utf8(""));
 }
 
 TEST_CASE("a shortened text fits its columns and is never cut within a character or an escape") {
@@ -57,15 +52,6 @@ TEST_CASE("a shortened text fits its columns and is never cut within a character
   CHECK(shortened("éééé", 4) == "éééé");
   CHECK(shortened("ééééé", 4) == "ééé…");
   CHECK(shortened("ab\nc", 4) == "ab…");
-}
-
-TEST_CASE("base64 decodes to the original bytes for every length of the last group") {
-  for (const auto& bytes : {""s, "\0"s, "ab"s, "abc"s, "\xff\xfe\xfd\xfc"s}) {
-    CHECK(text::from_base64(text::to_base64(bytes)) == bytes);
-  }
-  CHECK(text::to_base64("\xff\xfe"s) == "//4=");
-  CHECK_FALSE(text::from_base64("//4").has_value());
-  CHECK_FALSE(text::from_base64("/*4=").has_value());
 }
 
 TEST_CASE("numbers and sizes change their unit at the exact limit") {

@@ -23,12 +23,8 @@ constexpr std::size_t digest_bytes = 32;
 
 // Empty if they are no pairs of hexadecimal digits.
 std::string bytes_of_hex(std::string_view digits) {
-  constexpr std::string_view all = "0123456789abcdef";
-  std::string bytes;
-  if (digits.size() % 2 != 0 || digits.find_first_not_of(all) != all.npos) return bytes;
-  for (std::size_t at = 0; at < digits.size(); at += 2)
-    bytes += static_cast<char>(16 * all.find(digits[at]) + all.find(digits[at + 1]));
-  return bytes;
+  const bool is_lower_case = digits.find_first_of("ABCDEF") == digits.npos;
+  return is_lower_case ? text::from_hex(digits).value_or("") : "";
 }
 
 std::string digest_of(std::string_view bytes) { return bytes_of_hex(hash_text(bytes)); }

@@ -1,6 +1,6 @@
 #include "tools/starling/client/address.h"
 
-#include <charconv>
+#include "text/numbers.h"
 
 namespace starling::cli {
 namespace {
@@ -50,9 +50,8 @@ Outcome<Address> parse_address(std::string_view text) {
   }
   if (host.empty() || host.size() > host_bytes_max)
     return not_an_address(text, "the host is empty or too long");
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
-  if (error != std::errc{} || end != digits.data() + digits.size() || port == 0) {
+  const auto port = text::parse_number<std::uint16_t>(digits).value_or(0);
+  if (port == 0) {
     return not_an_address(text, "the port must be a number from 1 to 65535");
   }
   return Address{.socket = {}, .host = std::string{host}, .port = port};

@@ -1,12 +1,13 @@
 #include "tools/starling/client/redis_source.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <ranges>
 #include <utility>
 
+#include "text/encoding.h"
+#include "text/numbers.h"
 #include "tools/starling/client/element_reader.h"
 
 namespace starling::cli {
@@ -18,23 +19,6 @@ constexpr std::size_t keys_per_batch = 100;
 // With more changed keys than this, the scan waits until they are read.
 constexpr std::size_t changed_keys_max = 200'000;
 constexpr int reads_of_a_key_max = 20;
-
-bool read_number(std::string_view digits, unsigned& number, int base) {
-  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number, base);
-  return error == std::errc{} && end == digits.end();
-}
-
-std::string percent_decoded(std::string_view text) {
-  std::string decoded;
-  while (!text.empty()) {
-    unsigned byte = 0;
-    const bool is_escape =
-        text.size() >= 3 && text[0] == '%' && read_number(text.substr(1, 2), byte, 16);
-    decoded += is_escape ? static_cast<char>(byte) : text[0];
-    text.remove_prefix(is_escape ? 3 : 1);
-  }
-  return decoded;
-}
 
 std::unexpected<Failure> server_is_lost(const Failure& why) {
   return failure(why.what, "check the Redis server, then run the same command with --overwrite");
@@ -103,14 +87,15 @@ Outcome<RedisUrl> parse_redis_url(std::string_view text) {
   text.remove_prefix(text.find("//") + 2);
   if (const auto at = text.rfind('@'); at != text.npos) {
     const auto colon = std::min(text.find(':'), at);
-    url.user = percent_decoded(text.substr(0, colon));
-    if (colon < at) url.password = percent_decoded(text.substr(colon + 1, at - colon - 1));
+    url.user = text::percent_decoded(text.substr(0, colon));
+    if (colon < at) url.password = text::percent_decoded(text.substr(colon + 1, at - colon - 1));
     text.remove_prefix(at + 1);
   }
   std::string host{text.substr(0, text.find('/'))};
-  if (host.size() + 1 < text.size() &&
-      !read_number(text.substr(host.size() + 1), url.database.emplace(), 10))
-    return wrong;
+  if (host.size() + 1 < text.size()) {
+    url.database = text::parse_number<unsigned>(text.substr(host.size() + 1));
+    if (!url.database) return wrong;
+  }
   if (!host.contains(':') || host.ends_with(']')) host += ":6379";
   const auto address = parse_address(host);
   if (!address || host.contains('?')) return wrong;

@@ -1,7 +1,8 @@
 #include "tools/starling/commands/command.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "text/numbers.h"
 
 namespace starling::cli {
 
@@ -38,11 +39,9 @@ Outcome<void> Option::read(const std::string& text, Milliseconds& into) const {
 }
 
 Outcome<std::uint64_t> Option::read_number(const std::string& text) const {
-  std::uint64_t number = 0;
-  const auto* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
+  const auto number = text::parse_number(text);
   const auto [least, most] = range;
-  if (error == std::errc{} && stop == end && number >= least && number <= most) return number;
+  if (number && *number >= least && *number <= most) return *number;
   return failure(name() + " " + escaped(text) + ": expected a whole number" +
                  (most == UINT64_MAX ? "" : " from " + grouped(least) + " to " + grouped(most)));
 }

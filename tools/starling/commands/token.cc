@@ -5,6 +5,7 @@
 #include <array>
 
 #include "api/membership.h"
+#include "text/encoding.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/json.h"
@@ -19,9 +20,7 @@ Outcome<Exit> create_token(Context context) {
   std::array<unsigned char, 32> random{};
   if (RAND_bytes(random.data(), random.size()) != 1)
     return failure("could not generate a random token");
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string token;
-  for (const unsigned byte : random) token += {digits[byte / 16], digits[byte % 16]};
+  const auto token = text::to_hex(std::string{random.begin(), random.end()});
   context.output.line(context.output.is_json() ? Json{{"type", "token"}, {"token", token}}.dump()
                                                : token);
   return Exit::yes;

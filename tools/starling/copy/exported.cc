@@ -1,11 +1,11 @@
 #include "tools/starling/copy/exported.h"
 
 #include <algorithm>
-#include <charconv>
 #include <initializer_list>
 #include <utility>
 #include <vector>
 
+#include "text/numbers.h"
 #include "tools/starling/format/entries.h"
 #include "tools/starling/format/text.h"
 
@@ -53,13 +53,6 @@ std::string text_of_end(std::uint64_t keys) {
   return "end of export: " + std::to_string(keys) + " keys";
 }
 
-std::optional<std::uint64_t> number_of(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 // False: `words` write no element of this stream, or the part is full.
 bool read_stream_element(std::span<const std::string> words, KeyPart& part) {
   if (part.type != nullptr && part.type != &stream_type) return false;
@@ -90,7 +83,7 @@ bool read_elements(std::span<std::string> words, KeyPart& part) {
 
 // False: `words` set no TTL of the key or of one of these fields.
 bool read_ttl(std::span<const std::string> words, KeyPart& part) {
-  const auto end = words.size() > 2 ? number_of(words[2]) : std::nullopt;
+  const auto end = words.size() > 2 ? text::parse_number(words[2]) : std::nullopt;
   if (!end) return false;
   if (words[0] == "PEXPIREAT" && words.size() == 3) {
     part.ttl = end;
@@ -180,10 +173,10 @@ Outcome<ExportedItem> ExportReader::read_part() {
 Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
   const auto name = words.empty() ? std::string{} : words[0];
   if (name == "SELECT" && words.size() == 2) {
-    if (const auto number = number_of(words[1])) return ExportedDatabase{*number};
+    if (const auto number = text::parse_number(words[1])) return ExportedDatabase{*number};
   }
   if (name == "SET" && (words.size() == 3 || (words.size() == 5 && words[3] == "PXAT"))) {
-    const auto expiry = words.size() == 5 ? number_of(words[4]) : std::nullopt;
+    const auto expiry = words.size() == 5 ? text::parse_number(words[4]) : std::nullopt;
     if (expiry || words.size() == 3) {
       ++keys_;
       return ExportedKey{std::move(words[1]), std::move(words[2]), expiry};
@@ -256,11 +249,11 @@ Outcome<std::uint64_t> ExportReader::read_number(char kind) {
     const auto byte = STARLING_TRY(read_byte());
     if (byte == '\r') break;
     digits += byte;
-    if (digits.size() > length_digits_max || !number_of(digits))
+    if (digits.size() > length_digits_max || !text::parse_number(digits))
       return damaged("\"" + escaped(digits) + "\" is not a valid length");
   }
   STARLING_TRY(expect('\n'));
-  const auto number = number_of(digits);
+  const auto number = text::parse_number(digits);
   if (!number) return damaged("a length is missing");
   return *number;
 }

@@ -5,6 +5,8 @@
 #include <array>
 #include <cstdlib>
 
+#include "text/encoding.h"
+
 namespace starling::cli {
 namespace {
 
@@ -31,10 +33,7 @@ std::string Checksum::text() const {
   const std::unique_ptr<void, Free> copy{EVP_MD_CTX_dup(digest_of(context_.get()))};
   std::array<unsigned char, 32> digest{};
   demand_success(EVP_DigestFinal_ex(digest_of(copy.get()), digest.data(), nullptr));
-  constexpr const char* digits = "0123456789abcdef";
-  std::string hex;
-  for (const auto byte : digest) hex += {digits[byte >> 4], digits[byte & 15]};
-  return hex;
+  return text::to_hex(std::string{digest.begin(), digest.end()});
 }
 
 }

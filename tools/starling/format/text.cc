@@ -4,41 +4,20 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
-#include <charconv>
-#include <cstdio>
 
 #include "api/rules.h"
 #include "text/encoding.h"
+#include "text/numbers.h"
+#include "text/timestamp.h"
 
 namespace starling::cli {
 namespace {
-
-// Whether at most `edits` insertions, deletions, replacements or swaps turn `a` into `b`.
-bool is_within_edits(std::string_view a, std::string_view b, std::size_t edits) {
-  if (a.empty() || b.empty()) return a.size() + b.size() <= edits;
-  if (a[0] == b[0]) return is_within_edits(a.substr(1), b.substr(1), edits);
-  if (edits == 0) return false;
-  const auto skipping = [&](std::size_t of_a, std::size_t of_b) {
-    return is_within_edits(a.substr(of_a), b.substr(of_b), edits - 1);
-  };
-  const bool is_swap = a.size() > 1 && b.size() > 1 && a[0] == b[1] && a[1] == b[0];
-  return skipping(1, 1) || skipping(1, 0) || skipping(0, 1) || (is_swap && skipping(2, 2));
-}
 
 // Control characters, characters that change the direction of writing, and invisible ones.
 bool steers_a_terminal(char32_t value) {
   return value < 0x20 || (value >= 0x7f && value < 0xa0) || (value >= 0x200b && value <= 0x200f) ||
          (value >= 0x2028 && value <= 0x202e) || (value >= 0x2060 && value <= 0x2069) ||
          value == 0xfeff;
-}
-
-void append_hexadecimal(std::string& text, std::string_view bytes) {
-  constexpr std::string_view digits = "0123456789abcdef";
-  for (const char byte : bytes) {
-    const auto value = static_cast<unsigned char>(byte);
-    text.append("\\x").append(1, digits[value >> 4]).append(1, digits[value & 15]);
-  }
 }
 
 // Removes the first character from `bytes` and returns it escaped.
@@ -53,15 +32,8 @@ std::string take_shown(std::string_view& bytes) {
   if (taken == "\\") return "\\\\";
   if (character.length != 0 && !steers_a_terminal(character.value)) return std::string{taken};
   std::string text;
-  append_hexadecimal(text, taken);
+  for (const char byte : taken) text += "\\x" + text::to_hex({&byte, 1});
   return text;
-}
-
-template <typename... T>
-std::string format(const char* pattern, T... values) {
-  std::array<char, 64> text{};
-  const int length = std::snprintf(text.data(), text.size(), pattern, values...);
-  return {text.data(), static_cast<std::size_t>(length)};
 }
 
 std::string joined(const std::vector<std::string>& cells, const std::vector<std::size_t>& widths) {
@@ -74,19 +46,14 @@ std::string joined(const std::vector<std::string>& cells, const std::vector<std:
   return line;
 }
 
-std::optional<std::uint64_t> whole_number(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  return number;
-}
-
 // "9:05" or "09:05:30", in milliseconds.
 std::optional<std::uint64_t> time_of_day(std::string_view text) {
   auto full = (text.find(':') == 1 ? "0" : "") + std::string{text};
   if (full.size() == 5) full += ":00";
   if (full.size() != 8) return std::nullopt;
-  const auto number = [&](std::size_t at) { return whole_number(full.substr(at, 2)).value_or(0); };
+  const auto number = [&](std::size_t at) {
+    return text::parse_number(full.substr(at, 2)).value_or(0);
+  };
   const auto ms = (number(0) * 3600 + number(3) * 60 + number(6)) * 1000;
   return clock_text(ms, false) == full ? std::optional{ms} : std::nullopt;
 }
@@ -95,7 +62,7 @@ std::optional<std::uint64_t> time_of_day(std::string_view text) {
 std::optional<std::uint64_t> begin_of_day(std::string_view text) {
   if (text.size() != 10) return std::nullopt;
   const auto number = [&](std::size_t at, std::size_t digits) {
-    return static_cast<int>(whole_number(text.substr(at, digits)).value_or(0));
+    return static_cast<int>(text::parse_number(text.substr(at, digits)).value_or(0));
   };
   const auto date = std::chrono::year{number(0, 4)} / number(5, 2) / number(8, 2);
   if (!date.ok()) return std::nullopt;
@@ -131,7 +98,7 @@ std::string escaped_json(std::string_view json) {
     const auto [length, value] = text::first_character(json);
     const auto taken = json.substr(0, std::max<std::size_t>(length, 1));
     const bool steers = length != 0 && steers_a_terminal(value);
-    text += steers ? format("\\u%04x", static_cast<unsigned>(value)) : std::string{taken};
+    text += steers ? fmt::format("\\u{:04x}", static_cast<unsigned>(value)) : std::string{taken};
     json.remove_prefix(taken.size());
   }
 }
@@ -198,7 +165,7 @@ std::string size_text(std::uint64_t bytes) {
     size /= 1024;
     ++unit;
   }
-  return format("%.1f %s", size, units[unit]);
+  return fmt::format("{:.1f} {}", size, units[unit]);
 }
 
 std::string share_text(std::optional<double> share) {
@@ -215,23 +182,9 @@ std::string plural(std::uint64_t count, std::string_view singular, std::string_v
   return grouped(count).append(" ").append(count == 1 ? singular : many);
 }
 
-namespace {
-
-std::vector<std::string_view> lines_of(std::string_view text) {
-  std::vector<std::string_view> lines;
-  while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    lines.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return lines;
-}
-
-}
-
 std::vector<std::string> line_diff(std::string_view before, std::string_view after) {
-  const auto old_lines = lines_of(before);
-  const auto new_lines = lines_of(after);
+  const auto old_lines = text::split(before, '\n');
+  const auto new_lines = text::split(after, '\n');
   if (old_lines == new_lines) return {};
   // common[i][j]: length of the longest common subsequence of the lines from i and from j on.
   const auto width = new_lines.size() + 1;
@@ -274,7 +227,7 @@ std::vector<std::string> aligned(const std::vector<std::string>& header,
 
 std::string age_text(Milliseconds age) {
   const auto ms = static_cast<std::uint64_t>(std::max(age, Milliseconds{0}).count());
-  if (ms < 9'950) return format("%.1f s", static_cast<double>(ms) / 1000);
+  if (ms < 9'950) return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000);
   const auto seconds = (ms + 500) / 1000;
   if (seconds < 60) return std::to_string(seconds) + " s";
   if (seconds < 3600) return two_units(seconds, 60, "min", "s");
@@ -293,27 +246,21 @@ std::string lead_text(std::int64_t lead_ms) {
 }
 
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms) {
-  const auto second = ms_since_epoch / 1000 % 86'400;
-  const auto ms = static_cast<unsigned>(ms_since_epoch % 1000);
-  auto text = format("%02u:%02u:%02u", static_cast<unsigned>(second / 3600),
-                     static_cast<unsigned>(second / 60 % 60), static_cast<unsigned>(second % 60));
-  return with_ms ? text + format(".%03u", ms) : text;
+  const auto ms_of_day = static_cast<std::int64_t>(ms_since_epoch % 86'400'000);
+  return text::utc_timestamp(ms_of_day).substr(11, with_ms ? 12 : 8);
 }
 
 std::string date_text(std::uint64_t ms_since_epoch) {
   constexpr std::uint64_t end_of_year_9999 = 253'402'300'799'999;
-  const Milliseconds ms{static_cast<std::int64_t>(std::min(ms_since_epoch, end_of_year_9999))};
-  const std::chrono::year_month_day date{
-      std::chrono::floor<std::chrono::days>(std::chrono::sys_time<Milliseconds>{ms})};
-  return format("%04d-%02u-%02u", static_cast<int>(date.year()),
-                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()));
+  const auto ms = static_cast<std::int64_t>(std::min(ms_since_epoch, end_of_year_9999));
+  return text::utc_timestamp(ms).substr(0, 10);
 }
 
 std::string stamp_text(std::string_view stamp, Milliseconds age) {
   const auto plus = stamp.find('+');
   const auto ms = milliseconds_of_stamp(stamp);
   const auto logical =
-      plus == std::string_view::npos ? std::nullopt : whole_number(stamp.substr(plus + 1));
+      plus == std::string_view::npos ? std::nullopt : text::parse_number(stamp.substr(plus + 1));
   if (!ms || !logical) return escaped(stamp);
   auto text = clock_text(*ms, true) + " UTC";
   if (age < Milliseconds{86'400'000}) return text;
@@ -331,7 +278,7 @@ std::optional<Milliseconds> parse_duration(std::string_view text, Milliseconds l
   const auto most = static_cast<std::uint64_t>(longest.count());
   const auto digits = text.find_first_not_of("0123456789");
   if (digits == 0 || digits == std::string_view::npos) return std::nullopt;
-  const auto number = whole_number(text.substr(0, digits));
+  const auto number = text::parse_number(text.substr(0, digits));
   for (const auto& unit : units) {
     if (text.substr(digits) != unit.name) continue;
     if (!number || *number == 0 || *number > most / unit.ms) return std::nullopt;
@@ -367,14 +314,7 @@ std::string moment_word(std::uint64_t ms_since_epoch) {
 }
 
 std::optional<std::uint64_t> milliseconds_of_stamp(std::string_view text) {
-  return whole_number(text.substr(0, text.find('+')));
-}
-
-std::string upper_case(std::string_view text) {
-  std::string upper;
-  for (const char letter : text)
-    upper += static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-  return upper;
+  return text::parse_number(text.substr(0, text.find('+')));
 }
 
 std::optional<std::string> nearest_word(std::string_view typed,
@@ -387,7 +327,7 @@ std::optional<std::string> nearest_word(std::string_view typed,
       // The last resort: "conf" for "conflicts", "delete" for "del".
       const bool is_prefix = edits == edits_max && typed.size() > 2 &&
                              (known.starts_with(wanted) || wanted.starts_with(known));
-      if (is_prefix || is_within_edits(wanted, known, edits)) return word;
+      if (is_prefix || text::edit_distance(wanted, known) <= edits) return word;
     }
   }
   return std::nullopt;

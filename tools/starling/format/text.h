@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "text/words.h"
+
 namespace starling::api {
 struct Compliance;
 }
@@ -37,7 +39,7 @@ inline constexpr std::size_t origin_columns_max = 24;
 // A key as tables show it. A key outside database 0 is prefixed with its `space`.
 std::string shortened_key(const std::string& space, std::string_view key);
 
-std::string upper_case(std::string_view text);
+using text::upper_case;
 
 // The glob pattern of SCAN that matches all keys with this prefix.
 std::string pattern_of_prefix(std::string_view prefix);
