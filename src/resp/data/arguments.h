@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "resp/dispatch/command.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp {
@@ -20,6 +21,13 @@ inline bool is_word_at(const DataCall& call, std::size_t index, std::string_view
 inline std::nullopt_t reply_error(DataCall& call, core::BytesView error) {
   call.reply.error(error);
   return std::nullopt;
+}
+
+// Returns what has been read from `in`, or else writes its error. No argument may be left.
+template <typename Options>
+std::optional<Options> options_or_error(DataCall& call, ArgumentReader& in, Options options) {
+  if (!in.finish()) return reply_error(call, in.error());
+  return options;
 }
 
 std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index,

@@ -13,6 +13,7 @@
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -145,40 +146,33 @@ bool open_operands(DataCall& call, std::size_t begin, std::size_t end, Combinati
   return true;
 }
 
-std::optional<Aggregate> aggregate_at(DataCall& call, std::size_t index) {
-  if (is_word_at(call, index, "sum")) return Aggregate::sum;
-  if (is_word_at(call, index, "min")) return Aggregate::min;
-  if (is_word_at(call, index, "max")) return Aggregate::max;
-  return reply_error(call, texts::syntax);
+Aggregate read_aggregate(ArgumentReader& in) {
+  if (in.accept("min")) return Aggregate::min;
+  if (in.accept("max")) return Aggregate::max;
+  in.require(in.accept("sum"));
+  return Aggregate::sum;
 }
 
 bool parse_combine_options(DataCall& call, std::size_t first, Combination& combination) {
   const bool is_counted = combination.outcome == Outcome::counted;
   const bool has_scores = !is_counted && combination.how != Combine::subtract;
-  for (auto at = first; at < call.arguments(); ++at) {
-    const auto rest = call.arguments() - at - 1;
-    if (has_scores && is_word_at(call, at, "weights") && rest >= combination.operands.size()) {
-      for (auto& operand : combination.operands) {
-        const auto weight = double_at(call, ++at, "ERR weight value is not a float");
-        if (!weight) return false;
-        operand.weight = *weight;
-      }
-    } else if (has_scores && is_word_at(call, at, "aggregate")) {
-      const auto aggregate = aggregate_at(call, ++at);
-      if (!aggregate) return false;
-      combination.aggregate = *aggregate;
-    } else if (combination.outcome == Outcome::replied && is_word_at(call, at, "withscores")) {
+  ArgumentReader in{call.request.arguments, first};
+  while (in.has_more()) {
+    if (has_scores && in.accept("weights", combination.operands.size())) {
+      for (auto& operand : combination.operands)
+        operand.weight = in.real("ERR weight value is not a float");
+    } else if (has_scores && in.accept("aggregate")) {
+      combination.aggregate = read_aggregate(in);
+    } else if (combination.outcome == Outcome::replied && in.accept("withscores")) {
       combination.with_scores = true;
-    } else if (is_counted && is_word_at(call, at, "limit") && rest > 0) {
-      const auto limit = count_at(call, ++at, 0, "ERR LIMIT can't be negative");
-      if (!limit) return false;
-      combination.limit = *limit;
+    } else if (is_counted && in.accept("limit")) {
+      combination.limit = in.number(0, INT64_MAX, "ERR LIMIT can't be negative");
     } else {
-      call.reply.error(texts::syntax);
-      return false;
+      in.fail();
     }
   }
-  return true;
+  if (in.has_failed()) call.reply.error(in.error());
+  return !in.has_failed();
 }
 
 void combine_sets(DataCall& call, Combine how, Outcome outcome) {

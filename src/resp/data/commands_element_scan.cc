@@ -12,6 +12,7 @@
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/numbers.h"
 
@@ -26,29 +27,26 @@ struct ElementScan {
 
 std::optional<ElementScan> parse_element_scan(DataCall& call, Type type) {
   ElementScan options{type == Type::set ? Shape::names : Shape::texts};
-  for (std::size_t at = 3; at < call.arguments(); ++at) {
-    const bool has_value = at + 1 < call.arguments();
-    if (has_value && is_word_at(call, at, "match")) {
-      options.pattern = call.argument(++at);
-    } else if (has_value && is_word_at(call, at, "count")) {
-      const auto count = integer_at(call, ++at);
-      if (!count) return std::nullopt;
-      if (*count < 1) return reply_error(call, texts::syntax);
-      options.count = std::min(static_cast<std::size_t>(*count), core::limits::scan_records_max);
-    } else if (is_word_at(call, at, "novalues")) {
-      if (type != Type::hash)
-        return reply_error(call, "ERR NOVALUES option can only be used in HSCAN");
+  ArgumentReader in{call.request.arguments, 3};
+  while (in.has_more()) {
+    if (in.accept("match")) {
+      options.pattern = in.next();
+    } else if (in.accept("count")) {
+      const auto count = in.integer();
+      in.require(count >= 1);
+      options.count = std::min(static_cast<std::size_t>(count), core::limits::scan_records_max);
+    } else if (in.accept("novalues")) {
+      in.require(type == Type::hash, "ERR NOVALUES option can only be used in HSCAN");
       options.shape = Shape::names;
-    } else if (is_word_at(call, at, "noscores")) {
-      if (type != Type::zset)
-        return reply_error(call, "ERR NOSCORES option can only be used in ZSCAN");
+    } else if (in.accept("noscores")) {
+      in.require(type == Type::zset, "ERR NOSCORES option can only be used in ZSCAN");
       options.shape = Shape::names;
     } else {
-      return reply_error(call, texts::syntax);
+      in.fail();
     }
   }
-  if (options.pattern.size() <= limits::pattern_bytes_max) return options;
-  return reply_error(call, texts::pattern_too_long);
+  in.require(options.pattern.size() <= limits::pattern_bytes_max, texts::pattern_too_long);
+  return options_or_error(call, in, options);
 }
 
 // Writes the matching elements of one step. Returns the name at which the next step begins, or none

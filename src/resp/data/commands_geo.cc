@@ -1,5 +1,7 @@
 // Commands on places, which are members of a sorted set (geohash.h).
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -13,6 +15,7 @@
 #include "resp/data/elements.h"
 #include "resp/data/geohash.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -39,23 +42,22 @@ std::optional<geo::Place> find_place(node::Collection& zset, core::BytesView nam
   return member ? std::optional{place_of_score(member->score)} : std::nullopt;
 }
 
-// Parses two arguments.
-std::optional<geo::Place> place_at(DataCall& call, std::size_t index) {
-  const auto longitude = double_at(call, index);
-  const auto latitude = longitude ? double_at(call, index + 1) : std::nullopt;
-  if (!latitude) return std::nullopt;
-  if (const geo::Place place{*longitude, *latitude}; place.is_on_map()) return place;
-  return reply_error(call, "ERR invalid longitude,latitude pair " + with_places(*longitude, 6) +
-                               "," + with_places(*latitude, 6));
+geo::Place read_place(ArgumentReader& in) {
+  const geo::Place place{.longitude = in.real(), .latitude = in.real()};
+  if (!place.is_on_map()) {
+    in.fail(fmt::format("ERR invalid longitude,latitude pair {},{}",
+                        with_places(place.longitude, 6), with_places(place.latitude, 6)));
+  }
+  return place;
 }
 
 // In metres.
-std::optional<double> unit_at(DataCall& call, std::size_t index) {
-  if (is_word_at(call, index, "m")) return 1;
-  if (is_word_at(call, index, "km")) return 1000;
-  if (is_word_at(call, index, "ft")) return 0.3048;
-  if (is_word_at(call, index, "mi")) return 1609.34;
-  return reply_error(call, "ERR unsupported unit provided. please use M, KM, FT, MI");
+double read_unit(ArgumentReader& in) {
+  if (in.accept("km")) return 1000;
+  if (in.accept("ft")) return 0.3048;
+  if (in.accept("mi")) return 1609.34;
+  in.require(in.accept("m"), "ERR unsupported unit provided. please use M, KM, FT, MI");
+  return 1;
 }
 
 // ---- searches -----------------------------------------------------------------------------------
@@ -80,100 +82,62 @@ struct GeoSearch {
   std::size_t details() const { return std::size_t{with_distance} + with_hash + with_place; }
 };
 
-// The functions `parse_…` read the arguments from `index` on. False: the reply is an error.
-bool parse_coordinates(DataCall& call, std::size_t index, GeoSearch& search) {
-  const auto place = place_at(call, index);
-  search.area.centre = place.value_or(geo::Place{});
+void read_coordinates(ArgumentReader& in, GeoSearch& search) {
+  search.area.centre = read_place(in);
   search.centre = GeoSearch::Centre::coordinates;
-  return place.has_value();
 }
 
-bool parse_member(DataCall& call, std::size_t index, GeoSearch& search) {
-  const auto place = find_place(*search.zset, call.argument(index));
+void read_member(ArgumentReader& in, GeoSearch& search) {
+  const auto place = find_place(*search.zset, in.next());
+  in.require(place || search.zset->state().size == 0, "ERR could not decode requested zset member");
   search.area.centre = place.value_or(geo::Place{});
   search.centre = GeoSearch::Centre::member;
-  if (place || search.zset->state().size == 0) return true;
-  call.reply.error("ERR could not decode requested zset member");
-  return false;
 }
 
-bool parse_size(DataCall& call, std::size_t index, bool is_circle, GeoSearch& search) {
-  const auto width =
-      double_at(call, index, is_circle ? "ERR need numeric radius" : "ERR need numeric width");
-  const auto height =
-      is_circle || !width ? width : double_at(call, ++index, "ERR need numeric height");
-  if (!height) return false;
-  if (*width < 0 || *height < 0) {
-    call.reply.error(is_circle ? "ERR radius cannot be negative"
-                               : "ERR height or width cannot be negative");
-    return false;
-  }
-  const auto unit = unit_at(call, index + 1);
-  if (!unit) return false;
-  const auto scale = is_circle ? *unit : *unit / 2;
-  search.area = {search.area.centre, *width * scale, *height * scale, is_circle};
-  search.unit = *unit;
-  return true;
+void read_size(ArgumentReader& in, bool is_circle, GeoSearch& search) {
+  const auto width = in.real(is_circle ? "ERR need numeric radius" : "ERR need numeric width");
+  const auto height = is_circle ? width : in.real("ERR need numeric height");
+  if (width < 0 || height < 0)
+    in.fail(is_circle ? "ERR radius cannot be negative" : "ERR height or width cannot be negative");
+  search.unit = read_unit(in);
+  const auto scale = is_circle ? search.unit : search.unit / 2;
+  search.area = {search.area.centre, width * scale, height * scale, is_circle};
 }
 
-bool parse_count(DataCall& call, std::size_t index, GeoSearch& search) {
-  const auto count = integer_at(call, index);
-  if (!count) return false;
-  if (*count <= 0) call.reply.error("ERR COUNT must be > 0");
-  search.count = static_cast<std::uint64_t>(*count);
-  return *count > 0;
-}
-
-// Takes an option that is one word, and that all searches have. False: it is none of these.
-bool parse_switch(const DataCall& call, std::size_t index, GeoSearch& search) {
-  const auto takes = [&](std::string_view word, auto& option, auto value) {
-    if (!is_word_at(call, index, word)) return false;
-    option = value;
-    return true;
-  };
-  return takes("withdist", search.with_distance, true) ||
-         takes("withhash", search.with_hash, true) || takes("withcoord", search.with_place, true) ||
-         takes("any", search.accepts_any, true) ||
-         takes("asc", search.order, GeoSearch::Order::nearest_first) ||
-         takes("desc", search.order, GeoSearch::Order::farthest_first);
-}
-
-// `has_area`: the command is GEORADIUS or one of its kin, whose area comes before the options.
-bool parse_search_options(DataCall& call, std::size_t first, bool has_area, GeoSearch& search) {
+// Reads one option. `has_area`: the command is GEORADIUS or one of its kin, whose area comes before
+// the options.
+void read_search_option(ArgumentReader& in, bool may_store, bool has_area, GeoSearch& search) {
   using Centre = GeoSearch::Centre;
-  const bool may_store = call.request.command->has(flag_write);
-  for (auto at = first; at < call.arguments(); ++at) {
-    const auto values = at + 1;
-    const auto is_option = [&](std::string_view word, std::size_t count) {
-      if (!is_word_at(call, at, word) || at + count >= call.arguments()) return false;
-      at += count;
-      return true;
-    };
-    const bool has_size = search.unit != 0;
-    bool is_good = true;
-    if (parse_switch(call, at, search)) continue;
-    if (is_option("count", 1)) {
-      is_good = parse_count(call, values, search);
-    } else if (may_store && has_area && (is_option("store", 1) || is_option("storedist", 1))) {
-      search.target = values;
-      search.stores_distance = is_word_at(call, values - 1, "storedist");
-    } else if (may_store && !has_area && is_option("storedist", 0)) {
-      search.stores_distance = true;
-    } else if (!has_area && search.centre != Centre::coordinates && is_option("frommember", 1)) {
-      is_good = parse_member(call, values, search);
-    } else if (!has_area && search.centre != Centre::member && is_option("fromlonlat", 2)) {
-      is_good = parse_coordinates(call, values, search);
-    } else if (!has_area && (!has_size || search.area.is_circle) && is_option("byradius", 2)) {
-      is_good = parse_size(call, values, true, search);
-    } else if (!has_area && (!has_size || !search.area.is_circle) && is_option("bybox", 3)) {
-      is_good = parse_size(call, values, false, search);
-    } else {
-      call.reply.error(texts::syntax);
-      return false;
-    }
-    if (!is_good) return false;
+  if (in.accept_flag("withdist", search.with_distance)) return;
+  if (in.accept_flag("withhash", search.with_hash)) return;
+  if (in.accept_flag("withcoord", search.with_place)) return;
+  if (in.accept_flag("any", search.accepts_any)) return;
+  if (may_store && !has_area && in.accept_flag("storedist", search.stores_distance)) return;
+  const bool has_size = search.unit != 0;
+  if (in.accept("asc")) {
+    search.order = GeoSearch::Order::nearest_first;
+  } else if (in.accept("desc")) {
+    search.order = GeoSearch::Order::farthest_first;
+  } else if (in.accept("count")) {
+    const auto count = in.integer();
+    in.require(count > 0, "ERR COUNT must be > 0");
+    search.count = static_cast<std::uint64_t>(count);
+  } else if (has_area) {
+    search.stores_distance = in.accept("storedist");
+    in.require(may_store && (search.stores_distance || in.accept("store")));
+    search.target = in.position();
+    in.next();
+  } else if (search.centre != Centre::coordinates && in.accept("frommember", 1)) {
+    read_member(in, search);
+  } else if (search.centre != Centre::member && in.accept("fromlonlat", 2)) {
+    read_coordinates(in, search);
+  } else if ((!has_size || search.area.is_circle) && in.accept("byradius", 2)) {
+    read_size(in, true, search);
+  } else if ((!has_size || !search.area.is_circle) && in.accept("bybox", 3)) {
+    read_size(in, false, search);
+  } else {
+    in.fail();
   }
-  return true;
 }
 
 // Empty if the options fit together.
@@ -256,11 +220,26 @@ void run_search(DataCall& call, const GeoSearch& search) {
   store_result(call, call.request.key(search.target), Type::zset, result);
 }
 
+void search_with_options(DataCall& call, ArgumentReader& in, bool has_area, GeoSearch& search) {
+  const bool may_store = call.request.command->has(flag_write);
+  while (in.has_more()) read_search_option(in, may_store, has_area, search);
+  if (in.has_failed()) return call.reply.error(in.error());
+  run_search(call, search);
+}
+
 void search_by_options(DataCall& call, std::size_t key) {
   GeoSearch search{.zset = call.open(key, Type::zset), .target = key - 1};
-  if (search.zset != nullptr && parse_search_options(call, key + 1, false, search)) {
-    run_search(call, search);
-  }
+  ArgumentReader in{call.request.arguments, key + 1};
+  if (search.zset != nullptr) search_with_options(call, in, false, search);
+}
+
+void search_by_radius(DataCall& call, void (*read_centre)(ArgumentReader&, GeoSearch&)) {
+  GeoSearch search{call.open(1, Type::zset)};
+  if (search.zset == nullptr) return;
+  ArgumentReader in{call.request.arguments, 2};
+  read_centre(in, search);
+  read_size(in, true, search);
+  search_with_options(call, in, true, search);
 }
 
 // Replies an array, with one item for each argument behind the key.
@@ -277,25 +256,20 @@ void reply_each_place(DataCall& call, void (*reply_one)(Reply&, std::optional<ge
 
 void geoadd(DataCall& call) {
   ScoreRules rules;
-  std::size_t at = 2;
-  const auto takes = [&](std::string_view word, bool& option) {
-    return is_word_at(call, at, word) && (option = true);
-  };
-  while (takes("nx", rules.only_new) || takes("xx", rules.only_present) ||
-         takes("ch", rules.counts_changed)) {
-    ++at;
+  ArgumentReader in{call.request.arguments, 2};
+  while (in.accept_flag("nx", rules.only_new) || in.accept_flag("xx", rules.only_present) ||
+         in.accept_flag("ch", rules.counts_changed)) {
   }
-  const auto rest = call.arguments() - at;
+  const auto rest = in.remaining();
   if (rest == 0 || rest % 3 != 0 || (rules.only_new && rules.only_present)) {
     return call.reply.error(texts::syntax);
   }
   if (!may_change(call, rest / 3)) return;
   std::vector<Element> members;
-  for (; at < call.arguments(); at += 3) {
-    const auto place = place_at(call, at);
-    if (!place) return;
-    members.push_back(
-        {.name = call.argument(at + 2), .score = static_cast<double>(geo::hash_of(*place))});
+  while (in.has_more()) {
+    const auto place = read_place(in);
+    if (in.has_failed()) return call.reply.error(in.error());
+    members.push_back({.name = in.next(), .score = static_cast<double>(geo::hash_of(place))});
   }
   put_scored(call, rules, members);
 }
@@ -314,30 +288,18 @@ void geohash(DataCall& call) {
 
 void geodist(DataCall& call) {
   if (call.arguments() > 5) return call.reply.error(texts::syntax);
-  const auto unit = call.arguments() == 5 ? unit_at(call, 4) : 1.0;
-  auto* zset = unit ? call.open(1, Type::zset) : nullptr;
+  ArgumentReader in{call.request.arguments, 4};
+  const auto unit = in.has_more() ? read_unit(in) : 1.0;
+  if (in.has_failed()) return call.reply.error(in.error());
+  auto* zset = call.open(1, Type::zset);
   if (zset == nullptr) return;
   const auto from = find_place(*zset, call.argument(2));
   const auto to = find_place(*zset, call.argument(3));
-  from&& to ? reply_distance(call.reply, geo::distance(*from, *to) / *unit) : call.reply.null();
+  from&& to ? reply_distance(call.reply, geo::distance(*from, *to) / unit) : call.reply.null();
 }
 
-void georadius(DataCall& call) {
-  GeoSearch search{call.open(1, Type::zset)};
-  if (search.zset != nullptr && parse_coordinates(call, 2, search) &&
-      parse_size(call, 4, true, search) && parse_search_options(call, 6, true, search)) {
-    run_search(call, search);
-  }
-}
-
-void georadiusbymember(DataCall& call) {
-  GeoSearch search{call.open(1, Type::zset)};
-  if (search.zset != nullptr && parse_member(call, 2, search) &&
-      parse_size(call, 3, true, search) && parse_search_options(call, 5, true, search)) {
-    run_search(call, search);
-  }
-}
-
+void georadius(DataCall& call) { search_by_radius(call, read_coordinates); }
+void georadiusbymember(DataCall& call) { search_by_radius(call, read_member); }
 void geosearch(DataCall& call) { search_by_options(call, 1); }
 void geosearchstore(DataCall& call) { search_by_options(call, 2); }
 

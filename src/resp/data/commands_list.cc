@@ -16,6 +16,7 @@
 #include "resp/data/elements.h"
 #include "resp/data/pops.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -204,40 +205,27 @@ struct ItemSearch {
   std::uint64_t compared_max = 0;        // 0: no limit.
 };
 
-std::optional<std::int64_t> rank_at(DataCall& call, std::size_t index) {
-  const auto rank = integer_at(call, index);
-  if (rank == INT64_MIN) {
-    return reply_error(call,
-                       "ERR value is out of range, value must between -9223372036854775807 and "
-                       "9223372036854775807");
-  }
-  if (rank != 0) return rank;
-  return reply_error(
-      call,
-      "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
-      "... or use negative to start from the end of the list");
-}
-
 std::optional<ItemSearch> parse_item_search(DataCall& call) {
   ItemSearch search;
-  for (std::size_t at = 3; at < call.arguments(); at += 2) {
-    if (at + 1 == call.arguments()) return reply_error(call, texts::syntax);
-    if (is_word_at(call, at, "rank")) {
-      const auto rank = rank_at(call, at + 1);
-      if (!rank) return std::nullopt;
-      search.rank = *rank;
-    } else if (is_word_at(call, at, "count")) {
-      search.count = count_at(call, at + 1, 0, "ERR COUNT can't be negative");
-      if (!search.count) return std::nullopt;
-    } else if (is_word_at(call, at, "maxlen")) {
-      const auto length = count_at(call, at + 1, 0, "ERR MAXLEN can't be negative");
-      if (!length) return std::nullopt;
-      search.compared_max = *length;
+  ArgumentReader in{call.request.arguments, 3};
+  while (in.has_more()) {
+    if (in.accept("rank")) {
+      search.rank = in.integer();
+      in.require(search.rank != INT64_MIN,
+                 "ERR value is out of range, value must between -9223372036854775807 and "
+                 "9223372036854775807");
+      in.require(search.rank != 0,
+                 "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
+                 "... or use negative to start from the end of the list");
+    } else if (in.accept("count")) {
+      search.count = in.number(0, INT64_MAX, "ERR COUNT can't be negative");
+    } else if (in.accept("maxlen")) {
+      search.compared_max = in.number(0, INT64_MAX, "ERR MAXLEN can't be negative");
     } else {
-      return reply_error(call, texts::syntax);
+      in.fail();
     }
   }
-  return search;
+  return options_or_error(call, in, search);
 }
 
 // Gathers positions at one end while the budget lasts, and subtracts their number from `count`.

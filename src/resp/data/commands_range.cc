@@ -9,6 +9,7 @@
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 
 namespace starling::resp::commands {
@@ -165,32 +166,29 @@ std::optional<Selection> select_members(DataCall& call, const RangeQuery& query)
 // `may_choose`: the options may choose the direction and the kind of bounds.
 std::optional<RangeQuery> parse_range_options(DataCall& call, RangeQuery query, bool may_choose) {
   const bool stores = call.request.command->has(flag_write);
-  for (auto at = query.key + 3; at < call.arguments(); ++at) {
-    if (!stores && is_word_at(call, at, "withscores")) {
+  ArgumentReader in{call.request.arguments, query.key + 3};
+  while (in.has_more()) {
+    if (!stores && in.accept("withscores")) {
       query.with_scores = true;
-    } else if (is_word_at(call, at, "limit") && at + 2 < call.arguments()) {
-      const auto offset = integer_at(call, ++at);
-      const auto limit = offset ? integer_at(call, ++at) : std::nullopt;
-      if (!limit) return std::nullopt;
-      query.offset = *offset;
-      query.limit = *limit;
-    } else if (may_choose && !query.is_reversed() && is_word_at(call, at, "rev")) {
+    } else if (in.accept("limit", 2)) {
+      query.offset = in.integer();
+      query.limit = in.integer();
+    } else if (may_choose && !query.is_reversed() && in.accept("rev")) {
       query.direction = Direction::backwards;
-    } else if (may_choose && query.by == By::rank && is_word_at(call, at, "byscore")) {
+    } else if (may_choose && query.by == By::rank && in.accept("byscore")) {
       query.by = By::score;
-    } else if (may_choose && query.by == By::rank && is_word_at(call, at, "bylex")) {
+    } else if (may_choose && query.by == By::rank && in.accept("bylex")) {
       query.by = By::name;
     } else {
-      return reply_error(call, texts::syntax);
+      in.fail();
     }
   }
-  if (query.limit != -1 && query.by == By::rank) {
-    return reply_error(
-        call,
+  if (query.limit != -1 && query.by == By::rank)
+    in.fail(
         "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX");
-  }
-  if (!query.with_scores || query.by != By::name) return query;
-  return reply_error(call, "ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+  if (query.with_scores && query.by == By::name)
+    in.fail("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+  return options_or_error(call, in, query);
 }
 
 void reply_range(DataCall& call, const RangeQuery& preset, bool may_choose = false) {

@@ -9,8 +9,8 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/glob.h"
-#include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -259,48 +259,36 @@ crdt::Type type_named(core::BytesView name) {
   return none;
 }
 
-// False: the option is invalid, and an error has been written.
-bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& options, Reply& reply) {
-  const auto& value = words[at + 1];
-  if (core::equals_ignoring_case(words[at], "match")) {
-    options.pattern = value;
-    if (value.size() <= limits::pattern_bytes_max) return true;
-    reply.error(texts::pattern_too_long);
-  } else if (core::equals_ignoring_case(words[at], "count")) {
-    const auto count = parse_integer(value);
-    if (count && *count >= 1) {
-      options.count =
-          static_cast<std::size_t>(std::min<std::int64_t>(*count, core::limits::scan_records_max));
-      return true;
-    }
-    reply.error(count ? texts::syntax : texts::not_an_integer);
-  } else if (core::equals_ignoring_case(words[at], "type")) {
-    options.type = type_named(value);
-    return true;
-  } else {
-    reply.error(texts::syntax);
-  }
-  return false;
-}
-
 // None: an error has been written.
 std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cursors,
                                       Reply& reply) {
-  const auto& words = request.arguments;
-  const auto cursor = parse_unsigned(words[1]);
-  if (!cursor || words.size() % 2 != 0) {
-    reply.error(cursor ? texts::syntax : texts::invalid_cursor);
+  ArgumentReader in{request.arguments, 1};
+  const auto cursor = in.number(0, UINT64_MAX, texts::invalid_cursor);
+  in.require(in.remaining() % 2 == 0);
+  ScanOptions options;
+  while (in.has_more()) {
+    if (in.accept("match")) {
+      options.pattern = in.next();
+      in.require(options.pattern.size() <= limits::pattern_bytes_max, texts::pattern_too_long);
+    } else if (in.accept("count")) {
+      const auto count = in.integer();
+      in.require(count >= 1);
+      options.count = std::min(static_cast<std::size_t>(count), core::limits::scan_records_max);
+    } else if (in.accept("type")) {
+      options.type = type_named(in.next());
+    } else {
+      in.fail();
+    }
+  }
+  if (in.has_failed()) {
+    reply.error(in.error());
     return std::nullopt;
   }
-  ScanOptions options;
-  for (std::size_t at = 2; at < words.size(); at += 2) {
-    if (!parse_scan_option(words, at, options, reply)) return std::nullopt;
-  }
   options.range = core::range_of_prefix(literal_prefix(options.pattern), request.database);
-  if (const auto rest = cursors.find(*cursor)) {
+  if (const auto rest = cursors.find(cursor)) {
     options.range.begin = std::clamp(rest->begin, options.range.begin, options.range.end);
   } else {
-    options.cursor = *cursor;
+    options.cursor = cursor;
   }
   return options;
 }
@@ -405,11 +393,9 @@ std::unique_ptr<Operation> randomkey(Caller caller, Request&, Reply&) {
 }
 
 std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply, bool is_one) {
-  const auto& words = request.arguments;
-  const bool is_known =
-      words.size() == 1 || (words.size() == 2 && (core::equals_ignoring_case(words[1], "sync") ||
-                                                  core::equals_ignoring_case(words[1], "async")));
-  if (!is_known) return refuse(reply, texts::syntax);
+  ArgumentReader in{request.arguments, 1};
+  if (in.has_more() && !in.accept_last("sync") && !in.accept_last("async"))
+    return refuse(reply, texts::syntax);
   if (!caller.service.settings.allow_flush) {
     if (!is_one)
       return refuse(reply, "ERR FLUSHALL is disabled; set resp.allow_flush to enable it");

@@ -9,6 +9,7 @@
 #include "resp/data/elements.h"
 #include "resp/data/pops.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -21,19 +22,17 @@ struct ZaddOptions : ScoreRules {
   std::size_t first = 2;  // Index of the first score.
 };
 
-bool parse_zadd_option(const DataCall& call, ZaddOptions& options) {
-  const auto takes = [&](std::string_view word, bool& option) {
-    return is_word_at(call, options.first, word) && (option = true);
-  };
-  return takes("nx", options.only_new) || takes("xx", options.only_present) ||
-         takes("gt", options.only_greater) || takes("lt", options.only_less) ||
-         takes("ch", options.counts_changed) || takes("incr", options.increments);
+bool accept_zadd_option(ArgumentReader& in, ZaddOptions& options) {
+  return in.accept_flag("nx", options.only_new) || in.accept_flag("xx", options.only_present) ||
+         in.accept_flag("gt", options.only_greater) || in.accept_flag("lt", options.only_less) ||
+         in.accept_flag("ch", options.counts_changed) || in.accept_flag("incr", options.increments);
 }
 
 std::optional<ZaddOptions> parse_zadd_options(DataCall& call) {
   ZaddOptions options;
-  while (parse_zadd_option(call, options)) ++options.first;
-  const auto rest = call.arguments() - options.first;
+  ArgumentReader in{call.request.arguments, options.first};
+  while (accept_zadd_option(in, options)) ++options.first;
+  const auto rest = in.remaining();
   if (rest == 0 || rest % 2 != 0) return reply_error(call, texts::syntax);
   if (options.only_new && options.only_present) {
     return reply_error(call, "ERR XX and NX options at the same time are not compatible");

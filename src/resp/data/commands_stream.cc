@@ -13,6 +13,7 @@
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -31,47 +32,37 @@ struct TrimOptions {
   bool trims() const { return length_max || id_min; }
 };
 
-// `options.end` is at MAXLEN or MINID.
-std::optional<TrimOptions> with_threshold(DataCall& call, TrimOptions options) {
-  if (options.trims()) {
-    return reply_error(
-        call, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
-  }
-  auto& at = options.end;
-  const bool is_length = is_word_at(call, at++, "maxlen");
-  if (at + 1 < call.arguments() && (is_word_at(call, at, "~") || is_word_at(call, at, "="))) {
-    options.is_approximate = is_word_at(call, at++, "~");
-  }
+// Reads what follows MAXLEN or MINID.
+void read_threshold(ArgumentReader& in, bool is_length, TrimOptions& options) {
+  in.require(!options.trims(),
+             "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+  if (!in.accept("=", 1)) options.is_approximate = in.accept("~", 1);
   if (is_length) {
-    options.length_max = integer_at(call, at);
-    if (options.length_max.value_or(0) < 0)
-      return reply_error(call, "ERR The MAXLEN argument must be >= 0.");
+    options.length_max = in.integer();
+    in.require(options.length_max >= 0, "ERR The MAXLEN argument must be >= 0.");
   } else {
-    options.id_min = id_of(call, call.argument(at));
+    options.id_min = read_stream_id(in);
   }
-  return options.trims() ? std::optional{options} : std::nullopt;
 }
 
 std::optional<TrimOptions> trim_options(DataCall& call, bool is_add) {
   TrimOptions options;
-  for (auto& at = options.end; at < call.arguments(); ++at) {
-    const bool has_value = at + 1 < call.arguments();
-    if (has_value && (is_word_at(call, at, "maxlen") || is_word_at(call, at, "minid"))) {
-      const auto next = with_threshold(call, options);
-      if (!next) return std::nullopt;
-      options = *next;
-    } else if (has_value && is_word_at(call, at, "limit")) {
-      options.limit = integer_at(call, ++at);
-      if (!options.limit) return std::nullopt;
-      if (options.limit < 0) return reply_error(call, "ERR The LIMIT argument must be >= 0.");
-    } else if (!is_add) {
-      return reply_error(call, texts::syntax);
-    } else if (is_word_at(call, at, "nomkstream")) {
+  ArgumentReader in{call.request.arguments, 2};
+  while (in.has_more()) {
+    if (const bool is_length = in.accept("maxlen", 1); is_length || in.accept("minid", 1)) {
+      read_threshold(in, is_length, options);
+    } else if (in.accept("limit", 1)) {
+      options.limit = in.integer();
+      in.require(options.limit >= 0, "ERR The LIMIT argument must be >= 0.");
+    } else if (is_add && in.accept("nomkstream")) {
       options.creates = false;
     } else {
+      in.require(is_add);  // XADD continues with the id.
       break;
     }
   }
+  if (in.has_failed()) return reply_error(call, in.error());
+  options.end = in.position();
   if (!options.limit || options.is_approximate) return options;
   return reply_error(
       call, options.trims()
@@ -233,15 +224,14 @@ void reply_id_range(DataCall& call, core::Direction direction) {
   const std::size_t first = direction == core::Direction::forwards ? 2 : 3;
   const auto range = id_range_of(call, call.argument(first), call.argument(5 - first));
   if (!range) return;
-  std::optional<std::int64_t> count = INT64_MAX;
-  for (std::size_t at = 4; count && at < call.arguments(); at += 2) {
-    const bool is_count = is_word_at(call, at, "count") && at + 1 < call.arguments();
-    count = is_count ? integer_at(call, at + 1) : reply_error(call, texts::syntax);
-  }
-  auto stream = count ? open_stream(call, 1) : std::nullopt;
+  ArgumentReader in{call.request.arguments, 4};
+  std::int64_t count = INT64_MAX;
+  while (in.accept("count")) count = in.integer();
+  if (!in.finish()) return call.reply.error(in.error());
+  auto stream = open_stream(call, 1);
   if (!stream) return;
-  if (*count <= 0 && stream->exists()) return call.reply.null_array();
-  reply_entries(call.reply, *stream, *range, direction, static_cast<std::uint64_t>(*count));
+  if (count <= 0 && stream->exists()) return call.reply.null_array();
+  reply_entries(call.reply, *stream, *range, direction, static_cast<std::uint64_t>(count));
 }
 
 void xrange(DataCall& call) { reply_id_range(call, core::Direction::forwards); }
@@ -264,29 +254,26 @@ struct Deletion {
 
 std::optional<Deletion> deletion_from(DataCall& call, std::size_t at) {
   std::optional<References> references;
-  std::optional<std::vector<StreamId>> ids;
-  for (; at < call.arguments(); ++at) {
-    if (!references && is_word_at(call, at, "keepref")) {
+  std::vector<StreamId> ids;
+  ArgumentReader in{call.request.arguments, at};
+  while (in.has_more()) {
+    if (!references && in.accept("keepref")) {
       references = References::keep;
-    } else if (!references && is_word_at(call, at, "delref")) {
+    } else if (!references && in.accept("delref")) {
       references = References::remove;
-    } else if (!references && is_word_at(call, at, "acked")) {
+    } else if (!references && in.accept("acked")) {
       references = References::respect;
-    } else if (!ids && is_word_at(call, at, "ids") && ++at < call.arguments()) {
-      const auto count = parse_unsigned(call.argument(at)).value_or(0);
-      if (count == 0) return reply_error(call, "ERR Number of IDs must be a positive integer");
-      if (count >= call.arguments() - at) {
-        return reply_error(call, "ERR The `numids` parameter must match the number of arguments");
-      }
-      ids = ids_in(call, at + 1, at + 1 + count);
-      if (!ids) return std::nullopt;
-      at += count;
+    } else if (ids.empty() && in.accept("ids")) {
+      const auto count = in.number(1, UINT64_MAX, "ERR Number of IDs must be a positive integer");
+      in.require(count <= in.remaining(),
+                 "ERR The `numids` parameter must match the number of arguments");
+      while (in.has_more() && ids.size() < count) ids.push_back(read_stream_id(in));
     } else {
-      return reply_error(call, texts::syntax);
+      in.fail();
     }
   }
-  if (!ids) return reply_error(call, "ERR IDS option is required");
-  return Deletion{references.value_or(References::keep), *ids};
+  in.require(!ids.empty(), "ERR IDS option is required");
+  return options_or_error(call, in, Deletion{references.value_or(References::keep), ids});
 }
 
 // Returns the code for the reply. Nobody here knows what the groups of other nodes have read.
@@ -352,25 +339,23 @@ void xsetid(DataCall& call) {
   if (!stream) return;
   auto ids = stream->state();
   ids.last_id = *last;
-  for (std::size_t at = 3; at < call.arguments(); at += 2) {
-    const bool has_value = at + 1 < call.arguments();
-    if (has_value && is_word_at(call, at, "entriesadded")) {
-      const auto added = integer_at(call, at + 1);
-      if (!added) return;
-      if (added < 0) return call.reply.error("ERR entries_added must be positive");
-      ids.added = static_cast<std::uint64_t>(*added);
-    } else if (has_value && is_word_at(call, at, "maxdeletedid")) {
-      const auto deleted = id_of(call, call.argument(at + 1));
-      if (!deleted) return;
-      if (last < deleted) {
-        return call.reply.error(
-            "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
-      }
-      if (deleted != StreamId{}) ids.max_deleted_id = *deleted;
+  ArgumentReader in{call.request.arguments, 3};
+  while (in.has_more()) {
+    if (in.accept("entriesadded")) {
+      const auto added = in.integer();
+      in.require(added >= 0, "ERR entries_added must be positive");
+      ids.added = static_cast<std::uint64_t>(added);
+    } else if (in.accept("maxdeletedid")) {
+      const auto deleted = read_stream_id(in);
+      in.require(
+          deleted <= *last,
+          "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+      if (deleted != StreamId{}) ids.max_deleted_id = deleted;
     } else {
-      return call.reply.error(texts::syntax);
+      in.fail();
     }
   }
+  if (in.has_failed()) return call.reply.error(in.error());
   if (const auto error = stream_ids_error(*stream, ids); !error.empty())
     return call.reply.error(error);
   stream->set_ids(ids);

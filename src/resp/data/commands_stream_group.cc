@@ -14,6 +14,7 @@
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -46,19 +47,16 @@ std::optional<ConsumerGroup::Position> position_from(DataCall& call, const Strea
                                                      bool is_new) {
   std::optional<std::uint64_t> entries_read;
   bool has_stream = stream.exists();
-  for (std::size_t at = 5; at < call.arguments(); ++at) {
-    if (is_new && is_word_at(call, at, "mkstream")) {
-      has_stream = true;
-      continue;
-    }
-    if (!is_word_at(call, at, "entriesread") || ++at == call.arguments())
-      return reply_error(call, texts::syntax);
-    const auto number = integer_at(call, at);
-    if (!number) return std::nullopt;
-    if (number < -1) return reply_error(call, "ERR value for ENTRIESREAD must be positive or -1");
-    entries_read = parse_unsigned(call.argument(at));
+  ArgumentReader in{call.request.arguments, 5};
+  while (in.has_more()) {
+    if (is_new && in.accept_flag("mkstream", has_stream)) continue;
+    in.require(in.accept("entriesread"));
+    const auto number = in.integer();
+    in.require(number >= -1, "ERR value for ENTRIESREAD must be positive or -1");
+    entries_read = number < 0 ? std::nullopt : std::optional{static_cast<std::uint64_t>(number)};
   }
-  if (!has_stream) return reply_error(call, group_without_key);
+  in.require(has_stream, group_without_key);
+  if (in.has_failed()) return reply_error(call, in.error());
   const auto& text = call.argument(4);
   if (text == "$") return {{stream.state().last_id, entries_read}};
   if (!is_new && (text == "-" || text == "+"))
@@ -283,12 +281,11 @@ void reply_stream_state(Reply& reply, Stream& stream) {
 
 void reply_stream_in_full(DataCall& call, Stream& stream) {
   auto& reply = call.reply;
-  const bool has_count = call.arguments() == 6 && is_word_at(call, 4, "count");
-  if (!is_word_at(call, 3, "full") || (call.arguments() > 4 && !has_count))
-    return reply.error(texts::syntax);
-  const auto given = has_count ? integer_at(call, 5) : -1;
-  if (!given) return;
-  const auto count = given == 0 ? UINT64_MAX : static_cast<std::uint64_t>(given < 0 ? 10 : *given);
+  ArgumentReader in{call.request.arguments, 3};
+  in.require(in.accept("full"));
+  const auto given = in.accept_last("count", 1) ? in.integer() : -1;
+  if (!in.finish()) return reply.error(in.error());
+  const auto count = given == 0 ? UINT64_MAX : static_cast<std::uint64_t>(given < 0 ? 10 : given);
   reply.map(9);
   reply_stream_state(reply, stream);
   reply_entries(reply.field("entries"), stream, {}, core::Direction::forwards, count);

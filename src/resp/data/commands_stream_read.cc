@@ -1,5 +1,7 @@
 // Commands that deliver the entries of a stream to readers and consumers.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -14,6 +16,7 @@
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -41,44 +44,38 @@ struct StreamRead {
 
 std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
   StreamRead read{StreamArguments{call.request.arguments}};
-  for (std::size_t at = 1; at < call.arguments(); ++at) {
-    const auto rest = call.arguments() - at - 1;
-    if (rest > 0 && is_word_at(call, at, "streams")) {
-      if (rest % 2 != 0) {
-        return reply_error(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
-                                     "' list of streams: for each stream key an ID or " +
-                                     (is_of_group ? "'>'" : "'$'") + " must be specified.");
-      }
-      if (is_of_group && read.at.group == 0)
-        return reply_error(call, "ERR Missing GROUP option for XREADGROUP");
-      return read;
-    }
-    if (rest > 0 && is_word_at(call, at, "block")) {
-      const auto ms = integer_at(call, ++at, "ERR timeout is not an integer or out of range");
-      if (!ms) return std::nullopt;
-      if (ms < 0) return reply_error(call, "ERR timeout is negative");
-      read.timeout_ms = static_cast<std::uint64_t>(*ms);
-    } else if (rest > 0 && is_word_at(call, at, "count")) {
-      const auto count = integer_at(call, ++at);
-      if (!count) return std::nullopt;
-      read.count = count > 0 ? static_cast<std::uint64_t>(*count) : UINT64_MAX;
-    } else if (rest > 1 && is_word_at(call, at, "group")) {
-      if (!is_of_group)
-        return reply_error(
-            call,
-            "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
-      at += 2;
-    } else if (is_word_at(call, at, "noack")) {
-      if (!is_of_group)
-        return reply_error(
-            call,
-            "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
+  ArgumentReader in{call.request.arguments, 1};
+  while (in.has_more() && !in.accept("streams", 1)) {
+    if (in.accept("block")) {
+      const auto ms = in.integer("ERR timeout is not an integer or out of range");
+      in.require(ms >= 0, "ERR timeout is negative");
+      read.timeout_ms = static_cast<std::uint64_t>(ms);
+    } else if (in.accept("count")) {
+      const auto count = in.integer();
+      read.count = count > 0 ? static_cast<std::uint64_t>(count) : UINT64_MAX;
+    } else if (in.accept("group", 2)) {
+      in.require(is_of_group,
+                 "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
+      // `read.at` has the index of the group, which the consumer follows.
+      in.next();
+      in.next();
+    } else if (in.accept("noack")) {
+      in.require(is_of_group,
+                 "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
       read.needs_ack = false;
     } else {
-      break;
+      in.fail();
     }
   }
-  return reply_error(call, texts::syntax);
+  in.require(in.has_more());  // The keys and their ids.
+  if (in.remaining() % 2 != 0) {
+    in.fail(fmt::format(
+        "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
+        call.request.command->name, is_of_group ? ">" : "$"));
+  }
+  if (is_of_group && read.at.group == 0) in.fail("ERR Missing GROUP option for XREADGROUP");
+  if (in.has_failed()) return reply_error(call, in.error());
+  return read;
 }
 
 // Writes the reply, stream by stream. It ends early instead of growing too large, so that a reader
@@ -323,40 +320,28 @@ struct Claim {
 };
 
 std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim claim) {
-  for (; at < call.arguments(); ++at) {
-    const auto has = [&](std::string_view word) {
-      return at + 1 < call.arguments() && is_word_at(call, at, word);
-    };
-    if (is_word_at(call, at, "force")) {
-      claim.is_forced = true;
-    } else if (is_word_at(call, at, "justid")) {
-      claim.is_just_id = true;
-    } else if (const bool is_idle = has("idle"); is_idle || has("time")) {
-      const auto given = integer_at(call, ++at,
-                                    is_idle ? "ERR Invalid IDLE option argument for XCLAIM"
+  ArgumentReader in{call.request.arguments, at};
+  while (in.has_more()) {
+    if (in.accept_flag("force", claim.is_forced)) continue;
+    if (in.accept_flag("justid", claim.is_just_id)) continue;
+    if (const bool is_idle = in.accept("idle", 1); is_idle || in.accept("time", 1)) {
+      const auto given = in.integer(is_idle ? "ERR Invalid IDLE option argument for XCLAIM"
                                             : "ERR Invalid TIME option argument for XCLAIM");
-      if (!given) return std::nullopt;
       // A time before 1970 wraps around. Like a time in the future, it counts as now.
-      const auto ms = static_cast<std::uint64_t>(*given);
+      const auto ms = static_cast<std::uint64_t>(given);
       const auto offset_ms = static_cast<std::uint64_t>(wall_offset_ms(call));
       const auto then_ms =
           is_idle ? claim.now_ms - ms : std::min(ms, claim.now_ms - offset_ms) + offset_ms;
       claim.delivered_ms = std::min(claim.now_ms, then_ms);
-    } else if (has("retrycount")) {
-      const auto count =
-          integer_at(call, ++at, "ERR Invalid RETRYCOUNT option argument for XCLAIM");
-      if (!count) return std::nullopt;
-      claim.deliveries = *count;
-    } else if (has("lastid")) {
-      const auto id = id_of(call, call.argument(++at));
-      if (!id) return std::nullopt;
-      claim.last_id = *id;
+    } else if (in.accept("retrycount", 1)) {
+      claim.deliveries = in.integer("ERR Invalid RETRYCOUNT option argument for XCLAIM");
+    } else if (in.accept("lastid", 1)) {
+      claim.last_id = read_stream_id(in);
     } else {
-      return reply_error(
-          call, "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
+      in.fail("ERR Unrecognized XCLAIM option '" + in.next().substr(0, 128) + "'");
     }
   }
-  return claim;
+  return options_or_error(call, in, claim);
 }
 
 void xclaim(DataCall& call) {
@@ -424,16 +409,13 @@ void xautoclaim(DataCall& call) {
   if (!range) return;
   Claim claim{call.records.now_ms(), *idle_ms};
   std::size_t count = 100;
-  for (std::size_t at = 6; at < call.arguments(); ++at) {
-    if (is_word_at(call, at, "justid")) {
-      claim.is_just_id = true;
-    } else if (is_word_at(call, at, "count") && ++at < call.arguments()) {
-      count = parse_unsigned(call.argument(at)).value_or(0);
-      if (count == 0 || count > INT64_MAX / 16) return call.reply.error("ERR COUNT must be > 0");
-    } else {
-      return call.reply.error(texts::syntax);
-    }
+  ArgumentReader in{call.request.arguments, 6};
+  while (in.has_more()) {
+    if (in.accept_flag("justid", claim.is_just_id)) continue;
+    in.require(in.accept("count"));
+    count = in.number(1, INT64_MAX / 16, "ERR COUNT must be > 0");
   }
+  if (in.has_failed()) return call.reply.error(in.error());
   auto to = open_receiver(call, 1, 2);
   if (to) claim_first(call, *to, claim, *range, std::min(count, delivered_count_max(call) / 2));
 }

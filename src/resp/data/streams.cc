@@ -10,6 +10,8 @@
 namespace starling::resp {
 namespace {
 
+constexpr auto invalid_stream_id = "ERR Invalid stream ID specified as stream command argument";
+
 std::optional<StreamId> range_end_of(DataCall& call, core::BytesView text, bool is_last) {
   if (text == "-") return StreamId{};
   if (text == "+") return StreamId::max();
@@ -34,7 +36,13 @@ std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequ
 
 std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence) {
   const auto id = parse_stream_id(text, sequence);
-  return id ? id : reply_error(call, "ERR Invalid stream ID specified as stream command argument");
+  return id ? id : reply_error(call, invalid_stream_id);
+}
+
+StreamId read_stream_id(ArgumentReader& in) {
+  const auto id = parse_stream_id(in.next());
+  in.require(id.has_value(), invalid_stream_id);
+  return id.value_or(StreamId{});
 }
 
 std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end) {

@@ -10,6 +10,7 @@
 
 #include "replica/write/stream.h"
 #include "resp/dispatch/command.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp {
 
@@ -21,6 +22,8 @@ using replica::Stream;
 // "MS-SEQUENCE", or "MS" with this sequence. It writes no error.
 std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequence = 0);
 std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence = 0);
+// Leaves any error in the reader.
+StreamId read_stream_id(ArgumentReader& in);
 std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end);
 // The ends may also be "-" and "+", or be excluded by "(".
 std::optional<IdRange> id_range_of(DataCall& call, core::BytesView first, core::BytesView last);

@@ -7,7 +7,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
-#include "resp/protocol/numbers.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -20,29 +20,24 @@ std::unique_ptr<Operation> ask_anchors(Caller caller, AnchorRequest request) {
 }
 
 std::unique_ptr<Operation> starling_anchors(Caller caller, Request& request, Reply& reply) {
-  using enum AnchorRequest::Kind;
-  const bool wants_keys = core::equals_ignoring_case(request.arguments[2], "keys");
-  if (!wants_keys && !core::equals_ignoring_case(request.arguments[2], "hours"))
-    return refuse(reply, texts::syntax);
-  return ask_anchors(caller, AnchorRequest{wants_keys ? keys : hours});
+  ArgumentReader in{request.arguments, 2};
+  if (in.accept("keys")) return ask_anchors(caller, {AnchorRequest::Kind::keys});
+  if (in.accept("hours")) return ask_anchors(caller, {AnchorRequest::Kind::hours});
+  return refuse(reply, texts::syntax);
 }
 
 std::unique_ptr<Operation> starling_evidence(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const auto ms = parse_unsigned(words[3]);
-  const bool has_values = words.size() == 4;
-  if (words.size() > 5 || (!ms && !core::equals_ignoring_case(words[3], "newest")) ||
-      (!has_values && !core::equals_ignoring_case(words[4], "novalues")))
-    return refuse(reply, texts::syntax);
-  if (words[2].size() > core::limits::key_bytes_max)
+  ArgumentReader in{request.arguments, 2};
+  AnchorRequest wanted{.kind = AnchorRequest::Kind::evidence,
+                       .database = request.database,
+                       .prefix = in.next(),
+                       .bytes_max = caller.service.settings.budget().reply()};
+  if (!in.accept("newest")) wanted.at = core::Cut{in.number() / 1000};
+  wanted.has_values = !in.accept("novalues");
+  if (!in.finish()) return refuse(reply, texts::syntax);
+  if (wanted.prefix.size() > core::limits::key_bytes_max)
     return refuse(reply, "ERR the prefix exceeds the maximum key length");
-  return ask_anchors(caller,
-                     AnchorRequest{.kind = AnchorRequest::Kind::evidence,
-                                   .database = request.database,
-                                   .prefix = words[2],
-                                   .at = ms ? std::optional{core::Cut{*ms / 1000}} : std::nullopt,
-                                   .has_values = has_values,
-                                   .bytes_max = caller.service.settings.budget().reply()});
+  return ask_anchors(caller, wanted);
 }
 
 }

@@ -26,6 +26,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -332,85 +333,64 @@ class ConflictsOperation final : public AskingOperation {
   std::optional<policy::Verdict> verdict_;  // None for an element: rules are for strings.
 };
 
-// Reads [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor]. Returns an error text, or nothing.
-std::string_view read_list(const Request& request, ConflictOptions& options) {
-  const auto& words = request.arguments;
-  for (std::size_t at = 3; at < words.size(); at += 2) {
-    if (at + 1 == words.size()) return texts::syntax;
-    const auto& value = words[at + 1];
-    if (core::equals_ignoring_case(words[at], "prefix")) {
-      if (value.size() > core::limits::key_bytes_max) return texts::key_too_large;
-      options.range = core::range_of_prefix(value, request.database);
-      continue;
-    }
-    if (core::equals_ignoring_case(words[at], "after")) {
-      options.after = value;
-      continue;
-    }
-    const auto number = parse_unsigned(value);
-    if (core::equals_ignoring_case(words[at], "since")) {
-      if (!number || *number > core::Hlc::ms_max) return texts::not_an_integer;
-      options.since = core::Hlc::from_ms(*number);
-    } else if (core::equals_ignoring_case(words[at], "count")) {
-      if (!number || *number == 0) return texts::not_an_integer;
-      options.shown_max = std::min<std::size_t>(*number, limits::diff_entries_max);
+// Reads [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor].
+void read_list(ArgumentReader& in, core::Space database, ConflictOptions& options) {
+  while (in.has_more()) {
+    if (in.accept("prefix")) {
+      options.range = core::range_of_prefix(in.key(), database);
+    } else if (in.accept("after")) {
+      options.after = in.next();
+    } else if (in.accept("since")) {
+      options.since = core::Hlc::from_ms(in.number(0, core::Hlc::ms_max));
+    } else if (in.accept("count")) {
+      options.shown_max = std::min<std::size_t>(in.number(1), limits::diff_entries_max);
     } else {
-      return texts::syntax;
+      in.fail();
     }
   }
-  return {};
 }
 
-std::string_view read_precedent(const Request& request, ConflictOptions& options) {
-  const auto& words = request.arguments;
-  options.precedent = reports::parse_precedent(words[3]);
-  const bool has_cursor = words.size() == 6 && core::equals_ignoring_case(words[4], "after");
-  if (!options.precedent || (words.size() != 4 && !has_cursor)) return texts::syntax;
-  if (has_cursor) options.after = words[5];
+void read_precedent(ArgumentReader& in, ConflictOptions& options) {
+  options.precedent = reports::parse_precedent(in.next());
+  if (!options.precedent) return in.fail();
+  if (in.accept("after")) options.after = in.next();
   options.range = core::range_of_prefix(options.precedent->prefix, options.precedent->database);
   options.want = ports::Want::values;
-  return {};
 }
 
-std::string_view read_key(const Request& request, ConflictOptions& options) {
-  const auto& words = request.arguments;
-  if (words.size() % 2 != 0) return texts::syntax;
-  for (std::size_t at = 4; at < words.size(); at += 2) {
-    if (core::equals_ignoring_case(words[at], "after")) {
-      options.after = words[at + 1];
-    } else if (core::equals_ignoring_case(words[at], "element")) {
-      options.element = words[at + 1];
-    } else if (options.restores && core::equals_ignoring_case(words[at], "value")) {
-      options.value = words[at + 1];
+void read_key(ArgumentReader& in, core::Space database, ConflictOptions& options) {
+  const auto& name = in.next();
+  while (in.has_more()) {
+    if (in.accept("after")) {
+      options.after = in.next();
+    } else if (in.accept("element")) {
+      options.element = in.next();
+    } else if (options.restores && in.accept("value")) {
+      options.value = in.next();
     } else {
-      return texts::syntax;
+      in.fail();
     }
   }
-  if (words[3].size() > core::limits::key_bytes_max) return texts::key_too_large;
-  const auto key = request.key(3);
+  if (name.size() > core::limits::key_bytes_max) return in.fail(texts::key_too_large);
+  const auto key = core::encode_key(name, database);
   options.range = {key, key + '\0'};
   options.want = ports::Want::values;
-  return {};
 }
 
 }
 
 std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
+  ArgumentReader in{request.arguments, 2};
   ConflictOptions options;
   options.values = values_for(caller);
-  std::string_view wrong = texts::syntax;
-  if (words.size() > 3 && core::equals_ignoring_case(words[2], "test")) {
-    wrong = read_precedent(request, options);
-  } else if (core::equals_ignoring_case(words[2], "list")) {
-    wrong = read_list(request, options);
-  } else if (core::equals_ignoring_case(words[2], "show")) {
-    wrong = read_key(request, options);
-  } else if (core::equals_ignoring_case(words[2], "restore")) {
-    options.restores = true;
-    wrong = read_key(request, options);
+  if (in.accept("test", 1)) {
+    read_precedent(in, options);
+  } else if (in.accept("list")) {
+    read_list(in, request.database, options);
+  } else if (in.accept("show") || in.accept_flag("restore", options.restores)) {
+    read_key(in, request.database, options);
   }
-  if (!wrong.empty()) return refuse(reply, wrong);
+  if (!in.finish()) return refuse(reply, in.error());
   if (options.values == reports::Values::hidden) {
     if (options.want == ports::Want::values) return refuse(reply, texts::values_for_operators);
     if (!options.after.empty()) {

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 #include <expected>
-#include <iterator>
 #include <string>
 #include <utility>
 
@@ -17,6 +16,7 @@
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 
 namespace starling::resp::commands {
@@ -106,41 +106,37 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
 std::optional<InvitationRequest> invitation_request_of(const Request& request) {
   using Act = InvitationRequest::Act;
   constexpr std::uint64_t seconds_max = 30 * 24 * 60 * 60;
-  const auto& words = request.arguments;
-  const auto is = [&](std::size_t at, core::BytesView word) {
-    return core::equals_ignoring_case(words[at], word);
-  };
-  if (words.size() == 3 && is(2, "list")) return InvitationRequest{.act = Act::list};
-  if (words.size() == 4 && is(2, "revoke")) {
-    const auto whole = identity::parse_invitation(words[3]);
-    const auto id = whole ? identity::id_of_pass(whole->pass) : core::from_hex(words[3]);
+  ArgumentReader in{request.arguments, 2};
+  if (in.accept_last("list")) return InvitationRequest{.act = Act::list};
+  if (in.accept_last("revoke", 1)) {
+    const auto& word = in.next();
+    const auto whole = identity::parse_invitation(word);
+    const auto id = whole ? identity::id_of_pass(whole->pass) : core::from_hex(word);
     if (!id) return std::nullopt;
     return InvitationRequest{.act = Act::revoke, .id = *id};
   }
   InvitationRequest wanted;
-  for (std::size_t at = 2; at < words.size(); at += 2) {
-    const auto number = at + 1 < words.size() ? parse_unsigned(words[at + 1]).value_or(0) : 0;
-    if (is(at, "uses") && number > 0 && number <= identity::passes_uses_max) {
-      wanted.uses = static_cast<std::uint16_t>(number);
-    } else if (is(at, "seconds") && number > 0 && number <= seconds_max) {
-      wanted.valid_for = std::chrono::seconds{number};
+  while (in.has_more()) {
+    if (in.accept("uses")) {
+      wanted.uses = static_cast<std::uint16_t>(in.number(1, identity::passes_uses_max));
+    } else if (in.accept("seconds")) {
+      wanted.valid_for = std::chrono::seconds{in.number(1, seconds_max)};
     } else {
-      return std::nullopt;
+      in.fail();
     }
   }
-  return wanted;
+  return in.has_failed() ? std::nullopt : std::optional{wanted};
 }
 
 }
 
 std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const bool is_expulsion = words.size() == 4 && core::equals_ignoring_case(words[3], "expel");
-  if (words.size() > 3 && !is_expulsion) {
-    return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
-  }
+  ArgumentReader in{request.arguments, 2};
+  const auto& member = in.next();
+  const bool is_expulsion = in.accept("expel");
+  if (!in.finish()) return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
   return std::make_unique<TextOperation>(
-      caller, [member = words[2], is_expulsion](World& world, node::ReplyTo reply_to) {
+      caller, [member, is_expulsion](World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
 }
@@ -180,48 +176,37 @@ std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Repl
 }
 
 std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const auto is = [&](core::BytesView action, std::size_t count) {
-    return words.size() == count && core::equals_ignoring_case(words[2], action);
-  };
+  ArgumentReader in{request.arguments, 2};
   TokenCommand command;
-  if (is("add", 4)) {
-    command = {.act = TokenCommand::Act::add, .token = words[3]};
-  } else if (is("revoke", 4)) {
-    const auto id = core::from_hex(words[3]);
+  if (in.accept_last("add", 1)) {
+    command = {.act = TokenCommand::Act::add, .token = in.next()};
+  } else if (in.accept_last("revoke", 1)) {
+    const auto id = core::from_hex(in.next());
     if (!id) return refuse(reply, "ERR invalid token id: expected 16 hexadecimal digits");
     command = {.act = TokenCommand::Act::revoke, .id = *id};
-  } else if (!is("list", 3)) {
+  } else if (!in.accept_last("list")) {
     return refuse(reply, "ERR usage: STARLING TOKEN ADD token, or LIST, or REVOKE id");
   }
   return std::make_unique<TextOperation>(caller, command);
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
+  ArgumentReader in{request.arguments, 3};
   JoinOptions options;
-  std::size_t known = 3;
-  const auto takes = [&](std::string_view word) {
-    const bool is_next = known < words.size() && core::equals_ignoring_case(words[known], word);
-    if (is_next) ++known;
-    return is_next;
-  };
-  options.keeps_data = takes("keepdata");
-  options.is_forced = takes("force");
-  if (takes("voters")) {
-    if (known == words.size() || !is_decision_hash(words[known], policy::safe_hash_digits))
+  options.keeps_data = in.accept("keepdata");
+  options.is_forced = in.accept("force");
+  if (in.accept("voters")) {
+    const auto& hash = in.next();
+    if (!is_decision_hash(hash, policy::safe_hash_digits))
       return refuse(reply,
                     "ERR --voters requires at least 32 digits of the hash; to see it, run starling "
                     "policy voters on a member");
-    options.decision = words[known++];
+    options.decision = hash;
   }
-  auto invitation = identity::parse_invitation(words[2]);
-  if (!invitation || words.size() > known) {
-    return refuse(
-        reply,
-        "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE] [VOTERS hash]"
-                             : invitation.error().detail));
-  }
+  auto invitation = identity::parse_invitation(request.arguments[2]);
+  if (!invitation) return refuse(reply, "ERR " + invitation.error().detail);
+  if (!in.finish())
+    return refuse(reply, "ERR usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE] [VOTERS hash]");
   return std::make_unique<TextOperation>(caller, JoinRequest{*std::move(invitation), options});
 }
 
@@ -258,28 +243,22 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
 }
 
 std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Reply& reply) {
-  constexpr std::pair<std::string_view, policy::Action> orders[] = {
-      {"test", policy::Action::test},
-      {"apply", policy::Action::apply},
-      {"remove", policy::Action::remove}};
-  const auto* const order = std::ranges::find_if(orders, [&](const auto& one) {
-    return core::equals_ignoring_case(request.arguments[2], one.first);
-  });
-  if (order == std::end(orders)) {
-    return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
-  }
-  return std::make_unique<TextOperation>(caller,
-                                         DocumentRequest{order->second, request.arguments[3]});
+  ArgumentReader in{request.arguments, 2};
+  const auto order = [&](policy::Action action) {
+    return std::make_unique<TextOperation>(caller, DocumentRequest{action, in.next()});
+  };
+  if (in.accept("test")) return order(policy::Action::test);
+  if (in.accept("apply")) return order(policy::Action::apply);
+  if (in.accept("remove")) return order(policy::Action::remove);
+  return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
 }
 
 std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Reply& reply) {
   constexpr std::uint64_t day = 24 * 60;
-  const auto& words = request.arguments;
-  const auto minutes = words.size() == 2 ? day : parse_unsigned(words[2]).value_or(0);
-  const bool is_full = words.size() == 4 && core::equals_ignoring_case(words[3], "full");
-  if (minutes == 0 || minutes > 30 * day || (words.size() > 3 && !is_full)) {
-    return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 43200 [FULL]]");
-  }
+  ArgumentReader in{request.arguments, 2};
+  const auto minutes = in.has_more() ? in.number(1, 30 * day) : day;
+  const bool is_full = in.accept("full");
+  if (!in.finish()) return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 43200 [FULL]]");
   ReportRequest report{minutes, is_full};
   if (const auto& verified = caller.session.verification; verified && verified->cursor == 0)
     report.verification = reports::verification_json(verified->totals, verified->at);

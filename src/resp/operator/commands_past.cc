@@ -16,8 +16,9 @@
 #include "reports/past_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
-#include "resp/protocol/numbers.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
+#include "text/encoding.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -105,81 +106,64 @@ class PastOperation final : public AskingOperation {
   const bool lists_;
 };
 
-// This and the next two functions return an error text, or nothing.
-std::string_view read_past_cursor(std::string_view text, core::Bytes& cursor) {
-  if (text == "0") return {};
-  if (text.empty() || text.size() % 2 != 0 || text.size() > 2 * past_cursor_bytes_max)
-    return texts::invalid_cursor;
-  for (; !text.empty(); text.remove_prefix(2)) {
-    const auto byte = core::from_hex(text.substr(0, 2));
-    if (!byte) return texts::invalid_cursor;
-    cursor += static_cast<char>(*byte);
-  }
-  return {};
+void read_past_cursor(ArgumentReader& in, core::Bytes& cursor) {
+  const auto& digits = in.next();
+  if (digits == "0") return;
+  if (digits.size() <= 2 * past_cursor_bytes_max) cursor = text::from_hex(digits).value_or("");
+  in.require(!cursor.empty(), texts::invalid_cursor);
 }
 
-std::string_view read_past_value(const Request& request, std::size_t at, PastOptions& options) {
-  const auto is = [&](const char* name) {
-    return core::equals_ignoring_case(request.arguments[at - 1], name);
-  };
-  const auto& value = request.arguments[at];
-  if ((is("key") || is("prefix")) && !options.range) {
-    if (value.size() > core::limits::key_bytes_max) return texts::key_too_large;
-    options.range = is("key") ? core::range_beginning(request.key(at))
-                              : core::range_of_prefix(value, request.database);
-    return {};
-  }
-  if (is("by")) {
-    const auto id = core::from_hex(value).value_or(0);
-    if (id == 0) return "ERR BY requires a member id, as shown by STARLING MEMBERS";
-    if (options.by.size() == selected_members_max)
-      return "ERR too many members; omit BY to select all of them";
+void read_cut(ArgumentReader& in, std::optional<core::Cut>& cut) {
+  in.require(!cut);  // Each time may be given only once.
+  cut = core::Cut{in.number() / 1000};
+  in.require(cut->second < history::Ledger::never.second, texts::not_an_integer);
+}
+
+// Reads an option that has a value.
+void read_past_value(ArgumentReader& in, core::Space database, PastOptions& options) {
+  if (in.accept("at")) return read_cut(in, options.at);
+  if (in.accept("since")) return read_cut(in, options.since);
+  if (in.accept("until")) return read_cut(in, options.until);
+  if (in.accept("evenchanged")) return read_cut(in, options.even_changed);
+  if (!options.range && in.accept("key")) {
+    options.range = core::range_beginning(core::encode_key(in.key(), database));
+  } else if (!options.range && in.accept("prefix")) {
+    options.range = core::range_of_prefix(in.key(), database);
+  } else if (in.accept("by")) {
+    const auto id = core::from_hex(in.next()).value_or(0);
+    in.require(id != 0, "ERR BY requires a member id, as shown by STARLING MEMBERS");
+    in.require(options.by.size() < selected_members_max,
+               "ERR too many members; omit BY to select all of them");
     options.by.push_back({id});
-    return {};
+  } else {
+    in.fail();
   }
-  auto* const cut = is("at")            ? &options.at
-                    : is("since")       ? &options.since
-                    : is("until")       ? &options.until
-                    : is("evenchanged") ? &options.even_changed
-                                        : nullptr;
-  if (cut == nullptr || *cut) return texts::syntax;
-  const auto ms = parse_unsigned(value);
-  if (!ms || *ms / 1000 >= history::Ledger::never.second) return texts::not_an_integer;
-  *cut = core::Cut{*ms / 1000};
-  return {};
 }
 
-std::string_view read_past_options(const Request& request, PastOptions& options) {
-  const auto& words = request.arguments;
-  auto wrong = read_past_cursor(words[2], options.cursor);
-  for (std::size_t at = 3; at < words.size() && wrong.empty(); ++at) {
-    const auto is = [&](const char* name) { return core::equals_ignoring_case(words[at], name); };
-    auto* const flag = is("summary")       ? &options.is_summary
-                       : is("partial")     ? &options.is_partial
-                       : is("keepcreated") ? &options.keeps_created
-                       : is("popped")      ? &options.restores_popped
-                       : is("stale")       ? &options.allows_stale
-                       : is("dryrun")      ? &options.is_dry_run
-                       : is("list")        ? &options.lists
-                                           : nullptr;
-    if (flag != nullptr) {
-      *flag = true;
-    } else {
-      wrong = ++at < words.size() ? read_past_value(request, at, options) : texts::syntax;
-    }
+PastOptions read_past_options(ArgumentReader& in, core::Space database) {
+  PastOptions options;
+  read_past_cursor(in, options.cursor);
+  while (in.has_more()) {
+    if (in.accept_flag("summary", options.is_summary)) continue;
+    if (in.accept_flag("partial", options.is_partial)) continue;
+    if (in.accept_flag("keepcreated", options.keeps_created)) continue;
+    if (in.accept_flag("popped", options.restores_popped)) continue;
+    if (in.accept_flag("stale", options.allows_stale)) continue;
+    if (in.accept_flag("dryrun", options.is_dry_run)) continue;
+    if (in.accept_flag("list", options.lists)) continue;
+    read_past_value(in, database, options);
   }
-  if (!wrong.empty()) return wrong;
-  if (options.until && options.until < options.since) return "ERR UNTIL is earlier than SINCE";
+  if (options.until && options.until < options.since) in.fail("ERR UNTIL is earlier than SINCE");
   if (options.even_changed && options.even_changed < options.until)
-    return "ERR EVENCHANGED is earlier than UNTIL";
-  return {};
+    in.fail("ERR EVENCHANGED is earlier than UNTIL");
+  return options;
 }
 
 std::unique_ptr<Operation> starling_past(Caller caller, Request& request, Reply& reply) {
   using enum history::Query::Kind;
-  PastOptions options;
-  if (const auto wrong = read_past_options(request, options); !wrong.empty())
-    return refuse(reply, wrong);
+  ArgumentReader in{request.arguments, 2};
+  auto options = read_past_options(in, request.database);
+  if (in.has_failed()) return refuse(reply, in.error());
   const bool is_for_undo = options.even_changed || options.is_partial || options.keeps_created ||
                            options.restores_popped || options.allows_stale || options.is_dry_run ||
                            options.lists;
@@ -196,9 +180,9 @@ std::unique_ptr<Operation> starling_past(Caller caller, Request& request, Reply&
 }
 
 std::unique_ptr<Operation> starling_undo(Caller caller, Request& request, Reply& reply) {
-  PastOptions options;
-  if (const auto wrong = read_past_options(request, options); !wrong.empty())
-    return refuse(reply, wrong);
+  ArgumentReader in{request.arguments, 2};
+  auto options = read_past_options(in, request.database);
+  if (in.has_failed()) return refuse(reply, in.error());
   if (options.at || options.is_summary) return refuse(reply, texts::syntax);
   if (!options.since || !options.until || !options.range)
     return refuse(reply, "ERR an undo needs SINCE, UNTIL, and KEY or PREFIX");

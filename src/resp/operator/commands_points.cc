@@ -14,6 +14,7 @@
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/why_operation.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -50,35 +51,36 @@ std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Repl
 
 std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
-  const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
-  if (is("list") && words.size() == 3) {
+  ArgumentReader in{words, 2};
+  if (in.accept_last("list")) {
     const auto status = caller.service.world.status();
     reply.bulk(reports::points_json(caller.service.world.documents(), status));
     return nullptr;
   }
-  if (words.size() != 4 && !(is("add") && words.size() == 5)) return refuse(reply, texts::syntax);
+  const bool adds = in.accept_last("add", 1) || in.accept_last("add", 2);
+  if (words.size() != 4 && !adds) return refuse(reply, texts::syntax);
   if (!policy::is_point_name(words[3])) {
     return refuse(reply,
                   "ERR a restore point name must start with a letter and consist of at most 64 "
                   "letters, digits, dots, dashes and underscores");
   }
-  if (is("add")) return add_point(caller, words, reply);
-  if (is("remove")) return change_history_rules(caller, policy::Action::remove_point, words[3]);
-  if (!is("why")) return refuse(reply, texts::syntax);
+  if (adds) return add_point(caller, words, reply);
+  if (in.accept("remove"))
+    return change_history_rules(caller, policy::Action::remove_point, words[3]);
+  if (!in.accept("why")) return refuse(reply, texts::syntax);
   return why_document(caller, policy::key_of_point(words[3]));
 }
 
 std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
-  const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
-  if (is("everything") && words.size() == 3) {
+  ArgumentReader in{words, 2};
+  if (in.accept_last("everything")) {
     return change_history_rules(caller, policy::Action::erase_past, "");
   }
-  if (words.size() != 4) return refuse(reply, texts::syntax);
-  if (is("why") && core::from_hex(words[3])) {
+  if (in.accept_last("why", 1) && core::from_hex(in.next())) {
     return why_document(caller, policy::key_of_erasure(words[3]));
   }
-  if (!is("prefix")) return refuse(reply, texts::syntax);
+  if (!in.accept_last("prefix", 1)) return refuse(reply, texts::syntax);
   if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {
     return refuse(reply, "ERR the prefix to erase must be between 1 and 1024 bytes long");
   }

@@ -9,13 +9,12 @@
 #include <deque>
 #include <utility>
 
-#include "core/limits.h"
 #include "core/range.h"
 #include "reports/kept_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
-#include "resp/protocol/numbers.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -130,76 +129,61 @@ class RescueOperation final : public AskingOperation {
   bool is_listed_ = false;  // and whether one of its records was found.
 };
 
-bool is_too_long(const std::string& key) { return key.size() > core::limits::key_bytes_max; }
-
-// Reads ALL, or keys, from the words at `first` and later. Returns an error text, or nothing.
-std::string_view read_keys(const Request& request, std::size_t first, RescueOptions& options) {
-  const auto& words = request.arguments;
-  if (words.size() == first) return texts::syntax;
-  if (first == 3 && words.size() == 4 && core::equals_ignoring_case(words[3], "all")) {
-    options.ranges = {core::all_keys()};
-    if (options.act == Act::apply) options.scope = Scope::unsent;
-    return {};
-  }
+// Reads one or more keys.
+void read_keys(ArgumentReader& in, core::Space database, RescueOptions& options) {
   options.names_keys = true;
-  for (std::size_t at = first; at < words.size(); ++at) {
-    if (is_too_long(words[at])) return texts::key_too_large;
-    const auto key = request.key(at);
+  do {
+    const auto key = core::encode_key(in.key(), database);
     options.ranges.push_back(ports::rescue_places({key, key + '\0'}));
     options.ranges.push_back(
         ports::rescue_places(core::range_beginning(core::begin_of_elements(key))));
-  }
-  return {};
+  } while (in.has_more());
 }
 
-// Reads [ALL] [AFTER next] [COUNT n], or KEYS key … Returns an error text, or nothing.
-std::string_view read_list(const Request& request, RescueOptions& options) {
-  const auto& words = request.arguments;
-  if (words.size() > 3 && core::equals_ignoring_case(words[3], "keys")) {
-    return read_keys(request, 4, options);
-  }
+void read_all_or_keys(ArgumentReader& in, core::Space database, RescueOptions& options) {
+  if (!in.accept_last("all")) return read_keys(in, database, options);
+  options.ranges = {core::all_keys()};
+  if (options.act == Act::apply) options.scope = Scope::unsent;
+}
+
+// Reads [ALL] [AFTER next] [COUNT n], or KEYS key …
+void read_list(ArgumentReader& in, core::Space database, RescueOptions& options) {
+  if (in.accept("keys")) return read_keys(in, database, options);
   auto range = core::all_keys();
   options.records_max = limits::diff_entries_default;
-  const bool is_all = words.size() > 3 && core::equals_ignoring_case(words[3], "all");
-  options.scope = is_all ? Scope::all : Scope::unsent;
-  for (std::size_t at = is_all ? 4 : 3; at < words.size(); at += 2) {
-    if (at + 1 == words.size()) return texts::syntax;
-    const auto& value = words[at + 1];
-    if (core::equals_ignoring_case(words[at], "after")) {
-      if (!core::is_encoded_key(ports::key_at(value))) return texts::invalid_cursor;
-      range.begin = value;
-    } else if (core::equals_ignoring_case(words[at], "count")) {
-      const auto count = parse_unsigned(value);
-      if (!count || *count == 0) return texts::not_an_integer;
-      options.records_max = std::min<std::size_t>(*count, limits::diff_entries_max);
+  options.scope = in.accept("all") ? Scope::all : Scope::unsent;
+  while (in.has_more()) {
+    if (in.accept("after", 1)) {
+      range.begin = in.next();
+      in.require(core::is_encoded_key(ports::key_at(range.begin)), texts::invalid_cursor);
+    } else if (in.accept("count")) {
+      options.records_max = std::min<std::size_t>(in.number(1), limits::diff_entries_max);
     } else {
-      return texts::syntax;
+      in.fail();
     }
   }
   options.shown_max = options.records_max;
   options.ranges = {range};
-  return {};
 }
 
 }
 
 std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
+  ArgumentReader in{request.arguments, 2};
   RescueOptions options;
-  std::string_view wrong = texts::syntax;
-  if (core::equals_ignoring_case(words[2], "list")) {
+  if (in.accept("list")) {
     options.name = "list";
-    wrong = read_list(request, options);
-  } else if (core::equals_ignoring_case(words[2], "apply")) {
+    read_list(in, request.database, options);
+  } else if (in.accept("apply")) {
     options.act = Act::apply;
     options.name = "apply";
-    wrong = read_keys(request, 3, options);
-  } else if (core::equals_ignoring_case(words[2], "discard")) {
+    read_all_or_keys(in, request.database, options);
+  } else if (in.accept("discard")) {
     options.act = Act::discard;
     options.name = "discard";
-    wrong = read_keys(request, 3, options);
+    read_all_or_keys(in, request.database, options);
   }
-  if (!wrong.empty()) return refuse(reply, wrong);
+  if (!in.finish()) return refuse(reply, in.error());
   return std::make_unique<RescueOperation>(caller, std::move(options));
 }
 

@@ -6,14 +6,13 @@
 #include <utility>
 #include <vector>
 
-#include "core/limits.h"
 #include "diff/scope.h"
 #include "reports/json.h"
 #include "reports/rules_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/limits.h"
-#include "resp/protocol/numbers.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -104,37 +103,29 @@ class AdminOperation final : public AskingOperation {
   const node::LocalAdmin::Act act_;
 };
 
-// Reads one or two names of members, and options, in any order. Returns the error; empty: none.
-core::BytesView parse_compare(const Arguments& words, node::LocalCompare& call) {
+// Reads one or two names of members, and options, in any order. An option without its value is
+// taken for a name.
+void read_compare(ArgumentReader& in, node::LocalCompare& call) {
   auto& query = call.query;
   std::optional<std::uint64_t> limit;
   std::vector<std::string> sides;
-  for (std::size_t at = 2; at < words.size(); ++at) {
-    const auto is = [&word = words[at]](core::BytesView name) {
-      return core::equals_ignoring_case(word, name);
-    };
-    const bool has_value = at + 1 < words.size();
-    if (has_value && (is("prefix") || is("exclude"))) {
-      if (words[++at].size() > core::limits::key_bytes_max) return texts::key_too_large;
-      query.filters.push_back({words[at], is("exclude")});
-      if (!diff::is_within_limits(query)) {
-        return "ERR a comparison accepts at most 64 prefixes and exclusions, up to 8 KiB in total";
-      }
-    } else if (has_value && is("limit")) {
-      limit = parse_unsigned(words[++at]);
-      if (!limit) return texts::not_an_integer;
-    } else if (has_value && is("db")) {
-      const auto database = parse_unsigned(words[++at]);
-      if (!database || *database >= core::databases) return "ERR DB index is out of range";
-      query.database = static_cast<core::Space>(*database);
-    } else if (has_value && is("from")) {
-      call.from = words[++at];
-    } else if (is("withvalues")) {
-      query.has_values = true;
-    } else if (is("paged")) {
+  while (in.has_more()) {
+    if (const bool excludes = in.accept("exclude", 1); excludes || in.accept("prefix", 1)) {
+      query.filters.push_back({core::Bytes{in.key()}, excludes});
+      in.require(
+          diff::is_within_limits(query),
+          "ERR a comparison accepts at most 64 prefixes and exclusions, up to 8 KiB in total");
+    } else if (in.accept("limit", 1)) {
+      limit = in.number();
+    } else if (in.accept("db", 1)) {
+      query.database =
+          static_cast<core::Space>(in.number(0, core::databases - 1, texts::no_database));
+    } else if (in.accept("from", 1)) {
+      call.from = in.next();
+    } else if (in.accept("paged")) {
       call.pages = ComparedPages::first;
-    } else {
-      sides.push_back(words[at]);
+    } else if (!in.accept_flag("withvalues", query.has_values)) {
+      sides.push_back(in.next());
     }
   }
   query.entries_max = call.pages == ComparedPages::first
@@ -144,10 +135,9 @@ core::BytesView parse_compare(const Arguments& words, node::LocalCompare& call) 
   if (call.from.empty() && sides.size() == 2) {
     call.from = sides.front();
   } else if (sides.size() != 1) {
-    return texts::syntax;
+    return in.fail();
   }
   call.peer = sides.back();
-  return {};
 }
 
 std::unique_ptr<Operation> starling_diffnext(Caller caller, Request&, Reply&) {
@@ -174,9 +164,9 @@ void starling_status(Caller caller, const Request&, Reply& reply) {
 
 void starling_monitor(Caller caller, const Request& request, Reply& reply) {
   using View = Administration::View;
-  const auto& words = request.arguments;
-  const bool is_passive = words.size() == 3 && core::equals_ignoring_case(words[2], "passive");
-  if (words.size() > 2 && !is_passive) return reply.error(texts::syntax);
+  ArgumentReader in{request.arguments, 2};
+  const bool is_passive = in.accept("passive");
+  if (!in.finish()) return reply.error(texts::syntax);
   reply.bulk(
       caller.service.administration.show(is_passive ? View::passive_monitor : View::monitor));
 }
@@ -211,9 +201,9 @@ void starling_members(Caller caller, const Request&, Reply& reply) {
 }
 
 void starling_check(Caller caller, const Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const bool is_for_any = words.size() == 3 && core::equals_ignoring_case(words[2], "any");
-  if (words.size() > 2 && !is_for_any) return reply.error(texts::syntax);
+  ArgumentReader in{request.arguments, 2};
+  const bool is_for_any = in.accept("any");
+  if (!in.finish()) return reply.error(texts::syntax);
   const auto status = caller.service.world.status();
   // A client asks again until all members are equal. In a large cluster that keeps every member
   // busy. So a client that needs only one equal member says ANY.
@@ -238,18 +228,18 @@ void starling_ack(Caller caller, const Request& request, Reply& reply) {
 }
 
 void starling_stream(Caller caller, const Request& request, Reply& reply) {
-  const bool is_on = core::equals_ignoring_case(request.arguments[2], "on");
-  if (!is_on && !core::equals_ignoring_case(request.arguments[2], "off")) {
-    return reply.error(texts::syntax);
-  }
+  ArgumentReader in{request.arguments, 2};
+  const bool is_on = in.accept("on");
+  if (!is_on && !in.accept("off")) return reply.error(texts::syntax);
   caller.session.streams = is_on;
   reply.ok();
 }
 
 std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply& reply) {
   node::LocalCompare call{.reply_to = caller.reply_to()};
-  const auto error = parse_compare(request.arguments, call);
-  if (!error.empty()) return refuse(reply, error);
+  ArgumentReader in{request.arguments, 2};
+  read_compare(in, call);
+  if (in.has_failed()) return refuse(reply, in.error());
   // A peer may still hold a value that was deleted or overwritten here.
   if (call.query.has_values && values_for(caller) == reports::Values::hidden)
     return refuse(reply, texts::values_for_operators);

@@ -3,10 +3,10 @@
 
 #include <utility>
 
-#include "core/limits.h"
 #include "reports/json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -73,32 +73,20 @@ class VerifyOperation final : public AskingOperation {
 }
 
 std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  auto range = core::all_keys();
+  ArgumentReader in{request.arguments, 3};
+  auto keys = core::all_keys();
   bool repairs = false;
-  std::string_view wrong;
-  for (std::size_t at = 3; at < words.size() && wrong.empty(); ++at) {
-    if (core::equals_ignoring_case(words[at], "repair")) {
-      repairs = true;
-    } else if (core::equals_ignoring_case(words[at], "prefix") && at + 1 < words.size()) {
-      const auto& prefix = words[++at];
-      if (prefix.size() > core::limits::key_bytes_max) wrong = texts::key_too_large;
-      range = core::range_of_prefix(prefix, request.database);
-    } else {
-      wrong = texts::syntax;
-    }
+  while (in.has_more()) {
+    if (in.accept_flag("repair", repairs)) continue;
+    in.require(in.accept("prefix"));
+    keys = core::range_of_prefix(in.key(), request.database);
   }
-  auto keys = range;
-  const auto cursor = parse_unsigned(words[2]);
-  if (wrong.empty() && !cursor) wrong = texts::invalid_cursor;
-  if (wrong.empty() && *cursor != 0) {
-    const auto rest = caller.service.cursors.find(*cursor);
-    if (!rest) wrong = texts::invalid_cursor;
-    if (rest) range = *rest;
-  }
-  if (!wrong.empty()) return refuse(reply, wrong);
-  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), *cursor,
-                                           repairs);
+  if (in.has_failed()) return refuse(reply, in.error());
+  const auto cursor = parse_unsigned(request.arguments[2]);
+  if (!cursor) return refuse(reply, texts::invalid_cursor);
+  const auto rest = *cursor == 0 ? keys : caller.service.cursors.find(*cursor);
+  if (!rest) return refuse(reply, texts::invalid_cursor);
+  return std::make_unique<VerifyOperation>(caller, std::move(keys), *rest, *cursor, repairs);
 }
 
 Rows verify_rows() {

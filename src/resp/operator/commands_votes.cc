@@ -11,6 +11,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -85,26 +86,27 @@ std::unique_ptr<Operation> starling_propose(Caller caller, Request& request, Rep
 }
 
 std::unique_ptr<Operation> starling_approve(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const auto& hash = words[2];
-  const bool is_forced = words.size() == 4 && core::equals_ignoring_case(words[3], "force");
-  if (words.size() > 3 && !is_forced) return refuse(reply, texts::syntax);
+  ArgumentReader in{request.arguments, 2};
+  const auto& hash = in.next();
+  const bool is_forced = in.accept("force");
+  if (!in.finish()) return refuse(reply, in.error());
   if (!is_decision_hash(hash, policy::safe_hash_digits)) return refuse(reply, unsafe_hash);
   return make_vote_operation(caller, {VoteOrder::Act::approve, hash, is_forced});
 }
 
 std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const bool is_forced = words.size() == 4 && core::equals_ignoring_case(words[3], "force");
-  if (words.size() > 3 && !is_forced) return refuse(reply, texts::syntax);
-  const bool is_none = core::equals_ignoring_case(words[2], "none");
+  ArgumentReader in{request.arguments, 2};
+  const bool is_none = in.accept("none");
+  const auto hash = is_none ? "" : in.next();
+  const bool is_forced = in.accept("force");
+  if (!in.finish()) return refuse(reply, in.error());
   if (is_none && !is_forced)
     return refuse(reply,
                   "ERR this would allow any member to change this node's rules; to do it anyway, "
                   "pass --force");
-  if (!is_none && !is_decision_hash(words[2], policy::safe_hash_digits))
+  if (!is_none && !is_decision_hash(hash, policy::safe_hash_digits))
     return refuse(reply, unsafe_hash);
-  return make_vote_operation(caller, {VoteOrder::Act::trust, is_none ? "" : words[2], is_forced});
+  return make_vote_operation(caller, {VoteOrder::Act::trust, hash, is_forced});
 }
 
 }

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -92,18 +93,18 @@ void client_list(Caller caller, const Request& request, Reply& reply) {
 }
 
 void client_reply(Caller caller, const Request& request, Reply& reply) {
-  const auto& how = request.arguments[2];
-  if (core::equals_ignoring_case(how, "on")) {
+  ArgumentReader in{request.arguments, 2};
+  if (in.accept("on")) {
     caller.session.replies = Session::Replies::on;
     return reply.ok();
   }
-  if (core::equals_ignoring_case(how, "codes")) {
+  if (in.accept("codes")) {
     caller.session.wants_codes = true;
     return reply.ok();
   }
-  if (core::equals_ignoring_case(how, "off")) {
+  if (in.accept("off")) {
     caller.session.replies = Session::Replies::off;
-  } else if (core::equals_ignoring_case(how, "skip")) {
+  } else if (in.accept("skip")) {
     // After OFF there is no reply to skip, and replies stay off.
     if (caller.session.replies == Session::Replies::on) {
       caller.session.replies = Session::Replies::skip_next;
@@ -127,11 +128,8 @@ void client_unblock(Caller caller, const Request& request, Reply& reply) {
 
 // NO-EVICT and NO-TOUCH are accepted because some clients send them. They have no effect.
 void client_switch(Caller, const Request& request, Reply& reply) {
-  const auto& how = request.arguments[2];
-  if (!core::equals_ignoring_case(how, "on") && !core::equals_ignoring_case(how, "off")) {
-    return reply.error(texts::syntax);
-  }
-  reply.ok();
+  ArgumentReader in{request.arguments, 2};
+  in.accept("on") || in.accept("off") ? reply.ok() : reply.error(texts::syntax);
 }
 
 Rows client_rows() {

@@ -11,6 +11,7 @@
 
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -181,33 +182,29 @@ void ping(Caller caller, const Request& request, Reply& reply) {
 void echo(Caller, const Request& request, Reply& reply) { reply.bulk(request.arguments[1]); }
 
 void hello(Caller caller, const Request& request, Reply& reply) {
-  const auto& words = request.arguments;
   auto protocol = caller.session.protocol;
-  std::size_t at = 1;
-  if (words.size() > 1) {
-    const auto version = parse_integer(words[at++]);
-    if (!version) {
-      return reply.error("ERR Protocol version is not an integer or out of range");
-    }
-    if (*version != 2 && *version != 3) {
-      return reply.error("NOPROTO unsupported protocol version");
-    }
-    protocol = *version == 3 ? Protocol::resp3 : Protocol::resp2;
+  ArgumentReader in{request.arguments, 1};
+  if (in.has_more()) {
+    const auto version = in.integer("ERR Protocol version is not an integer or out of range");
+    in.require(version == 2 || version == 3, "NOPROTO unsupported protocol version");
+    protocol = version == 3 ? Protocol::resp3 : Protocol::resp2;
   }
-  std::size_t user_at = 0;
+  const core::Bytes* user = nullptr;
+  const core::Bytes* password = nullptr;
   std::optional<core::Bytes> name;
-  for (; at < words.size(); ++at) {
-    if (core::equals_ignoring_case(words[at], "auth") && at + 2 < words.size()) {
-      user_at = at + 1;
-      at += 2;
-    } else if (core::equals_ignoring_case(words[at], "setname") && at + 1 < words.size()) {
-      name = words[++at];
-      if (!is_client_word(*name)) return reply.error(texts::invalid_client_name);
+  while (in.has_more()) {
+    if (in.accept("auth", 2)) {
+      user = &in.next();
+      password = &in.next();
+    } else if (in.accept("setname", 1)) {
+      name = in.next();
+      in.require(is_client_word(*name), texts::invalid_client_name);
     } else {
-      return reply.error("ERR Syntax error in HELLO option '" + words[at] + "'");
+      in.fail("ERR Syntax error in HELLO option '" + in.next() + "'");
     }
   }
-  if (user_at != 0 && !log_in(caller, words[user_at], words[user_at + 1], reply)) return;
+  if (in.has_failed()) return reply.error(in.error());
+  if (user != nullptr && !log_in(caller, *user, *password, reply)) return;
   if (!caller.session.is_authenticated) {
     return reply.error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "

@@ -8,6 +8,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/permissions.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
 
@@ -107,17 +108,12 @@ void command_list(Caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   auto rows = top_level();
   if (words.size() == 2) return write_names(rows, reply);
-  if (words.size() != 5 || !core::equals_ignoring_case(words[2], "filterby")) {
-    return reply.error(texts::syntax);
-  }
-  if (words[4].size() > limits::pattern_bytes_max) {
-    return reply.error(texts::pattern_too_long);
-  }
-  const bool is_module = core::equals_ignoring_case(words[3], "module");
-  const bool is_category = core::equals_ignoring_case(words[3], "aclcat");
-  if (!is_module && !is_category && !core::equals_ignoring_case(words[3], "pattern")) {
-    return reply.error(texts::syntax);
-  }
+  ArgumentReader in{words, 2};
+  if (!in.accept_last("filterby", 2)) return reply.error(texts::syntax);
+  if (words[4].size() > limits::pattern_bytes_max) return reply.error(texts::pattern_too_long);
+  const bool is_module = in.accept_last("module", 1);
+  const bool is_category = in.accept_last("aclcat", 1);
+  if (!is_module && !is_category && !in.accept("pattern")) return reply.error(texts::syntax);
   std::erase_if(rows, [&](const Command* row) {
     if (is_module) return true;
     if (is_category) return !is_in_category(*row, words[4]);

@@ -17,6 +17,7 @@
 #include "resp/dispatch/permissions.h"
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -242,11 +243,9 @@ void script_exists(Caller caller, const Request& request, Reply& reply) {
 }
 
 void script_flush(Caller caller, const Request& request, Reply& reply) {
-  const auto& words = request.arguments;
-  const bool is_known =
-      words.size() == 2 || (words.size() == 3 && (core::equals_ignoring_case(words[2], "sync") ||
-                                                  core::equals_ignoring_case(words[2], "async")));
-  if (!is_known) return reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  ArgumentReader in{request.arguments, 2};
+  if (in.has_more() && !in.accept_last("sync") && !in.accept_last("async"))
+    return reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   caller.service.scripts().forget_all();
   reply.ok();
 }

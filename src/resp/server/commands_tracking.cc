@@ -2,7 +2,6 @@
 // Redis.
 
 #include <algorithm>
-#include <expected>
 #include <iterator>
 #include <string>
 #include <string_view>
@@ -11,6 +10,7 @@
 
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -18,43 +18,34 @@ namespace {
 
 using TrackingMode = TrackingOptions::Mode;
 
-std::expected<TrackingOptions, std::string> parse_tracking(const Arguments& words) {
-  const auto fail = [](std::string_view text) { return std::unexpected{std::string{text}}; };
+TrackingOptions read_tracking(ArgumentReader& in) {
   TrackingOptions options;
   bool broadcasts = false;
   bool opts_in = false;
   bool opts_out = false;
-  for (std::size_t at = 3; at < words.size(); ++at) {
-    const auto is = [&](auto option) { return core::equals_ignoring_case(words[at], option); };
-    const bool has_value = at + 1 < words.size();
-    if (is("redirect") && has_value) {
-      if (options.redirect.value != 0)
-        return fail("ERR A client can only redirect to a single other client");
-      const auto id = parse_integer(words[++at]);
-      if (!id) return fail(texts::not_an_integer);
-      if (*id <= 0) return fail(texts::no_client_to_redirect);
-      options.redirect = {static_cast<std::uint64_t>(*id)};
-    } else if (is("prefix") && has_value) {
-      options.prefixes.insert(words[++at]);
-      if (options.prefixes.size() > limits::tracked_prefixes_max)
-        return fail(texts::too_many_prefixes);
-    } else if (is("bcast")) {
-      broadcasts = true;
-    } else if (is("optin")) {
-      opts_in = true;
-    } else if (is("optout")) {
-      opts_out = true;
-    } else if (is("noloop")) {
-      options.skips_own_writes = true;
+  while (in.has_more()) {
+    if (in.accept_flag("bcast", broadcasts)) continue;
+    if (in.accept_flag("optin", opts_in)) continue;
+    if (in.accept_flag("optout", opts_out)) continue;
+    if (in.accept_flag("noloop", options.skips_own_writes)) continue;
+    if (in.accept("redirect", 1)) {
+      in.require(options.redirect.value == 0,
+                 "ERR A client can only redirect to a single other client");
+      const auto id = in.integer();
+      in.require(id > 0, texts::no_client_to_redirect);
+      options.redirect = {static_cast<std::uint64_t>(id)};
+    } else if (in.accept("prefix")) {
+      options.prefixes.insert(in.next());
+      in.require(options.prefixes.size() <= limits::tracked_prefixes_max, texts::too_many_prefixes);
     } else {
-      return fail(texts::syntax);
+      in.fail();
     }
   }
   if (!broadcasts && !options.prefixes.empty())
-    return fail("ERR PREFIX option requires BCAST mode to be enabled");
+    in.fail("ERR PREFIX option requires BCAST mode to be enabled");
   if (broadcasts && (opts_in || opts_out))
-    return fail("ERR OPTIN and OPTOUT are not compatible with BCAST");
-  if (opts_in && opts_out) return fail("ERR You can't use both OPTIN and OPTOUT");
+    in.fail("ERR OPTIN and OPTOUT are not compatible with BCAST");
+  if (opts_in && opts_out) in.fail("ERR You can't use both OPTIN and OPTOUT");
   if (opts_in) options.mode = TrackingMode::opt_in;
   if (opts_out) options.mode = TrackingMode::opt_out;
   if (broadcasts) options.mode = TrackingMode::broadcast;
@@ -109,13 +100,14 @@ std::string begin_tracking(Service& service, node::ClientId client, TrackingOpti
 }
 
 void client_tracking(Caller caller, const Request& request, Reply& reply) {
-  auto options = parse_tracking(request.arguments);
-  if (!options) return reply.error(options.error());
+  ArgumentReader in{request.arguments, 3};
+  auto options = read_tracking(in);
+  if (in.has_failed()) return reply.error(in.error());
   if (core::equals_ignoring_case(request.arguments[2], "off")) {
     caller.service.tracking.switch_off(caller.session.id);
   } else if (core::equals_ignoring_case(request.arguments[2], "on")) {
     const auto error =
-        begin_tracking(caller.service, caller.session.id, *std::move(options), request.arguments);
+        begin_tracking(caller.service, caller.session.id, std::move(options), request.arguments);
     if (!error.empty()) return reply.error(error);
   } else {
     return reply.error(texts::syntax);
@@ -132,9 +124,9 @@ void client_caching(Caller caller, const Request& request, Reply& reply) {
         "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
         "OPTOUT mode enabled");
   }
-  const bool is_yes = core::equals_ignoring_case(request.arguments[2], "yes");
-  if (!is_yes && !core::equals_ignoring_case(request.arguments[2], "no"))
-    return reply.error(texts::syntax);
+  ArgumentReader in{request.arguments, 2};
+  const bool is_yes = in.accept("yes");
+  if (!is_yes && !in.accept("no")) return reply.error(texts::syntax);
   if (options->mode != (is_yes ? TrackingMode::opt_in : TrackingMode::opt_out)) {
     return reply.error(
         is_yes ? "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
