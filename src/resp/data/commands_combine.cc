@@ -1,5 +1,7 @@
 // Unions, intersections and differences of sets and sorted sets. A member of a set has the score 1.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
@@ -187,8 +189,8 @@ void combine_sorted_sets(DataCall& call, Combine how, Outcome outcome) {
   const auto count = integer_at(call, first - 1);
   if (!count) return;
   if (*count < 1) {
-    return call.reply.error("ERR at least 1 input key is needed for '" +
-                            std::string{call.request.command->name} + "' command");
+    return call.reply.error(fmt::format("ERR at least 1 input key is needed for '{}' command",
+                                        call.request.command->name));
   }
   const auto end = first + static_cast<std::size_t>(*count);
   if (end > call.arguments()) return call.reply.error(texts::syntax);

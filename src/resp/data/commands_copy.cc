@@ -6,6 +6,8 @@
 //
 //   write the new elements ─▶ erase the other old ones ─▶ write the base record
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string>
 
@@ -104,9 +106,10 @@ bool copy_next_part(DataCall& call, const node::KeyState& state, core::BytesView
 bool copy_key(DataCall& call, const node::KeyState& state, core::BytesView target) {
   if (is_copying(call)) return copy_next_part(call, state, target);
   if (state.type == Type::stream) {
-    call.reply.error("ERR '" + std::string{call.request.command->name} +
-                     "' is not supported for a stream, because readers would receive its entries "
-                     "again; use XRANGE and XADD");
+    call.reply.error(
+        fmt::format("ERR '{}' is not supported for a stream, because readers would receive its "
+                    "entries again; use XRANGE and XADD",
+                    call.request.command->name));
     return false;
   }
   if (state.type == Type::string) {

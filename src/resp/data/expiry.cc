@@ -1,5 +1,7 @@
 #include "resp/data/expiry.h"
 
+#include <fmt/core.h>
+
 #include "core/limits.h"
 #include "resp/dispatch/command.h"
 #include "resp/limits.h"
@@ -55,7 +57,7 @@ bool ExpireConditions::allow(std::uint64_t current, std::uint64_t wanted) const 
 }
 
 std::string invalid_expire_time(std::string_view command) {
-  return "ERR invalid expire time in '" + std::string{command} + "' command";
+  return fmt::format("ERR invalid expire time in '{}' command", command);
 }
 
 }

@@ -1,5 +1,7 @@
 #include "resp/data/pops.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <string>
 #include <string_view>
@@ -35,10 +37,10 @@ void refuse_pop_from(DataCall& call, core::BytesView key) {
                                       service.world.now().instant};
   }
   if (service.settings.pops.prefixes.empty()) return refuse_pop(call, no_pops_here);
-  refuse_pop(call, "ERR this host may not pop from '" + shown + "' in database " +
-                       std::to_string(database) +
-                       ", because jobs would run twice if two hosts did. If no other host pops "
-                       "from this key, extend [queues] allow_pops or pop_databases");
+  refuse_pop(call, fmt::format("ERR this host may not pop from '{}' in database {}, because jobs "
+                               "would run twice if two hosts did. If no other host pops from this "
+                               "key, extend [queues] allow_pops or pop_databases",
+                               shown, database));
 }
 
 }

@@ -1,5 +1,7 @@
 #include "resp/data/streams.h"
 
+#include <fmt/core.h>
+
 #include <string>
 
 #include "resp/data/arguments.h"
@@ -74,7 +76,7 @@ bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& grou
           ? ", but under a different node id; if that was this host, run starling cluster forget " +
                 core::to_text(id)
           : "; to move it, stop its consumers, then run XGROUP DESTROY and XGROUP CREATE here";
-  call.reply.error("ERR group '" + group.name() + "' belongs to " + std::string{name} + advice);
+  call.reply.error(fmt::format("ERR group '{}' belongs to {}{}", group.name(), name, advice));
   return false;
 }
 
@@ -86,11 +88,11 @@ std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::si
   if (group) return check_owner(call, *stream, *group) ? group : std::nullopt;
   const auto shown = call.argument(name).substr(0, limits::group_name_bytes_max);
   if (call.request.command->is_subcommand()) {
-    return reply_error(call, "NOGROUP No such consumer group '" + shown + "' for key name '" +
-                                 call.argument(key) + "'");
+    return reply_error(call, fmt::format("NOGROUP No such consumer group '{}' for key name '{}'",
+                                         shown, call.argument(key)));
   }
-  return reply_error(call, "NOGROUP No such key '" + call.argument(key) + "' or consumer group '" +
-                               shown + "'" + std::string{context});
+  return reply_error(call, fmt::format("NOGROUP No such key '{}' or consumer group '{}'{}",
+                                       call.argument(key), shown, context));
 }
 
 std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, ConsumerGroup group) {

@@ -1,5 +1,7 @@
 #include "resp/dispatch/command_table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <iterator>
@@ -123,8 +125,8 @@ std::string unknown_subcommand(const Command& container, core::BytesView subcomm
   std::ranges::transform(name, name.begin(), [](char byte) {
     return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - ('a' - 'A')) : byte;
   });
-  return "ERR unknown subcommand '" + std::string{subcommand.substr(0, shown_bytes_max)} +
-         "'. Try " + name + " HELP.";
+  return fmt::format("ERR unknown subcommand '{}'. Try {} HELP.",
+                     subcommand.substr(0, shown_bytes_max), name);
 }
 
 std::string summary_of(const Command& command) {

@@ -1,5 +1,7 @@
 #include "resp/dispatch/users.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <expected>
 #include <span>
@@ -55,11 +57,11 @@ std::string apply_password_rule(User& user, char sign, core::BytesView text) {
 
 std::string add_pattern(Patterns& patterns, core::BytesView pattern) {
   if (pattern.size() > limits::user_pattern_bytes_max)
-    return "a pattern can be at most " + std::to_string(limits::user_pattern_bytes_max) + " bytes";
+    return fmt::format("a pattern can be at most {} bytes", limits::user_pattern_bytes_max);
   patterns.add(pattern);
   if (patterns.list().size() <= limits::user_patterns_max) return {};
-  return "a user can have at most " + std::to_string(limits::user_patterns_max) +
-         " patterns of each kind; use a common prefix";
+  return fmt::format("a user can have at most {} patterns of each kind; use a common prefix",
+                     limits::user_patterns_max);
 }
 
 std::string apply_key_rule(User& user, core::BytesView rule) {
@@ -162,7 +164,7 @@ std::expected<User, std::string> parse_user(std::span<const core::BytesView> wor
   User user{words[1]};
   for (std::size_t at = 2; at < words.size(); ++at) {
     const auto wrong = apply_rule(user, words[at]);
-    if (!wrong.empty()) return std::unexpected{"word " + std::to_string(at + 1) + ": " + wrong};
+    if (!wrong.empty()) return std::unexpected{fmt::format("word {}: {}", at + 1, wrong)};
   }
   return user;
 }
@@ -237,7 +239,7 @@ core::Result<Users> Users::parse(core::BytesView text, const std::optional<core:
   std::set<core::BytesView> named;
   std::size_t number = 0;
   const auto fail = [&number](const std::string& why) {
-    return core::fail(core::Errc::bad_setting, "line " + std::to_string(number) + ": " + why);
+    return core::fail(core::Errc::bad_setting, fmt::format("line {}: {}", number, why));
   };
   for (const auto line : core::split(text, '\n')) {
     ++number;
@@ -250,8 +252,8 @@ core::Result<Users> Users::parse(core::BytesView text, const std::optional<core:
     if (password && words[1] == default_user) apply_password_rule(*user, '>', *password);
     users.by_name_[std::string{words[1]}] = std::make_shared<const User>(*std::move(user));
     if (users.by_name_.size() > limits::users_max)
-      return fail("a node can have at most " + std::to_string(limits::users_max) +
-                  " users, including the default user");
+      return fail(fmt::format("a node can have at most {} users, including the default user",
+                              limits::users_max));
   }
   return users;
 }

@@ -1,5 +1,7 @@
 #include "resp/lua/script_engine.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <chrono>
@@ -102,8 +104,8 @@ std::string text_of_error(lua_State* lua, const std::string& name) {
   std::size_t end = where.starts_with(source) ? source.size() : 0;
   while (end > 0 && end < where.size() && std::isdigit(static_cast<unsigned char>(where[end])) != 0)
     ++end;
-  return text + " script: " + name + ", on @" + (end == 0 ? "user_script" : where.substr(0, end)) +
-         ".";
+  return fmt::format("{} script: {}, on @{}.", text, name,
+                     end == 0 ? "user_script" : where.substr(0, end));
 }
 
 }

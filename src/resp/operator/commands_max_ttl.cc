@@ -1,6 +1,8 @@
 // STARLING MAXTTL: sets, raises or lifts the maximum TTL of the selected database.
 // STARLING PROPOSETTL: proposes the same to the voters.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -28,9 +30,10 @@ bool knows_the_data(const node::Status& status, core::Space database) {
 }
 
 std::string not_empty_text(core::Space database, std::uint64_t keys) {
-  return "ERR a maximum TTL can be added or shortened only on an empty database, but DBSIZE of "
-         "database " +
-         std::to_string(database) + " is " + std::to_string(keys) + "; use another database";
+  return fmt::format(
+      "ERR a maximum TTL can be added or shortened only on an empty database, but DBSIZE of "
+      "database {} is {}; use another database",
+      database, keys);
 }
 
 node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::TtlWrite> writes,

@@ -2,6 +2,8 @@
 // Messages shared by several commands. Clients match on error codes and on the messages that mimic
 // Redis, so those must not change.
 
+#include <fmt/core.h>
+
 #include <string>
 #include <string_view>
 
@@ -68,35 +70,44 @@ inline constexpr std::string_view element_too_large =
 static_assert(core::limits::value_bytes_max == 16 * 1024 * 1024);
 // `bytes_max`: the setting value_max.
 inline std::string value_too_large(std::size_t bytes_max) {
-  return "ERR string exceeds maximum allowed size (proto-max-bulk-len): value_max is " +
-         std::to_string(bytes_max) + " bytes";
+  return fmt::format(
+      "ERR string exceeds maximum allowed size (proto-max-bulk-len): value_max is {} bytes",
+      bytes_max);
 }
 inline std::string command_too_large(std::size_t bytes_max) {
-  return "ERR command exceeds maximum allowed size: its arguments are limited to " +
-         std::to_string(bytes_max) + " bytes in total; split it into several commands";
+  return fmt::format(
+      "ERR command exceeds maximum allowed size: its arguments are limited to {} bytes in total; "
+      "split it into several commands",
+      bytes_max);
 }
 
 inline std::string too_many_arguments(std::size_t arguments_max) {
-  return "ERR command exceeds maximum allowed size: there is only enough memory for " +
-         std::to_string(arguments_max) + " arguments of this size; split it into several commands";
+  return fmt::format(
+      "ERR command exceeds maximum allowed size: there is only enough memory for {} arguments of "
+      "this size; split it into several commands",
+      arguments_max);
 }
 
 // `keys_max`: what would fit if no other client needed memory.
 inline std::string too_many_keys(std::size_t keys_max) {
-  return "OOM command needs too much memory: the memory setting allows enough for " +
-         std::to_string(keys_max) + " keys of this size; split it into several commands";
+  return fmt::format(
+      "OOM command needs too much memory: the memory setting allows enough for {} keys of this "
+      "size; split it into several commands",
+      keys_max);
 }
 
 // Errors for commands that touch too many elements. The command has no effect.
 inline std::string elements_too_large(std::size_t bytes_max) {
-  return "OOM the command needs more than " + std::to_string(bytes_max) +
-         " bytes to copy elements, the most that the memory setting allows; use smaller batches, "
-         "with HSCAN, SSCAN or ZSCAN";
+  return fmt::format(
+      "OOM the command needs more than {} bytes to copy elements, the most that the memory setting "
+      "allows; use smaller batches, with HSCAN, SSCAN or ZSCAN",
+      bytes_max);
 }
 inline std::string changes_too_many(std::size_t elements) {
-  return "ERR the command would change " + std::to_string(elements) +
-         " elements, but a single call can change at most " +
-         std::to_string(core::limits::call_records_max) + " records; use smaller batches";
+  return fmt::format(
+      "ERR the command would change {} elements, but a single call can change at most {} records; "
+      "use smaller batches",
+      elements, core::limits::call_records_max);
 }
 inline constexpr std::string_view looks_up_too_many =
     "ERR the command would look up more than 262144 individual elements; use smaller batches, with "
@@ -105,14 +116,17 @@ static_assert(limits::call_lookups_max == 262144);
 
 // Errors that reject a whole transaction. None of its commands take effect.
 inline std::string transaction_too_large(std::size_t bytes_max, std::size_t commands_max) {
-  return "OOM the transaction is too large: the memory setting limits it to " +
-         std::to_string(bytes_max) + " bytes, enough for " + std::to_string(commands_max) +
-         " commands of this size; split it into several transactions, or send the commands without "
-         "MULTI (in redis-py, use pipeline(transaction=False))";
+  return fmt::format(
+      "OOM the transaction is too large: the memory setting limits it to {} bytes, enough for {} "
+      "commands of this size; split it into several transactions, or send the commands without "
+      "MULTI (in redis-py, use pipeline(transaction=False))",
+      bytes_max, commands_max);
 }
 inline std::string exec_reply_too_large(std::size_t bytes_max) {
-  return "EXECABORT Transaction discarded: its reply would exceed " + std::to_string(bytes_max) +
-         " bytes, the most that the memory setting allows; request less data at a time";
+  return fmt::format(
+      "EXECABORT Transaction discarded: its reply would exceed {} bytes, the most that the memory "
+      "setting allows; request less data at a time",
+      bytes_max);
 }
 inline constexpr std::string_view exec_composes_too_much =
     "EXECABORT Transaction discarded: it contains too many commands like INFO or COMMAND, whose "
@@ -124,8 +138,10 @@ inline constexpr std::string_view earlier_commands_too_long =
     "ERR the command was not run because earlier commands in its transaction took too long; use "
     "several transactions, or raise script_steps";
 inline std::string exec_writes_too_much(std::size_t bytes_max) {
-  return "EXECABORT Transaction discarded: it would write more than " + std::to_string(bytes_max) +
-         " bytes, the most that the memory setting allows; split it into several transactions";
+  return fmt::format(
+      "EXECABORT Transaction discarded: it would write more than {} bytes, the most that the "
+      "memory setting allows; split it into several transactions",
+      bytes_max);
 }
 
 // `error`: that of the script or command that has reached a limit, encoded.
@@ -134,36 +150,44 @@ inline std::string exec_stopped(std::string_view error) {
   return "EXECABORT Transaction discarded: " + std::string{text.substr(0, text.find('\r'))};
 }
 inline std::string exec_scripts_too_long(std::uint64_t steps_max) {
-  return "EXECABORT Transaction discarded: its scripts took more than " +
-         std::to_string(steps_max) +
-         " steps in total; split it into several transactions, or raise script_steps";
+  return fmt::format(
+      "EXECABORT Transaction discarded: its scripts took more than {} steps in total; split it "
+      "into several transactions, or raise script_steps",
+      steps_max);
 }
 
 // Errors that abort a script. None of its writes take effect.
 inline std::string script_steps(std::uint64_t steps_max) {
-  return "ERR the script was stopped after " + std::to_string(steps_max) +
-         " steps, and nothing was written; do less work per call, or raise script_steps";
+  return fmt::format(
+      "ERR the script was stopped after {} steps, and nothing was written; do less work per call, "
+      "or raise script_steps",
+      steps_max);
 }
 inline std::string script_memory(std::size_t bytes_max) {
-  return "OOM the script was stopped because it needed more than " + std::to_string(bytes_max) +
-         " bytes of memory, and nothing was written; do less work per call";
+  return fmt::format(
+      "OOM the script was stopped because it needed more than {} bytes of memory, and nothing was "
+      "written; do less work per call",
+      bytes_max);
 }
 inline std::string script_writes_too_much(std::size_t bytes_max) {
-  return "OOM the script was stopped because it tried to write more than " +
-         std::to_string(bytes_max) + " bytes, and nothing was written; do less work per call";
+  return fmt::format(
+      "OOM the script was stopped because it tried to write more than {} bytes, and nothing was "
+      "written; do less work per call",
+      bytes_max);
 }
 inline constexpr std::string_view script_too_long =
     "ERR the script is too long: the limit is 1 MiB";
 static_assert(limits::script_text_bytes_max == 1024 * 1024);
 
 inline std::string only_listening(std::string_view command) {
-  return "ERR Can't execute '" + std::string{command} +
-         "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
-         "context";
+  return fmt::format(
+      "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
+      "allowed in this context",
+      command);
 }
 
 inline std::string wrong_arity(std::string_view command) {
-  return "ERR wrong number of arguments for '" + std::string{command} + "' command";
+  return fmt::format("ERR wrong number of arguments for '{}' command", command);
 }
 
 }

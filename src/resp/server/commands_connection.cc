@@ -1,6 +1,8 @@
 // Commands about the connection itself: HELLO, AUTH, QUIT and others. And WAIT, which concerns the
 // writes of this connection, with STARLING AWAIT, which concerns those of other nodes.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <expected>
@@ -131,8 +133,8 @@ class AwaitOperation final : public AskingOperation {
     if (awaited.writer.empty()) return "this node has not checked all keys with this prefix yet";
     const auto key = core::decode_key(awaited.key);
     const bool may_name = key && (!session_.user || session_.user->readable.matches(*key));
-    return "this node might be missing writes that " + awaited.writer + " made before it changed " +
-           (may_name ? "'" + *key + "'" : "a key with this prefix");
+    return fmt::format("this node might be missing writes that {} made before it changed {}",
+                       awaited.writer, may_name ? "'" + *key + "'" : "a key with this prefix");
   }
 
   // Empty if waiting longer may help.

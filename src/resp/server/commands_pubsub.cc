@@ -2,6 +2,8 @@
 // subscribers of this node, and of all members that are linked now
 // (node/replication/publications.h).
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <span>
 #include <string>
@@ -64,7 +66,7 @@ void subscribe(Caller caller, const Request& request, Reply& reply) {
     const auto bytes_max =
         kind == Kind::pattern ? limits::pattern_bytes_max : core::limits::key_bytes_max;
     if (name.size() > bytes_max) {
-      reply.error("ERR the name is too long: the limit is " + std::to_string(bytes_max) + " bytes");
+      reply.error(fmt::format("ERR the name is too long: the limit is {} bytes", bytes_max));
     } else if (!subscriptions.names_of(caller.session.id, kind).contains(name) &&
                !subscriptions.has_capacity(caller.session.id, kind)) {
       reply.error("ERR too many subscriptions");
@@ -96,9 +98,9 @@ void publish(DataCall& call) {
   const auto& channel = call.argument(1);
   const auto& text = call.argument(2);
   if (channel.size() + text.size() > core::limits::publication_bytes_max) {
-    return call.reply.error(
-        "ERR the message is too large: the limit, including the channel name, is " +
-        std::to_string(core::limits::publication_bytes_max) + " bytes");
+    return call.reply.error(fmt::format(
+        "ERR the message is too large: the limit, including the channel name, is {} bytes",
+        core::limits::publication_bytes_max));
   }
   auto& subscriptions = call.service.subscriptions;
   const auto steps = subscriptions.match_steps();

@@ -2,6 +2,8 @@
 // describes itself as the only primary, at the address that the client has dialled. It never names
 // another member: a client must stay on one node to see its own writes.
 
+#include <fmt/core.h>
+
 #include <array>
 #include <cstdint>
 #include <string>
@@ -117,8 +119,8 @@ void cluster_keyslot(Caller, const Request& request, Reply& reply) {
 
 void cluster_nodes(Caller caller, const Request&, Reply& reply) {
   const auto [host, port, id] = primary_for(caller);
-  reply.verbatim(id + " " + host + ":" + std::to_string(port) +
-                 "@0 myself,master - 0 0 1 connected 0-16383\n");
+  reply.verbatim(
+      fmt::format("{} {}:{}@0 myself,master - 0 0 1 connected 0-16383\n", id, host, port));
 }
 
 void cluster_slot_ranges(Caller caller, const Request&, Reply& reply) {

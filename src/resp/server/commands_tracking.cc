@@ -1,6 +1,8 @@
 // CLIENT TRACKING and related commands: see dispatch/tracking.h. The error texts are those of
 // Redis.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <string>
@@ -73,8 +75,10 @@ std::string prefixes_error(const TrackingOptions& options, const Arguments& word
   if (shorter == prefixes.end()) return {};
   const auto place_of = [&](const core::Bytes& prefix) { return std::ranges::find(words, prefix); };
   const auto [first, other] = std::ranges::minmax(*shorter, *std::next(shorter), {}, place_of);
-  return "ERR Prefix '" + first + "' overlaps with another prefix '" + other +
-         "'. Prefixes for a single client must not overlap.";
+  return fmt::format(
+      "ERR Prefix '{}' overlaps with another prefix '{}'. Prefixes for a single client must not "
+      "overlap.",
+      first, other);
 }
 
 // Returns the error; empty if there is none.

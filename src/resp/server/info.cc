@@ -1,5 +1,6 @@
 #include "resp/server/info.h"
 
+#include <fmt/core.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -7,7 +8,6 @@
 #include <algorithm>
 #include <chrono>
 #include <concepts>
-#include <cstdio>
 #include <span>
 #include <string_view>
 
@@ -34,12 +34,6 @@ class Section {
  private:
   std::string& out_;
 };
-
-std::string decimal(double value, const char* format) {
-  char text[32];
-  std::snprintf(text, sizeof text, format, value);
-  return text;
-}
 
 std::int64_t seconds_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
@@ -135,8 +129,8 @@ void cpu(Section section, Service&, const reports::Measurements&) {
   const auto seconds = [](const timeval& time) {
     return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
   };
-  section.add("used_cpu_sys", decimal(seconds(used.ru_stime), "%.6f"));
-  section.add("used_cpu_user", decimal(seconds(used.ru_utime), "%.6f"));
+  section.add("used_cpu_sys", fmt::format("{:.6f}", seconds(used.ru_stime)));
+  section.add("used_cpu_user", fmt::format("{:.6f}", seconds(used.ru_utime)));
 }
 
 void commandstats(Section section, Service& service, const reports::Measurements&) {
@@ -145,11 +139,10 @@ void commandstats(Section section, Service& service, const reports::Measurements
     if (seen.calls + seen.rejected == 0) continue;
     const auto per_call = static_cast<double>(seen.microseconds) /
                           static_cast<double>(std::max<std::uint64_t>(seen.calls, 1));
-    section.add("cmdstat_" + std::string{command.name},
-                "calls=" + std::to_string(seen.calls) +
-                    ",usec=" + std::to_string(seen.microseconds) + ",usec_per_call=" +
-                    decimal(per_call, "%.2f") + ",rejected_calls=" + std::to_string(seen.rejected) +
-                    ",failed_calls=" + std::to_string(seen.failed));
+    section.add(
+        "cmdstat_" + std::string{command.name},
+        fmt::format("calls={},usec={},usec_per_call={:.2f},rejected_calls={},failed_calls={}",
+                    seen.calls, seen.microseconds, per_call, seen.rejected, seen.failed));
   }
 }
 
@@ -167,9 +160,8 @@ void keyspace(Section section, Service&, const reports::Measurements& from) {
   for (core::Space database = 0; database < core::databases; ++database) {
     const auto keys = from.node.keys[database];
     if (keys == 0) continue;
-    section.add("db" + std::to_string(database),
-                "keys=" + std::to_string(keys) + ",expires=" +
-                    std::to_string(from.node.expiring_records[database]) + ",avg_ttl=0");
+    section.add("db" + std::to_string(database), fmt::format("keys={},expires={},avg_ttl=0", keys,
+                                                             from.node.expiring_records[database]));
   }
 }
 
