@@ -14,6 +14,7 @@
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -41,15 +42,15 @@ bool spend_on_bytes(DataCall& call, std::uint64_t bytes) {
 }
 
 // With a `width`, "#3" is the offset of the fourth field of that width.
-std::optional<std::uint64_t> bit_offset_at(DataCall& call, std::size_t index, unsigned width = 0) {
+std::uint64_t read_bit_offset(ArgumentReader& in, unsigned width = 0) {
   constexpr std::int64_t offset_max = UINT32_MAX;  // As in Redis.
-  const core::BytesView text = call.argument(index);
+  const core::BytesView text = in.next();
   const bool counts_fields = width != 0 && text.starts_with('#');
   const std::int64_t unit = counts_fields ? width : 1;
-  const auto number = parse_integer(text.substr(counts_fields ? 1 : 0));
-  if (!number || *number < 0 || *number > offset_max / unit)
-    return reply_error(call, "ERR bit offset is not an integer or out of range");
-  return static_cast<std::uint64_t>(*number * unit);
+  const auto number = parse_integer(text.substr(counts_fields ? 1 : 0)).value_or(-1);
+  in.require(number >= 0 && number <= offset_max / unit,
+             "ERR bit offset is not an integer or out of range");
+  return in.has_failed() ? 0 : static_cast<std::uint64_t>(number * unit);
 }
 
 // Pads the string with zeros to at least `bits`, lets `change` work on it, and stores it.
@@ -164,57 +165,48 @@ struct BitField {
   }
 };
 
-std::optional<BitField::Overflow> overflow_at(DataCall& call, std::size_t index) {
-  if (is_word_at(call, index, "wrap")) return BitField::Overflow::wrap;
-  if (is_word_at(call, index, "sat")) return BitField::Overflow::saturate;
-  if (is_word_at(call, index, "fail")) return BitField::Overflow::fail;
-  return reply_error(call, "ERR Invalid OVERFLOW type specified");
+BitField::Overflow read_overflow(ArgumentReader& in) {
+  if (in.accept("sat")) return BitField::Overflow::saturate;
+  if (in.accept("fail")) return BitField::Overflow::fail;
+  in.require(in.accept("wrap"), "ERR Invalid OVERFLOW type specified");
+  return BitField::Overflow::wrap;
 }
 
-// Parses GET TYPE OFFSET, or SET or INCRBY with a further number. Moves `at` behind them.
-std::optional<BitField> parse_bit_field(DataCall& call, std::size_t& at) {
+// Reads GET TYPE OFFSET, or SET or INCRBY with a further number.
+BitField read_bit_field(ArgumentReader& in) {
   BitField field;
-  if (is_word_at(call, at, "set")) field.act = BitField::Act::set;
-  if (is_word_at(call, at, "incrby")) field.act = BitField::Act::increment;
-  const bool has_operand = field.act != BitField::Act::get;
-  const auto first = std::exchange(at, at + (has_operand ? 4 : 3));
-  if (at > call.arguments() || (!has_operand && !is_word_at(call, first, "get")))
-    return reply_error(call, texts::syntax);
-  const core::BytesView type = call.argument(first + 1);
+  if (in.accept("set", 3)) {
+    field.act = BitField::Act::set;
+  } else if (in.accept("incrby", 3)) {
+    field.act = BitField::Act::increment;
+  } else {
+    in.require(in.accept("get", 2));
+  }
+  const core::BytesView type = in.next();
   field.is_signed = type.starts_with('i');
   const auto width =
       field.is_signed || type.starts_with('u') ? parse_integer(type.substr(1)).value_or(0) : 0;
-  if (width < 1 || width > (field.is_signed ? 64 : 63)) {
-    return reply_error(call,
-                       "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
-                       "supported but i64 is.");
-  }
+  in.require(width >= 1 && width <= (field.is_signed ? 64 : 63),
+             "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
+             "supported but i64 is.");
   field.width = static_cast<unsigned>(width);
-  const auto offset = bit_offset_at(call, first + 2, field.width);
-  if (!offset) return std::nullopt;
-  field.offset = *offset;
-  if (!has_operand) return field;
-  const auto operand = integer_at(call, first + 3);
-  if (!operand) return std::nullopt;
-  field.operand = *operand;
+  field.offset = read_bit_offset(in, field.width);
+  if (field.act != BitField::Act::get) field.operand = in.integer();
   return field;
 }
 
 std::optional<std::vector<BitField>> parse_bit_fields(DataCall& call) {
+  ArgumentReader in{call.request.arguments, 2};
   std::vector<BitField> fields;
-  std::optional overflow{BitField::Overflow::wrap};
-  for (std::size_t at = 2; at < call.arguments();) {
-    if (is_word_at(call, at, "overflow") && at + 1 < call.arguments()) {
-      overflow = overflow_at(call, at + 1);
-      if (!overflow) return std::nullopt;
-      at += 2;
-    } else if (const auto field = parse_bit_field(call, at)) {
-      fields.emplace_back(*field).overflow = *overflow;
+  auto overflow = BitField::Overflow::wrap;
+  while (in.has_more()) {
+    if (in.accept("overflow", 1)) {
+      overflow = read_overflow(in);
     } else {
-      return std::nullopt;
+      fields.emplace_back(read_bit_field(in)).overflow = overflow;
     }
   }
-  return fields;
+  return options_or_error(call, in, std::move(fields));
 }
 
 // ---- whole strings ------------------------------------------------------------------------------
@@ -244,19 +236,21 @@ void combine_bits(DataCall& call, Operator combine) {
 }
 
 void getbit(DataCall& call) {
-  if (const auto offset = bit_offset_at(call, 2))
-    call.reply.integer(bit_at(bits_of(call.find(1)), *offset));
+  ArgumentReader in{call.request.arguments, 2};
+  const auto offset = read_bit_offset(in);
+  if (in.has_failed()) return call.reply.error(in.error());
+  call.reply.integer(bit_at(bits_of(call.find(1)), offset));
 }
 
 void setbit(DataCall& call) {
-  const auto offset = bit_offset_at(call, 2);
-  if (!offset) return;
-  const auto& bit = call.argument(3);
-  if (bit != "0" && bit != "1")
-    return call.reply.error("ERR bit is not an integer or out of range");
-  change_bits(call, *offset + 1, [&](core::Bytes& bytes) {
-    call.reply.integer(bit_at(bytes, *offset));
-    put_bit(bytes, *offset, bit == "1");
+  ArgumentReader in{call.request.arguments, 2};
+  const auto offset = read_bit_offset(in);
+  const auto& bit = in.next();
+  in.require(bit == "0" || bit == "1", "ERR bit is not an integer or out of range");
+  if (in.has_failed()) return call.reply.error(in.error());
+  change_bits(call, offset + 1, [&](core::Bytes& bytes) {
+    call.reply.integer(bit_at(bytes, offset));
+    put_bit(bytes, offset, bit == "1");
   });
 }
 

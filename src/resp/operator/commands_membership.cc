@@ -72,22 +72,20 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
   }
   policy::Precedent precedent{.database = request.database, .prefix = {}, .rule = {*kind, {}}};
   bool has_prefix = false;
-  for (std::size_t at = 4; at < words.size(); at += 2) {
-    if (at + 1 == words.size()) return std::unexpected("a value is missing after " + words[at]);
-    const auto& value = words[at + 1];
-    if (core::equals_ignoring_case(words[at], "prefix")) {
-      precedent.prefix = value;
-      has_prefix = true;
-    } else if (core::equals_ignoring_case(words[at], "after")) {
-      precedent.after = value;
-    } else if (core::equals_ignoring_case(words[at], "prefer")) {
-      const auto node = STARLING_TRY(preferred_node(value, status));
+  for (ArgumentReader in{words, 4}; in.has_more();) {
+    const auto& option = words[in.position()];
+    if (in.remaining() == 1) return std::unexpected("a value is missing after " + option);
+    if (in.accept_flag("prefix", has_prefix)) {
+      precedent.prefix = in.next();
+    } else if (in.accept("after")) {
+      precedent.after = in.next();
+    } else if (in.accept("prefer")) {
+      const auto node = STARLING_TRY(preferred_node(in.next(), status));
       precedent.rule.preferred.push_back(node);
-    } else if (const auto ms = parse_unsigned(value);
-               ms && core::equals_ignoring_case(words[at], "until")) {
-      precedent.until_ms = *ms;
     } else {
-      return std::unexpected("unknown option " + words[at]);
+      in.require(in.accept("until"));
+      precedent.until_ms = in.number();
+      if (in.has_failed()) return std::unexpected("unknown option " + option);
     }
   }
   if (!has_prefix)
