@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -88,14 +89,15 @@ struct Assembly::Impl final : resp::World {
   core::Result<void> open();
   core::Result<void> open_store();
   core::Result<void> recall();
-  core::Result<void> open_secure_peers();
   void make_node();
   core::Result<void> begin_rules();
-  core::Result<void> open_clients();
+  void make_services();
+  core::Result<void> listen_for_clients();
   core::Result<void> open_admin();
   Outlets outlets();
   wire::Hello hello() const;
   void introduce();
+  void join_configured();
 
   void housekeep();
   void announce_address();
@@ -138,6 +140,10 @@ struct Assembly::Impl final : resp::World {
   DataDirectory data_dir{loop, settings, log};
   std::unique_ptr<net::WorkerPool> workers;
   std::unique_ptr<SecurePeers> secure_peers;
+  // While it is set, the process only joins and then restarts. It accepts no client, links to no
+  // member of its former cluster, does no housekeeping, and exits immediately on a stop signal.
+  std::optional<ConfiguredInvitation> invitation;
+  std::optional<core::Error> join_error;
   Identity identity;
   std::unique_ptr<node::Node> node;
   std::unique_ptr<Driver> driver;
@@ -175,7 +181,9 @@ core::Result<void> Assembly::Impl::open() {
       network->open(*driver, hello(), configuration.silent_connections_max(), prng.fork("links"));
   if (!listening) return listening;
   if (auto begun = begin_rules(); !begun) return begun;
-  if (auto opened = open_clients(); !opened) return opened;
+  make_services();
+  if (invitation) return {};
+  STARLING_TRY(listen_for_clients());
   return open_admin();
 }
 
@@ -188,23 +196,16 @@ core::Result<void> Assembly::Impl::open_store() {
 }
 
 core::Result<void> Assembly::Impl::recall() {
-  if (auto made = open_secure_peers(); !made) return made;
-  const auto joined = STARLING_TRY(join_before_start(
-      {loop, data_dir.store(), *secure_peers, settings.peers, hello(), prng.fork("join"),
-       configuration.silent_connections_max(), supervisor, notifier()}));
-  if (joined) {
-    if (auto made = open_secure_peers(); !made) return made;
-  }
-  identity = STARLING_TRY(recall_identity(data_dir.store()));
-  identity.persisted.coherence = STARLING_TRY(coherence_log.load(*data_dir.store().snapshot()));
-  return {};
-}
-
-core::Result<void> Assembly::Impl::open_secure_peers() {
   auto credentials = STARLING_TRY(recall_credentials(data_dir.store(), settings.data_dir));
   secure_peers = STARLING_TRY(SecurePeers::make(loop, std::move(credentials), settings.data_dir));
   secure_peers->use_proxy(proxy_options_of(settings.peers));
   secure_peers->dial_seeds_from(settings.peers.listen);
+  invitation =
+      STARLING_TRY(unused_invitation(settings.peers.join, data_dir.store(),
+                                     secure_peers->cluster_of_data(), loop.now().wall, notifier()));
+  if (invitation) secure_peers->accept_only_inviter();
+  identity = STARLING_TRY(recall_identity(data_dir.store()));
+  identity.persisted.coherence = STARLING_TRY(coherence_log.load(*data_dir.store().snapshot()));
   return {};
 }
 
@@ -283,7 +284,7 @@ void Assembly::Impl::submit(node::Event event) {
   if (frees_memory) return_memory_now();
 }
 
-core::Result<void> Assembly::Impl::open_clients() {
+void Assembly::Impl::make_services() {
   operators =
       std::make_unique<OperatorService>(OperatorService::Parts{identity.id,
                                                                loop,
@@ -312,6 +313,9 @@ core::Result<void> Assembly::Impl::open_clients() {
       std::make_unique<LoadMeter>(LoadMeter::Parts{loop, *node, *driver, *clients, *anchoring});
   shutdown = std::make_unique<Shutdown>(Shutdown::Parts{loop, *driver, *clients, network->links(),
                                                         *audit, [this] { write_audit(); }});
+}
+
+core::Result<void> Assembly::Impl::listen_for_clients() {
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = client_tls.load(address.all(), address.announced()); !made) return made;
   for (const auto& listen : settings.resp.listen) {
@@ -342,6 +346,10 @@ core::Result<void> Assembly::Impl::open_admin() {
 
 Outlets Assembly::Impl::outlets() {
   auto outlets = network->outlets();
+  if (invitation) {
+    outlets.dial = [](node::Dial&&) {};
+    outlets.beacon = [] {};
+  }
   outlets.restart_process = [this](node::RestartProcess&& effect) {
     restart_process("identity", effect.reason, effect.severity);
   };
@@ -414,6 +422,19 @@ void Assembly::Impl::introduce() {
   driver->start();
   disk->start();
   housekeep();
+}
+
+void Assembly::Impl::join_configured() {
+  joins->join_configured(*invitation, [this](const core::Error& error) {
+    if (error.code != core::Errc::unavailable) {
+      join_error = error;
+      return loop.stop();
+    }
+    notice({core::Severity::warning, "join",
+            error.detail + "; retrying, and waiting for that member to connect to this node"});
+    supervisor.still_starting("waiting for the inviting member");
+    join_configured();
+  });
 }
 
 core::Result<void> Assembly::Impl::reload_users() {
@@ -608,10 +629,15 @@ Assembly::Assembly(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 // Ends writes that wait for disk space, so that the workers finish before the store is destroyed.
 Assembly::~Assembly() { impl_->data_dir.store().stop_waiting(); }
 
-Assembly::End Assembly::run() {
-  impl_->introduce();
+core::Result<Assembly::End> Assembly::run() {
+  if (impl_->invitation) {
+    impl_->join_configured();
+  } else {
+    impl_->introduce();
+  }
   impl_->loop.run();
   impl_->log.write_sums(impl_->loop.now().wall);
+  if (impl_->join_error) return std::unexpected(*impl_->join_error);
   if (impl_->shutdown->is_restart()) return End::restart_process;
   impl_->log.write(core::Severity::info, "stopped", {}, impl_->loop.now().wall);
   return End::stopped;

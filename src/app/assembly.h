@@ -29,8 +29,9 @@ class Assembly {
     // Execute the program again: the node has a new id, or the next start must repair the store.
     restart_process
   };
-  // Runs until the daemon stops. A second signal terminates the process immediately.
-  End run();
+  // Runs until the daemon stops. A second signal terminates the process immediately. Fails if
+  // the invitation in `[peers] join` is refused.
+  core::Result<End> run();
 
  private:
   struct Impl;

@@ -202,7 +202,8 @@ int run(int argc, char** argv) {
 #endif
   // From here no destructor runs, because some wait: for name look-ups that no server answers, or
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
-  if (end == app::Assembly::End::stopped) std::_Exit(0);
+  if (!end) std::_Exit(print_error(end.error().detail, exit_code_of(end.error())));
+  if (*end == app::Assembly::End::stopped) std::_Exit(0);
   const auto failure = app::execute_again();
   std::_Exit(print_error(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
 }

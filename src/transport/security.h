@@ -48,6 +48,7 @@ struct Security {
   core::Bytes secret{};
   core::Bytes key{};
   // Takes over a connection from an awaited inviter: see Enrolment::accept_incoming.
+  // After true, the pool closes the connection unless it was taken.
   std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
       accept_inviter{};
   // Answers once, now or later.

@@ -16,6 +16,7 @@
 #include "identity/voucher.h"
 #include "store/fetch_many.h"
 #include "support/invariants.h"
+#include "support/join_as.h"
 #include "transport/bundle.h"
 #include "wire/codec.h"
 

@@ -340,17 +340,6 @@ core::Result<core::Bytes> next_decision(const std::string& data_dir) {
                            config::Privacy::closed_to_others);
 }
 
-core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation) {
-  auto stored = STARLING_TRY(read_identity(store));
-  stored.invitation = std::move(invitation);
-  auto facts = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
-  ports::Batch batch;
-  batch.meta = std::move(facts);
-  batch.meta.emplace_back(ports::Meta::first_sync,
-                          core::little_endian(std::to_underlying(node::FirstSync::blocking)));
-  return write_durably(store, batch);
-}
-
 core::Result<identity::Certificate> recall_client_certificate(
     const std::string& data_dir, const std::string& title, const std::vector<std::string>& names) {
   const fs::path folder{data_dir};

@@ -106,10 +106,6 @@ core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView
 // Records that the present membership is confirmed.
 core::Result<void> confirm_admission(const std::string& data_dir);
 
-// Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
-// The store is empty, so a first sync follows. `invitation`: see node::StoredIdentity.
-core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation);
-
 // Makes the certificate if there is none. Operators give `clients.crt` to the clients.
 core::Result<identity::Certificate> recall_client_certificate(
     const std::string& data_dir, const std::string& title, const std::vector<std::string>& names);

@@ -7,9 +7,7 @@
 
 #include "app/data_dir/identity.h"
 #include "core/assert.h"
-#include "net/listener.h"
 #include "store/discard.h"
-#include "transport/admission.h"
 
 namespace starling::app {
 namespace {
@@ -19,33 +17,15 @@ using namespace std::chrono_literals;
 // For an inviting member that cannot be dialled. It dials a missing member every 20 s at the
 // latest.
 constexpr core::Duration inviter_wait = 45s;
-// The same before the start, which tries for ever, and reports after each such time.
+// The same for `[peers] join`, which is retried for ever, with a warning after each attempt.
 constexpr core::Duration inviter_wait_at_start = 2s;
 
-core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
-                                                const identity::Invitation& invitation) {
-  transport::SilentConnections incoming{join.loop, join.silent_connections_max,
-                                        core::limits::link_handshake_timeout,
-                                        [&](auto stream, auto, core::BytesView first) {
-                                          join.peers.security().accept_inviter(stream, first);
-                                        }};
-  const auto listener = STARLING_TRY(
-      net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,
-                            [&](auto stream) { incoming.add(std::move(stream)); }));
-  while (true) {
-    std::optional<core::Result<SecurePeers::Joined>> outcome;
-    join.peers.join(invitation, join.self, join.prng, inviter_wait_at_start,
-                    [&](auto joined) { outcome = std::move(joined); });
-    while (!outcome) join.loop.run_turn();
-    if (*outcome) return *std::move(outcome);
-    const auto& error = outcome->error();
-    if (error.code != core::Errc::unavailable) {
-      return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
-    }
-    join.notice({core::Severity::warning, "join",
-                 error.detail + "; retrying, and waiting for that member to connect to this node"});
-    join.supervisor.still_starting("waiting for the inviting member");
-  }
+node::ReplyTo on_refusal(std::function<void(const std::string& why)> on_refused) {
+  const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
+    const auto& result = std::get<node::AdminResult>(reply);
+    if (!result.is_done) on_refused(result.text);
+  };
+  return {{}, answer};
 }
 
 }
@@ -83,14 +63,35 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
 void JoinService::join_by_token(const std::string& address, Purpose purpose,
                                 std::function<void(const std::string& why)> on_refused) {
   STARLING_ASSERT(state_ == State::idle);
-  const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
-    const auto& result = std::get<node::AdminResult>(reply);
-    if (!result.is_done) on_refused(result.text);
-  };
-  request_ = {{{}, answer}, purpose, {}, {.keeps_data = purpose == Purpose::rejoin}};
+  request_ = {
+      on_refusal(std::move(on_refused)), purpose, {}, {.keeps_data = purpose == Purpose::rejoin}};
   move_to(State::enrolling);
   parts_.peers.join_by_token(address, parts_.hello(), prng_,
                              [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
+void JoinService::join_configured(const ConfiguredInvitation& configured,
+                                  const std::function<void(const core::Error&)>& on_failed) {
+  STARLING_ASSERT(state_ == State::idle);
+  const auto on_refused = [on_failed](const std::string& why) {
+    on_failed({core::Errc::refused, why});
+  };
+  // Forced, because no operator is present to confirm it, and the store brings nothing.
+  request_ = {on_refusal(on_refused), Purpose::configured, configured.invitation,
+              {.is_forced = true},    configured.hash,     configured.empty_at};
+  move_to(State::enrolling);
+  const auto on_outcome = [this, on_failed](core::Result<SecurePeers::Joined> joined) {
+    if (joined) {
+      // Only now, because a running node stores its date, which may be corrected during the wait.
+      parts_.driver.start();
+      return on_enrolled(std::move(joined));
+    }
+    move_to(State::idle);
+    request_ = {};
+    if (joined.error().code == core::Errc::unavailable) return on_failed(joined.error());
+    on_failed({core::Errc::bad_setting, "[peers] join: " + joined.error().detail});
+  };
+  parts_.peers.join(request_.invitation, parts_.hello(), prng_, inviter_wait_at_start, on_outcome);
 }
 
 membership::Holdings JoinService::holdings() const {
@@ -158,6 +159,8 @@ core::Result<void> JoinService::check_data() const {
 }
 
 core::Result<void> JoinService::check_welcome(const SecurePeers::Joined& joined) const {
+  // unused_invitation() has found no data, and none can have arrived since.
+  if (request_.purpose == Purpose::configured) return {};
   if (request_.purpose == Purpose::invitation) return check_invited(joined.welcome);
   return request_.purpose == Purpose::rejoin ? check_rejoin(joined) : check_data();
 }
@@ -219,7 +222,8 @@ void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
   parts_.driver.deliver(node::Welcomed{
       watched, identity::id_of_key(joined->key), joined->key, std::move(welcome.voucher),
       std::move(welcome.roster), joined->address, is_return(), joined->inviter_key,
-      request_.options.is_forced, request_.options.keeps_data, parts_.peers.is_confirmed()});
+      request_.options.is_forced, request_.options.keeps_data, parts_.peers.is_confirmed(),
+      request_.setting_hash, request_.empty_at});
 }
 
 void JoinService::on_entered(node::LocalReply reply) {
@@ -229,41 +233,35 @@ void JoinService::on_entered(node::LocalReply reply) {
   finish(false, result.text);
 }
 
-core::Result<bool> join_before_start(const StartupJoin& join) {
-  if (join.settings.join.empty()) return false;
-  const auto invitation = STARLING_TRY(identity::parse_invitation(join.settings.join));
-  auto stored = STARLING_TRY(read_identity(join.store));
-  const auto hash = identity::sha256(join.settings.join);
-  if (stored.invitation == hash) return false;
-  if (join.peers.cluster_of_data() == invitation.cluster) {
-    join.notice({core::Severity::info, "join",
-                 "[peers] join is ignored because this node already belongs to that cluster; if it "
-                 "was forgotten or restored, run: starling join --keep-data INVITATION"});
+core::Result<std::optional<ConfiguredInvitation>> unused_invitation(
+    const std::string& setting, ports::Store& store, core::ClusterId cluster_of_data,
+    core::WallTime wall, const std::function<void(const core::Notice&)>& notice) {
+  if (setting.empty()) return std::nullopt;
+  const auto invitation = STARLING_TRY(identity::parse_invitation(setting));
+  auto stored = STARLING_TRY(read_identity(store));
+  const auto hash = identity::sha256(setting);
+  if (stored.invitation == hash) return std::nullopt;
+  if (cluster_of_data == invitation.cluster) {
+    notice({core::Severity::info, "join",
+            "[peers] join is ignored because this node already belongs to that cluster; if it "
+            "was forgotten or restored, run: starling join --keep-data INVITATION"});
     // It must stay ignored when this node is in another cluster, as after `adopt`.
     stored.invitation = hash;
-    STARLING_TRY(write_identity(join.store, stored));
-    return false;
+    STARLING_TRY(write_identity(store, stored));
+    return std::nullopt;
   }
   // After a start with an old date, the clock lease is closer to the truth.
-  const auto lease = STARLING_TRY(read_number(join.store, ports::Meta::clock_lease));
-  const auto wall_ms =
-      static_cast<std::uint64_t>(std::max<std::int64_t>(join.loop.now().wall.ms, 1));
+  const auto lease = STARLING_TRY(read_number(store, ports::Meta::clock_lease));
+  const auto wall_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(wall.ms, 1));
   const auto now = std::max(core::Hlc{lease}, core::Hlc::from_ms(wall_ms));
-  const auto has_data = STARLING_TRY(store::has_live_keys(join.store, now));
+  const auto has_data = STARLING_TRY(store::has_live_keys(store, now));
   if (has_data) {
     return core::fail(core::Errc::bad_setting,
                       "[peers] join: this node holds data. Empty its data directory or, to merge "
                       "its writes and deletes into the cluster, start the node without this "
                       "setting and run: starling join --keep-data INVITATION");
   }
-  const auto joined = STARLING_TRY(await_welcome(join, invitation));
-  const auto& [key, welcome, address, inviter_key] = joined;
-  const auto roster = STARLING_TRY(membership::Roster::decode(welcome.roster));
-  STARLING_TRY(join_as(
-      join.store,
-      {identity::id_of_key(key), key, welcome.voucher, roster, invitation.key, address, now},
-      hash));
-  return true;
+  return ConfiguredInvitation{invitation, hash, now};
 }
 
 }

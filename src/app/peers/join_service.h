@@ -8,17 +8,29 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "app/governance/votes.h"
 #include "app/peers/secure_peers.h"
 #include "app/runtime/driver.h"
-#include "app/runtime/process.h"
-#include "config/settings.h"
 #include "membership/rejoin_rules.h"
 #include "resp/dispatch/service.h"
 
 namespace starling::app {
+
+// The invitation in `[peers] join`.
+struct ConfiguredInvitation {
+  identity::Invitation invitation;
+  core::Bytes hash;    // Of the setting. The join stores it, so that the setting is used only once.
+  core::Hlc empty_at;  // The time at which the store had no live keys.
+};
+
+// Blocks, and runs before the node exists. Returns nothing if `setting` is empty, has been used, or
+// leads to the store's own cluster. Fails if the store holds data.
+core::Result<std::optional<ConfiguredInvitation>> unused_invitation(
+    const std::string& setting, ports::Store& store, core::ClusterId cluster_of_data,
+    core::WallTime wall, const std::function<void(const core::Notice&)>& notice);
 
 class JoinService {
  public:
@@ -31,6 +43,7 @@ class JoinService {
 
   enum class Purpose : std::uint8_t {
     invitation,
+    configured,  // With `[peers] join`, before the node has had any client or link.
     first_join,  // With the token, for an empty store.
     rejoin,      // With the token and the store's data, into its former cluster only.
   };
@@ -55,6 +68,12 @@ class JoinService {
   void join_by_token(const std::string& address, Purpose purpose,
                      std::function<void(const std::string& why)> on_refused);
 
+  // Makes one attempt. Requires `idle`, and a driver that has not been started. On success the
+  // process restarts. The error `unavailable` means that the inviter was not reached, so another
+  // attempt may succeed.
+  void join_configured(const ConfiguredInvitation& configured,
+                       const std::function<void(const core::Error&)>& on_failed);
+
   State state() const { return state_; }
   membership::Holdings holdings() const;
 
@@ -64,6 +83,8 @@ class JoinService {
     Purpose purpose;
     identity::Invitation invitation;  // Empty with a token.
     resp::JoinOptions options;
+    core::Bytes setting_hash{};  // These two only for Purpose::configured.
+    core::Hlc empty_at{};
   };
 
   void on_membership(const core::Result<bool>& is_member);
@@ -85,21 +106,5 @@ class JoinService {
   State state_ = State::idle;
   Request request_{};  // Empty while idle.
 };
-
-struct StartupJoin {
-  net::EventLoop& loop;
-  ports::Store& store;
-  SecurePeers& peers;
-  const config::PeerOptions& settings;
-  wire::Hello self;
-  core::Prng prng;
-  std::size_t silent_connections_max;
-  const Supervisor& supervisor;
-  std::function<void(const core::Notice&)> notice;
-};
-
-// Uses the invitation in `[peers] join`, once, before the node exists. Blocks until the inviter
-// answers. Returns true if the store has joined, and therefore has new credentials.
-core::Result<bool> join_before_start(const StartupJoin& join);
 
 }

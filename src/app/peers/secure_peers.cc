@@ -62,8 +62,9 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                 .key = credentials_.key.hash(),
                 .accept_inviter =
                     [this](std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
-                      return attempt_ && attempt_->enrolment && attempt_->key &&
-                             attempt_->enrolment->accept_incoming(stream, first);
+                      const bool is_inviter = attempt_ && attempt_->enrolment && attempt_->key &&
+                                              attempt_->enrolment->accept_incoming(stream, first);
+                      return is_inviter || accepts_only_inviter_;
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
                 .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),

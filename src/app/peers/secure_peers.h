@@ -73,6 +73,8 @@ class SecurePeers {
   // Call this instead of storing the result of join(). The next attempt uses the same key, so the
   // invitation remains valid for it.
   void abandon_join();
+  // From now on, every incoming connection is closed unless it is from the inviting member.
+  void accept_only_inviter() { accepts_only_inviter_ = true; }
 
   // The join token of this node's settings.
   void use_token(const identity::JoinToken& token) { token_ = token; }
@@ -176,7 +178,8 @@ class SecurePeers {
   Belonging belonging_ = Belonging::member;
   std::unique_ptr<Invitations> invitations_;
   std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
-  bool has_joined_ = false;           // The process is about to restart as a member of it.
+  bool accepts_only_inviter_ = false;
+  bool has_joined_ = false;  // The process is about to restart as a member of it.
 };
 
 }

@@ -140,6 +140,10 @@ struct Welcomed {
   bool is_forced = false;
   bool keeps_data = true;     // If not, its tombstones and expired keys are discarded.
   bool was_confirmed = true;  // Its present membership: see identity/README.md.
+  // Only for a join by `[peers] join`, which requires a store without live keys. See
+  // StoredIdentity::invitation.
+  core::Bytes setting_hash{};
+  core::Hlc empty_at{};  // When that was checked. It may be later than node time.
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,

@@ -375,8 +375,12 @@ void Joining::on_welcomed(Welcomed&& event) {
               there,    event.inviter_key,    event.address};
   if (event.is_return && core::holds(core::Guard::forgotten_stay))
     entry.roster = there.with(membership::Roster::of_forgotten(rosters_.newest(), there));
-  if (!event.keeps_data) entry.discard_dead_at = clock_.hlc();
-  auto facts = facts_of_entry(identity_, std::move(entry));
+  if (!event.keeps_data) entry.discard_dead_at = std::max(clock_.hlc(), event.empty_at);
+  const bool is_configured = !event.setting_hash.empty();
+  auto stored = identity_;
+  // In the same batch as the join, so that a crash cannot separate the two.
+  if (is_configured) stored.invitation = std::move(event.setting_hash);
+  auto facts = facts_of_entry(std::move(stored), std::move(entry));
   if (!facts) return reply(event.reply_to, false, facts.error().detail);
   if (!replica_.begin_renewing()) {
     return reply(event.reply_to, false, "this node is already restarting, try again");
@@ -395,7 +399,7 @@ void Joining::on_welcomed(Welcomed&& event) {
       out_.notice(core::Severity::warning, "roster", doubts.substr(2));
     }
   }
-  readiness_.on_join();
+  readiness_.on_join(is_configured);
   for (auto& [name, value] : *facts) storage_.records.write_meta(name, std::move(value));
   AdminResult result{true, "the member at " + event.address +
                                " has accepted this node, which is restarting as " +

@@ -53,12 +53,12 @@ Readiness ReadinessTracker::readiness() const {
   return Readiness::catching_up;
 }
 
-void ReadinessTracker::on_join() {
+void ReadinessTracker::on_join(bool is_known_empty) {
   const auto keys = storage_.keys();
   const bool is_empty =
       storage_.is_loaded() && std::reduce(keys.begin(), keys.begin() + core::databases) == 0;
   // The keys of an unfinished first sync are not the node's own.
-  const bool blocks = is_empty || is_missing_keys();
+  const bool blocks = is_known_empty || is_empty || is_missing_keys();
   write_first_sync(blocks ? FirstSync::blocking : FirstSync::background);
 }
 

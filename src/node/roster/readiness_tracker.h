@@ -34,8 +34,9 @@ class ReadinessTracker {
   ReadinessTracker(Shared& shared, const membership::Membership& members,
                    const Persisted& persisted);
 
-  // This turn's batch stores a join. The next process runs the first sync.
-  void on_join();
+  // This turn's batch stores a join. The next process runs the first sync. `is_known_empty`: the
+  // store has no live keys, even if the node has not finished counting them.
+  void on_join(bool is_known_empty);
   // Call it after the clock has observed the message that carried the heartbeat.
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat);
   void on_refused(const PeerRefused& refused);

@@ -10,6 +10,7 @@
 #include "app/data_dir/identity.h"
 #include "core/little_endian.h"
 #include "identity/voucher.h"
+#include "support/join_as.h"
 #include "support/memory_store.h"
 
 namespace starling::app::credentials_test {
