@@ -77,18 +77,18 @@ bool is_ours(const auto& from, Head head, Intake& intake) {
 
 // Encodes a message with `Schema` at its root; packed if it has at most `packed_max` words.
 template <typename Schema, std::size_t packed_max = 0>
-core::Bytes encode(const auto& message, Head head, const auto&... rules) {
+core::Bytes encode(const auto& message, Head head) {
   // The root's pointer, version, cluster, and fields that only some kinds of a datagram have.
   constexpr std::size_t other_words = 8;
   Measure measure;
-  fields(measure, message, rules...);
+  fields(measure, message);
   const auto words = measure.words() + other_words;
   const auto fill = [&](capnp::MessageBuilder& builder) {
     auto to = builder.initRoot<Schema>();
     if constexpr (HasVersion<decltype(to)>) to.setProtocolVersion(head.versions.newest());
     if constexpr (HasCluster<decltype(to)>) to.setCluster(head.cluster.value);
     Write write{to};
-    fields(write, message, rules...);
+    fields(write, message);
   };
   if (words <= packed_max) {
     if (auto packed = encode_packed(words, packed_max, fill)) return *std::move(packed);
@@ -104,8 +104,7 @@ bool is_packed(core::BytesView bytes) {
 }
 
 template <typename Schema, typename T, std::size_t packed_max = 0>
-core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
-                       const auto&... rules) {
+core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head) {
   if (bytes.size() > bytes_max) return fail(Errc::over_limit, "message too long");
   T decoded;
   const auto take = [&](capnp::MessageReader& message, Intake& intake) {
@@ -114,31 +113,17 @@ core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
       if (!is_ours(from, head, intake)) return;
     }
     Read read{from, intake};
-    fields(read, decoded, rules...);
+    fields(read, decoded);
   };
   STARLING_TRY(packed_max > 0 && is_packed(bytes) ? decode_packed(bytes, packed_max, take)
                                                   : decode_message(bytes, take));
   return decoded;
 }
 
-core::Result<core::Bytes> within_limit(core::Bytes datagram) {
-  if (datagram.size() <= limits::datagram_bytes_max) return datagram;
-  return fail(Errc::over_limit, "datagram too long: " + std::to_string(datagram.size()) + " bytes");
-}
-
 constexpr std::size_t datagram_words_max = limits::datagram_bytes_max / word_bytes + 1;
 constexpr std::size_t sealed_words_max = 2 * datagram_words_max;
 constexpr std::size_t short_frame_words = core::limits::link_urgent_bytes_max / word_bytes;
 
-}
-
-core::Result<core::Bytes> encode_datagram(const node::Datagram& datagram, core::ClusterId cluster) {
-  return within_limit(encode<schema::Datagram>(datagram, {cluster}, with_sender));
-}
-
-core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Datagram, node::Datagram>(bytes, limits::datagram_bytes_max, {cluster},
-                                                  with_sender);
 }
 
 core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::NodeId receiver) {
@@ -148,8 +133,9 @@ core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::
     Write write{message.initRoot<schema::Datagram>()};
     fields(write, std::as_const(datagram));
   };
-  auto packed = encode_packed(datagram_words_max, sealed_words_max, fill);
-  return packed ? within_limit(*std::move(packed)) : packed;
+  auto packed = STARLING_TRY(encode_packed(datagram_words_max, sealed_words_max, fill));
+  if (packed.size() <= limits::datagram_bytes_max) return packed;
+  return fail(Errc::over_limit, "datagram too long: " + std::to_string(packed.size()) + " bytes");
 }
 
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,

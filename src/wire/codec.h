@@ -17,11 +17,9 @@
 
 namespace starling::wire {
 
-// Fails with `over_limit` if the result would exceed limits::datagram_bytes_max.
-core::Result<core::Bytes> encode_datagram(const node::Datagram& datagram, core::ClusterId cluster);
-core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::ClusterId cluster);
 // Uses the packed form. For a sealed channel, whose keys already determine the cluster, the
-// protocol version and both nodes.
+// protocol version and both nodes. Fails with `over_limit` if the result would exceed
+// limits::datagram_bytes_max.
 core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::NodeId receiver);
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,
                                                     core::NodeId receiver);

@@ -12,9 +12,6 @@
 
 namespace starling::wire {
 
-struct WithSender {};  // Otherwise a link or a sealed channel knows the sender.
-inline constexpr WithSender with_sender;
-
 // These are fields of Datagram and of Frame.
 void fields(auto& pass, Is<node::ClockState> auto& clock) {
   pass(FIELD(WallBehind), clock.wall_behind_ms);
@@ -28,11 +25,7 @@ void fields(auto& pass, Is<node::ClockState> auto& clock) {
   pass(FIELD(IsClockSynchronised), clock.is_synchronised);
 }
 
-void fields(auto& pass, Is<node::Datagram> auto& datagram, WithSender) {
-  pass(FIELD(Sender), datagram.sender);
-  fields(pass, datagram);
-}
-
+// The sender is left out, because the link or the sealed channel knows it.
 void fields(auto& pass, Is<node::Datagram> auto& datagram) {
   pass(FIELD(Incarnation), datagram.incarnation);
   pass(FIELD(Hlc), datagram.hlc);

@@ -56,19 +56,6 @@ std::string frozen(const std::string& file, const core::Bytes& encoded) {
 
 }
 
-TEST_CASE("datagrams encode to their frozen bytes, and the frozen bytes decode") {
-  for (const auto& [file, message] : datagrams()) {
-    CAPTURE(file);
-    const auto encoded = wire::encode_datagram(message, cluster);
-    REQUIRE(encoded);
-    const auto bytes = frozen(file, *encoded);
-    CHECK(to_lines(*encoded) == bytes);
-    const auto decoded = wire::decode_datagram(from_lines(bytes), cluster);
-    REQUIRE(decoded);
-    CHECK(*decoded == message);
-  }
-}
-
 TEST_CASE("sealed datagrams encode to their frozen bytes, and the frozen bytes decode") {
   for (const auto& [file, message] : datagrams()) {
     CAPTURE(file);
@@ -140,10 +127,6 @@ TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") 
   const auto decoded = wire::decode_welcome(from_lines(bytes));
   REQUIRE(decoded);
   CHECK(*decoded == message);
-}
-
-TEST_CASE("a datagram with a heartbeat takes 192 bytes") {
-  CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 192);
 }
 
 TEST_CASE("a cell costs 24 bytes") {

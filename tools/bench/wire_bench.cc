@@ -17,7 +17,6 @@ using namespace starling;
 using bench::checked;
 using bench::nanoseconds_each;
 
-constexpr core::ClusterId cluster{1};
 constexpr core::NodeId receiver{2};
 
 void print(const char* message, double encode_ns, double decode_ns) {
@@ -28,10 +27,6 @@ void measure_heartbeat() {
   node::Datagram heartbeat{.sender = {7}, .incarnation = 1, .hlc = {2}};
   heartbeat.heartbeat.emplace().root = {4, {5, 6}};
   constexpr std::size_t times = 1'000'000;
-  const auto open = checked(wire::encode_datagram(heartbeat, cluster));
-  print("heartbeat",
-        nanoseconds_each(times, [&](auto) { checked(wire::encode_datagram(heartbeat, cluster)); }),
-        nanoseconds_each(times, [&](auto) { checked(wire::decode_datagram(open, cluster)); }));
   const auto sealed = checked(wire::encode_sealed_datagram(heartbeat, receiver));
   print("heartbeat, to be sealed",
         nanoseconds_each(times,

@@ -22,7 +22,7 @@ TEST_CASE("a heartbeat whose cut is out of range is malformed") {
   const auto refusal_at = [&](std::uint64_t second) -> std::optional<Errc> {
     datagram.heartbeat->cut = {second};
     const auto decoded =
-        decode_datagram(*encode_datagram(datagram, golden::cluster), golden::cluster);
+        decode_sealed_datagram(encode_sealed_datagram(datagram, {}).value(), datagram.sender, {});
     if (decoded) return {};
     return decoded.error().code;
   };

@@ -59,21 +59,14 @@ auto measured(Decode decode, BytesView bytes, std::size_t records = 0) {
   return decoded;
 }
 
+auto datagram_from(BytesView bytes) { return decode_sealed_datagram(bytes, {5}, {6}); }
 auto frame_from(BytesView bytes) { return decode_link_frame(bytes); }
 
 // None if the input is refused, otherwise the decoded message encoded again.
 using Decoder = std::function<std::optional<Bytes>(BytesView)>;
 
-std::optional<Bytes> as_datagram(BytesView bytes) {
-  const auto decoded = measured([](auto input) { return decode_datagram(input, cluster); }, bytes);
-  if (!decoded) return {};
-  auto encoded = encode_datagram(*decoded, cluster);
-  REQUIRE(encoded);
-  return *std::move(encoded);
-}
-
 std::optional<Bytes> as_sealed_datagram(BytesView bytes) {
-  const auto decoded = decode_sealed_datagram(bytes, {5}, {6});
+  const auto decoded = measured(datagram_from, bytes);
   if (!decoded) return {};
   auto encoded = encode_sealed_datagram(*decoded, {6});
   REQUIRE(encoded);
@@ -100,7 +93,6 @@ struct Honest {
 std::vector<Honest> honest_messages() {
   std::vector<Honest> honest{{encode_hello(golden::hello(), cluster), as_hello}};
   for (const auto& [file, datagram] : golden::datagrams()) {
-    honest.push_back({*encode_datagram(datagram, cluster), as_datagram});
     honest.push_back({*encode_sealed_datagram(datagram, {6}), as_sealed_datagram});
   }
   for (const auto& [file, frame] : golden::frames()) {
@@ -190,7 +182,7 @@ TEST_CASE("random bytes are refused") {
       garbage.resize(garbage.size() / 8 * 8);
       set_word(garbage, 0, (garbage.size() / 8 - 1) << 32);
     }
-    REQUIRE_FALSE(decode_datagram(garbage, cluster));
+    REQUIRE_FALSE(measured(datagram_from, garbage));
     REQUIRE_FALSE(decode_link_frame(garbage));
     REQUIRE_FALSE(decode_hello(garbage, cluster));
   }

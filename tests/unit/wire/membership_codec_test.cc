@@ -26,7 +26,7 @@ std::optional<Errc> refusal_of(const MemberUpdate& self) {
 std::optional<Errc> refusal_of(membership::Part part) {
   const node::Datagram datagram{{1}, 1, {1}, std::move(part), {}};
   const auto decoded =
-      decode_datagram(*encode_datagram(datagram, golden::cluster), golden::cluster);
+      decode_sealed_datagram(encode_sealed_datagram(datagram, {}).value(), datagram.sender, {});
   if (decoded) return {};
   return decoded.error().code;
 }

@@ -25,10 +25,10 @@ constexpr std::size_t version_at = 16;  // Offset of the protocol version: table
 
 TEST_CASE("every datagram within the size limit decodes to the original") {
   const auto law = [] {
-    const auto datagram = any_message<node::Datagram>(with_sender);
-    const auto encoded = encode_datagram(datagram, cluster);
+    const auto datagram = any_message<node::Datagram>();
+    const auto encoded = encode_sealed_datagram(datagram, {});
     RC_PRE(encoded.has_value());
-    const auto decoded = decode_datagram(*encoded, cluster);
+    const auto decoded = decode_sealed_datagram(*encoded, datagram.sender, {});
     RC_ASSERT(decoded.has_value());
     RC_ASSERT(*decoded == datagram);
   };
@@ -117,9 +117,6 @@ TEST_CASE("bytes at an unaligned address decode too") {
 }
 
 TEST_CASE("messages of another cluster are foreign") {
-  const auto datagram = golden::datagrams().front().message;
-  CHECK(decode_datagram(*encode_datagram(datagram, another_cluster), cluster).error().code ==
-        Errc::foreign);
   CHECK(decode_hello(encode_hello(golden::hello(), another_cluster), cluster).error().code ==
         Errc::foreign);
 }
@@ -168,10 +165,6 @@ TEST_CASE("a hello cannot carry a reason in words of its sender") {
 }
 
 TEST_CASE("a message from node id zero is malformed") {
-  auto datagram = golden::datagrams().front().message;
-  datagram.sender = {};
-  CHECK(decode_datagram(*encode_datagram(datagram, cluster), cluster).error().code ==
-        Errc::malformed);
   auto hello = golden::hello();
   hello.node = {};
   CHECK(decode_hello(encode_hello(hello, cluster), cluster).error().code == Errc::malformed);
@@ -179,10 +172,12 @@ TEST_CASE("a message from node id zero is malformed") {
 
 TEST_CASE("a datagram above the size limit is refused by encoder and decoder") {
   auto datagram = golden::datagrams().front().message;
-  datagram.membership.updates.resize(20, golden::update());
-  CHECK(encode_datagram(datagram, cluster).error().code == Errc::over_limit);
-  const core::Bytes large(wire::limits::datagram_bytes_max + 8, '\0');
-  CHECK(decode_datagram(large, cluster).error().code == Errc::over_limit);
+  datagram.membership.updates.resize(40, golden::update());
+  CHECK(encode_sealed_datagram(datagram, {6}).error().code == Errc::over_limit);
+  // Packed: a segment table that announces 4,096 words, and then as many zero words.
+  core::Bytes large{"\x20\x10"};
+  for (int run = 0; run < 16; ++run) large += core::BytesView{"\0\xff", 2};
+  CHECK(decode_sealed_datagram(large, {5}, {6}).error().code == Errc::over_limit);
 }
 
 TEST_CASE("a value of the maximum size is accepted, a larger one is not") {
