@@ -9,8 +9,6 @@ namespace starling::merkle::limits {
 // Changed keys to remember while a listing is running. If more keys change, the listing is
 // requested again.
 inline constexpr std::size_t watched_changes_max = 64 * 1024;
-// 65,536 cells of 24 bytes can decode about 50,000 differences. Each change updates some 20 cells.
-inline constexpr std::size_t sketch_cells_suggested = 64 * 1024;
 // This constant belongs to the digest version: changing it changes every tree in the cluster.
 inline constexpr std::uint64_t leaf_records_mean = 48;
 

@@ -9,8 +9,8 @@ namespace starling::reconcile::limits {
 
 using namespace std::chrono_literals;
 
-// A repair that expects more differences walks the tree. A sketch with
-// core::limits::sketch_cells_suggested cells decodes this many.
+// A repair that expects more differences walks the tree. A sketch of the default size,
+// 65,536 cells, decodes this many.
 inline constexpr std::size_t sketch_differences_max = 48'000;
 // To compute the cells at a cut, the event loop undoes each later change. This many take a few
 // milliseconds; a busier node walks the tree instead.

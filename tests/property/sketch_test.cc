@@ -107,7 +107,7 @@ TEST_CASE("with too few cells decoding stays incomplete, and every key found is 
 }
 
 TEST_CASE("the default sketch decodes 50,000 differences, and more of them can be estimated") {
-  const Planted planted{50'000, merkle::limits::sketch_cells_suggested, 7};
+  const Planted planted{50'000, 65'536, 7};
   SketchDecoder decoder;
   feed(decoder, planted, 20'000);
   CHECK(decoder.state() == State::decoded);

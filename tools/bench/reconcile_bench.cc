@@ -13,7 +13,6 @@
 
 #include "core/key.h"
 #include "core/limits.h"
-#include "merkle/limits.h"
 #include "support/reconcile_pair.h"
 
 namespace starling {
@@ -103,7 +102,7 @@ void measure(const Case& of, const Records& all, std::size_t draws) {
   Cost walk;
   for (std::size_t i = 0; i < draws; ++i) {
     const auto stores = draw_stores(of, all, prng);
-    with_sketch.add(stores, merkle::limits::sketch_cells_suggested);
+    with_sketch.add(stores, 65'536);
     walk.add(stores, 0);
   }
   std::printf("%-10s %7zu", of.name, of.differing);

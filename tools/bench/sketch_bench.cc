@@ -81,7 +81,7 @@ struct Overwriting {
 
 void measure_index(std::size_t records) {
   Overwriting without{records, 0};
-  Overwriting with{records, merkle::limits::sketch_cells_suggested};
+  Overwriting with{records, 65'536};
   without.run(records);
   with.run(records);
   double alone = 0;

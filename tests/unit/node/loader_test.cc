@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include "fake_host.h"
-#include "merkle/limits.h"
 
 namespace starling::node::loader_test {
 namespace {
@@ -63,12 +62,12 @@ TEST_CASE("leaves split when boundary keys are written, and the root equals that
 
 TEST_CASE("a node that keeps a sketch reports it as complete soon after its start") {
   auto options = FakeHost::options_of(1);
-  options.sketch_cells = merkle::limits::sketch_cells_suggested;
+  options.sketch_cells = 65'536;
   FakeHost host{options};
   host.start();
   const auto status = host.node.status(host.now);
   CHECK(status.is_sketch_complete);
-  CHECK(status.sketch_bytes == merkle::limits::sketch_cells_suggested * sizeof(merkle::SketchCell));
+  CHECK(status.sketch_bytes == options.sketch_cells * sizeof(merkle::SketchCell));
 }
 
 }
