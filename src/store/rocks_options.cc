@@ -19,21 +19,12 @@
 #include "store/encoding/history_row.h"
 #include "store/encoding/stored_record.h"
 #include "store/limits.h"
-#include "store/rocks_store.h"
 
 namespace starling::store {
 
 MemoryBudget budget_of(std::size_t memory_bytes) {
   const auto cache = memory_bytes / 4 * 3;
   return {.cache = cache, .memtables = memory_bytes / 2, .buffers = memory_bytes - cache};
-}
-
-bool is_rocksdb_debug_build() {
-#ifdef STARLING_ROCKSDB_IS_DEBUG_BUILD
-  return true;
-#else
-  return false;
-#endif
 }
 
 Memory divide(std::size_t bytes, std::uint64_t disk_bytes) {

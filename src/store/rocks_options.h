@@ -53,6 +53,14 @@ constexpr Family family_of(ports::Table table) {
 constexpr std::uint64_t compaction_bytes(std::uint64_t file_bytes) { return 12 * file_bytes; }
 constexpr std::uint64_t blob_file_bytes(std::uint64_t file_bytes) { return 4 * file_bytes; }
 
+// How RocksOptions::memory_bytes is divided.
+struct MemoryBudget {
+  std::size_t cache = 0;
+  std::size_t memtables = 0;  // Charged to the cache: both together stay within its capacity.
+  std::size_t buffers = 0;    // Memory that is not charged to the cache (README.md).
+};
+MemoryBudget budget_of(std::size_t memory_bytes);
+
 struct Memory {
   std::shared_ptr<rocksdb::Cache> cache;  // Shared by all families, which RocksDB requires.
   std::shared_ptr<rocksdb::WriteBufferManager> memtables;

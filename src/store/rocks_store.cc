@@ -796,6 +796,14 @@ core::Result<void> Impl::open_history() {
 
 // ---- opening and closing ------------------------------------------------------------------------
 
+bool is_rocksdb_debug_build() {
+#ifdef STARLING_ROCKSDB_IS_DEBUG_BUILD
+  return true;
+#else
+  return false;
+#endif
+}
+
 core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& options) {
   if (const auto checked = check_alone(options); !checked) {
     return std::unexpected(checked.error());

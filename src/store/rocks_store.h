@@ -41,14 +41,6 @@ struct RocksOptions {
   std::uint64_t free_bytes_min = 0;
 };
 
-// How RocksOptions::memory_bytes is divided.
-struct MemoryBudget {
-  std::size_t cache = 0;
-  std::size_t memtables = 0;  // Charged to the cache: both together stay within its capacity.
-  std::size_t buffers = 0;    // Memory that is not charged to the cache (README.md).
-};
-MemoryBudget budget_of(std::size_t memory_bytes);
-
 // Whether RocksDB was compiled with assertions and test hooks, as Debian's package is. Then each
 // write needs a third more processor time.
 bool is_rocksdb_debug_build();

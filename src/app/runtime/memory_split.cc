@@ -1,6 +1,6 @@
 #include "app/runtime/memory_split.h"
 
-#include "store/rocks_store.h"
+#include "store/rocks_options.h"
 
 namespace starling::app {
 

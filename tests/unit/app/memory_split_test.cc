@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "store/rocks_options.h"
 #include "store/rocks_store.h"
 #include "support/temporary_directory.h"
 
