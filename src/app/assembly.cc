@@ -174,13 +174,12 @@ struct Assembly::Impl final : resp::World {
 };
 
 core::Result<void> Assembly::Impl::open() {
-  if (auto loaded = configuration.load_users(); !loaded) return loaded;
-  if (auto opened = open_store(); !opened) return opened;
+  STARLING_TRY(configuration.load_users());
+  STARLING_TRY(open_store());
   make_node();
-  auto listening =
-      network->open(*driver, hello(), configuration.silent_connections_max(), prng.fork("links"));
-  if (!listening) return listening;
-  if (auto begun = begin_rules(); !begun) return begun;
+  STARLING_TRY(
+      network->open(*driver, hello(), configuration.silent_connections_max(), prng.fork("links")));
+  STARLING_TRY(begin_rules());
   make_services();
   if (invitation) return {};
   STARLING_TRY(listen_for_clients());
@@ -188,8 +187,7 @@ core::Result<void> Assembly::Impl::open() {
 }
 
 core::Result<void> Assembly::Impl::open_store() {
-  auto opened = data_dir.open(configuration.store_options(), [this] { return recall(); });
-  if (!opened) return opened;
+  STARLING_TRY(data_dir.open(configuration.store_options(), [this] { return recall(); }));
   workers = std::make_unique<net::WorkerPool>(
       loop, net::WorkerOptions{limits::worker_threads, limits::worker_jobs_max});
   return {};
@@ -268,7 +266,7 @@ void Assembly::Impl::make_node() {
 
 core::Result<void> Assembly::Impl::begin_rules() {
   const auto welcomed = STARLING_TRY(next_decision(settings.data_dir));
-  if (auto begun = rules->begin(node_now(), identity.id, welcomed); !begun) return begun;
+  STARLING_TRY(rules->begin(node_now(), identity.id, welcomed));
   secure_peers->offer([this] {
     const auto& decision = rules->votes().followed();
     return decision ? decision->record() : core::Bytes{};
@@ -317,10 +315,9 @@ void Assembly::Impl::make_services() {
 
 core::Result<void> Assembly::Impl::listen_for_clients() {
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
-  if (auto made = client_tls.load(address.all(), address.announced()); !made) return made;
+  STARLING_TRY(client_tls.load(address.all(), address.announced()));
   for (const auto& listen : settings.resp.listen) {
-    if (auto listening = clients->listen_on(listen, client_tls.encryption_for(listen)); !listening)
-      return listening;
+    STARLING_TRY(clients->listen_on(listen, client_tls.encryption_for(listen)));
   }
   if (settings.resp.socket.empty()) return {};
   return clients->listen_on(net::UnixSocket{settings.resp.socket, settings.resp.socket_mode});
@@ -338,9 +335,8 @@ core::Result<void> Assembly::Impl::open_admin() {
   sources.history = [this] { return monitor.history().json(); };
   sources.is_alive = [this] { return disk->is_alive(); };
   sources.is_draining = [this] { return shutdown->has_begun(); };
-  auto started = STARLING_TRY(http::HttpServer::start(
-      loop, {settings.admin.listen, settings.admin.hosts}, http::admin_pages(std::move(sources))));
-  admin = std::move(started);
+  admin = STARLING_TRY(http::HttpServer::start(loop, {settings.admin.listen, settings.admin.hosts},
+                                               http::admin_pages(std::move(sources))));
   return {};
 }
 
@@ -441,7 +437,7 @@ core::Result<void> Assembly::Impl::reload_users() {
   if (settings.resp.acl_file.empty())
     return core::fail(core::Errc::bad_setting,
                       "no ACL file is configured; set [resp] acl_file and reload");
-  if (auto loaded = configuration.load_users(); !loaded) return loaded;
+  STARLING_TRY(configuration.load_users());
   clients->reload(configuration.resp_settings());
   notice({core::Severity::info, "reload", "users reloaded"});
   return {};

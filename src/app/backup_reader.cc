@@ -87,7 +87,7 @@ core::Result<void> BackupReader::open() {
   node_ = std::make_unique<node::Node>(std::move(options), identity.persisted, *store_,
                                        core::Prng{draw_entropy()});
   driver_ = std::make_unique<Driver>(loop_, workers_, *store_, *node_, outlets());
-  if (auto followed = follow_rules(); !followed) return followed;
+  STARLING_TRY(follow_rules());
   clients_ =
       std::make_unique<resp::RespServer>(loop_, configuration_.resp_settings(), *this, *this);
   node_->resume_split_call([this](core::BytesView plan) { return clients_->body_of_parts(plan); });

@@ -42,7 +42,7 @@ core::Result<void> ClientTls::load(const std::vector<std::string>& addresses,
   if (!settings_.resp.tls) return {};
   const auto certificate = STARLING_TRY(certificate_for(addresses));
   if (tls_) {
-    if (auto used = tls_->use(certificate); !used) return used;
+    STARLING_TRY(tls_->use(certificate));
   } else {
     tls_ = STARLING_TRY(identity::ServerTls::make(certificate));
     handshakes_ =

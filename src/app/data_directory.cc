@@ -20,7 +20,7 @@ constexpr core::Duration identity_copy_interval = std::chrono::seconds{60};
 
 core::Result<void> DataDirectory::open(const store::RocksOptions& options, const Reader& read) {
   was_exposed_ = !restrict_data_dir(settings_.data_dir, settings_.resp.socket);
-  if (auto whole = check_whole(settings_.data_dir); !whole) return whole;
+  STARLING_TRY(check_whole(settings_.data_dir));
   remove_backup_for_client(settings_.data_dir);
   auto opened = open_once(options, read);
   // Some damage is only found when the data is read.
@@ -45,9 +45,9 @@ core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,
   }));
   store_ = std::move(opened.store);
   if (opened.salvage) {
-    if (auto noted = note_salvage(*opened.salvage); !noted) return noted;
+    STARLING_TRY(note_salvage(*opened.salvage));
   }
-  if (auto prepared = prepare_identity(); !prepared) return prepared;
+  STARLING_TRY(prepare_identity());
   return read();
 }
 
@@ -71,13 +71,13 @@ core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
     notice({core::Severity::alarm, "identity",
             "this node's own metadata was damaged, so it will rejoin its cluster under a new id"});
   }
-  if (auto noted = note_loss(*store_); !noted) return noted;
+  STARLING_TRY(note_loss(*store_));
   return store::unmark_damaged(settings_.data_dir);
 }
 
 core::Result<void> DataDirectory::prepare_identity() {
   if (settings_.peers.await_join) {
-    if (auto marked = await_join_if_new(*store_); !marked) return marked;
+    STARLING_TRY(await_join_if_new(*store_));
   }
   const auto is_waiting =
       STARLING_TRY(settings_.peers.has_token() ? await_join_if_unused(*store_) : false);

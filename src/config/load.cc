@@ -176,9 +176,7 @@ core::Result<std::vector<Assignment>> gather(const Flags& flags, const Environme
   sources.push_back(flags.assignments);
   for (auto& source : sources) {
     if (!source) return std::unexpected(source.error());
-    if (auto done = overlay(effective, *std::move(source)); !done) {
-      return std::unexpected(done.error());
-    }
+    STARLING_TRY(overlay(effective, *std::move(source)));
   }
   return effective;
 }

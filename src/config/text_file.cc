@@ -54,10 +54,9 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
 
 core::Result<core::Bytes> read_password(const std::string& path) {
   constexpr std::size_t password_bytes_max = 1024;
-  auto password = read_file(path, password_bytes_max, Privacy::closed_to_others);
-  if (!password) return password;
-  while (password->ends_with('\n') || password->ends_with('\r')) password->pop_back();
-  if (password->empty()) return fail(Errc::bad_setting, path + " contains no password");
+  auto password = STARLING_TRY(read_file(path, password_bytes_max, Privacy::closed_to_others));
+  while (password.ends_with('\n') || password.ends_with('\r')) password.pop_back();
+  if (password.empty()) return fail(Errc::bad_setting, path + " contains no password");
   return password;
 }
 

@@ -72,7 +72,7 @@ class Validation {
            "the file is accessible to all users; run chmod o= " + resp.acl_file);
     // app::read_users checks that each user has a password.
     const bool has_logins = resp.password || !resp.acl_file.empty();
-    if (auto read = certificate(); !read) return read;
+    STARLING_TRY(certificate());
     const auto exposed = std::ranges::find_if_not(resp.listen, &net::SocketAddress::is_loopback);
     if (exposed == resp.listen.end() || (has_logins && resp.tls)) return {};
     const auto address = exposed->to_text() + " is not loopback";

@@ -33,9 +33,8 @@ core::Result<JoinToken> JoinToken::parse(std::string_view text) {
 }
 
 core::Result<core::Bytes> JoinToken::prove(core::BytesView binding) const {
-  const auto signature = key_.sign(binding, token_proof_use);
-  if (!signature) return signature;
-  return key_.public_key() + *signature;
+  const auto signature = STARLING_TRY(key_.sign(binding, token_proof_use));
+  return key_.public_key() + signature;
 }
 
 core::Bytes token_proved_by(core::BytesView proof, core::BytesView binding) {

@@ -12,9 +12,8 @@ constexpr std::size_t before_text = 1 + public_key_bytes + signature_bytes;
 }
 
 core::Result<core::Bytes> sign_text(const NodeKey& key, core::BytesView text, const char* use) {
-  auto signature = key.sign(text, use);
-  if (!signature) return signature;
-  return core::Bytes(1, mark).append(key.public_key()).append(*signature).append(text);
+  auto signature = STARLING_TRY(key.sign(text, use));
+  return core::Bytes(1, mark).append(key.public_key()).append(signature).append(text);
 }
 
 core::BytesView text_of_signed(core::BytesView bytes) {

@@ -43,9 +43,8 @@ bool may_have_missed_expulsion(const VoucherTerms& voucher, const KnownExpulsion
 
 core::Result<core::Bytes> make_voucher(const NodeKey& signer_key, const VoucherTerms& terms) {
   const auto head = head_of(terms);
-  const auto signature = signer_key.sign(head + terms.key, voucher_use);
-  if (!signature) return signature;
-  return head + signer_key.public_key() + *signature;
+  const auto signature = STARLING_TRY(signer_key.sign(head + terms.key, voucher_use));
+  return head + signer_key.public_key() + signature;
 }
 
 core::Result<Voucher> first_voucher(core::BytesView chain, core::BytesView key) {

@@ -95,18 +95,16 @@ Listener::Listener(std::unique_ptr<Impl, Close> impl) : impl_{std::move(impl)} {
 core::Result<std::unique_ptr<Listener>> Listener::on_tcp(EventLoop& loop,
                                                          const SocketAddress& address,
                                                          StreamLimits limits, Acceptor on_accept) {
-  auto socket = open_bound(address, SocketKind::tcp_listener);
-  if (!socket) return std::unexpected{socket.error()};
-  limit_segments(socket->number(), limits.segment_bytes_max);  // Connections inherit it.
+  auto socket = STARLING_TRY(open_bound(address, SocketKind::tcp_listener));
+  limit_segments(socket.number(), limits.segment_bytes_max);  // Connections inherit it.
   return std::make_unique<Listener>(std::unique_ptr<Impl, Close>{
-      std::make_unique<Impl>(loop, std::move(*socket), limits, std::move(on_accept)).release()});
+      std::make_unique<Impl>(loop, std::move(socket), limits, std::move(on_accept)).release()});
 }
 
 core::Result<std::unique_ptr<Listener>> Listener::on_unix(EventLoop& loop, const UnixSocket& at,
                                                           StreamLimits limits, Acceptor on_accept) {
-  auto socket = open_unix_listener(at.path, at.mode);
-  if (!socket) return std::unexpected{socket.error()};
-  auto impl = std::make_unique<Impl>(loop, std::move(*socket), limits, std::move(on_accept));
+  auto socket = STARLING_TRY(open_unix_listener(at.path, at.mode));
+  auto impl = std::make_unique<Impl>(loop, std::move(socket), limits, std::move(on_accept));
   impl->path = at.path;
   impl->identity = identity_of(at.path);
   return std::make_unique<Listener>(std::unique_ptr<Impl, Close>{impl.release()});

@@ -63,11 +63,10 @@ core::Result<void> make_way(const std::string& path, const sockaddr_un& address)
                                                    ": it exists and is not a socket; remove it or "
                                                    "choose another path");
   }
-  auto probe = open_socket(AF_UNIX, SOCK_STREAM);
-  if (!probe) return std::unexpected{probe.error()};
+  auto probe = STARLING_TRY(open_socket(AF_UNIX, SOCK_STREAM));
   const auto* const target = reinterpret_cast<const sockaddr*>(&address);
   const bool nobody_listens =
-      ::connect(probe->number(), target, sizeof address) != 0 && errno == ECONNREFUSED;
+      ::connect(probe.number(), target, sizeof address) != 0 && errno == ECONNREFUSED;
   if (!nobody_listens) return cannot_bind(path, EADDRINUSE);
   if (unlink(path.c_str()) != 0) return cannot_bind(path, errno);
   return {};
@@ -78,17 +77,16 @@ core::Result<void> make_way(const std::string& path, const sockaddr_un& address)
 core::Result<Descriptor> open_bound(const SocketAddress& address, SocketKind kind) {
   const auto family = family_of(address);
   const bool listens = kind == SocketKind::tcp_listener;
-  auto socket = open_socket(family, listens ? SOCK_STREAM : SOCK_DGRAM);
-  if (!socket) return socket;
+  auto socket = STARLING_TRY(open_socket(family, listens ? SOCK_STREAM : SOCK_DGRAM));
   // Without it, a restart would have to wait until the kernel forgets old connections.
-  if (listens) set_option(socket->number(), SOL_SOCKET, SO_REUSEADDR, 1);
-  if (!listens) set_option(socket->number(), SOL_SOCKET, SO_BROADCAST, 1);
-  if (family == AF_INET6) set_option(socket->number(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  if (listens) set_option(socket.number(), SOL_SOCKET, SO_REUSEADDR, 1);
+  if (!listens) set_option(socket.number(), SOL_SOCKET, SO_BROADCAST, 1);
+  if (family == AF_INET6) set_option(socket.number(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
   // At boot the host may not have the address yet. The socket works as soon as it has.
-  set_option(socket->number(), IPPROTO_IP, IP_FREEBIND, 1);
+  set_option(socket.number(), IPPROTO_IP, IP_FREEBIND, 1);
   const auto native = to_native(address, family);
-  if (bind(socket->number(), native.get(), native.length) != 0 ||
-      (listens && listen(socket->number(), backlog) != 0)) {
+  if (bind(socket.number(), native.get(), native.length) != 0 ||
+      (listens && listen(socket.number(), backlog) != 0)) {
     return cannot_bind(address.to_text(), errno);
   }
   return socket;
@@ -97,35 +95,32 @@ core::Result<Descriptor> open_bound(const SocketAddress& address, SocketKind kin
 core::Result<Descriptor> open_connecting(const SocketAddress& address, const SocketAddress& from,
                                          int segment_bytes_max) {
   const auto family = family_of(address);
-  auto socket = open_socket(family, SOCK_STREAM);
-  if (!socket) return socket;
-  limit_segments(socket->number(), segment_bytes_max);
-  static_cast<void>(limit_repetition(socket->number()));  // Also of the first packet.
+  auto socket = STARLING_TRY(open_socket(family, SOCK_STREAM));
+  limit_segments(socket.number(), segment_bytes_max);
+  static_cast<void>(limit_repetition(socket.number()));  // Also of the first packet.
   if (!from.is_any() && family_of(from) == family) {
     // Lets the kernel choose the port at connect, so that connections to different peers can share
     // one.
-    set_option(socket->number(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+    set_option(socket.number(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
     const auto source = to_native({from.ip(), 0}, family);
-    if (bind(socket->number(), source.get(), source.length) != 0) {
+    if (bind(socket.number(), source.get(), source.length) != 0) {
       return core::fail(core::Errc::unavailable, std::strerror(errno));
     }
   }
   const auto native = to_native(address, family);
-  if (connect(socket->number(), native.get(), native.length) != 0 && errno != EINPROGRESS) {
+  if (connect(socket.number(), native.get(), native.length) != 0 && errno != EINPROGRESS) {
     return core::fail(core::Errc::unavailable, std::strerror(errno));
   }
   return socket;
 }
 
 core::Result<Descriptor> open_unix_listener(const std::string& path, unsigned mode) {
-  const auto address = unix_address(path);
-  if (!address) return std::unexpected{address.error()};
-  if (auto free = make_way(path, *address); !free) return std::unexpected{free.error()};
-  auto socket = open_socket(AF_UNIX, SOCK_STREAM);
-  if (!socket) return socket;
+  const auto address = STARLING_TRY(unix_address(path));
+  STARLING_TRY(make_way(path, address));
+  auto socket = STARLING_TRY(open_socket(AF_UNIX, SOCK_STREAM));
   // No client can connect between bind and listen, so the mode is set in time.
-  if (bind(socket->number(), reinterpret_cast<const sockaddr*>(&*address), sizeof *address) != 0 ||
-      chmod(path.c_str(), mode) != 0 || listen(socket->number(), backlog) != 0) {
+  if (bind(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
+      chmod(path.c_str(), mode) != 0 || listen(socket.number(), backlog) != 0) {
     return cannot_bind(path, errno);
   }
   return socket;

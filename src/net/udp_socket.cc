@@ -59,10 +59,9 @@ UdpSocket::UdpSocket(std::unique_ptr<Impl, Close> impl) : impl_{std::move(impl)}
 core::Result<std::unique_ptr<UdpSocket>> UdpSocket::bind(EventLoop& loop,
                                                          const SocketAddress& address,
                                                          Receive on_receive) {
-  auto socket = open_bound(address, SocketKind::udp);
-  if (!socket) return std::unexpected{socket.error()};
+  auto socket = STARLING_TRY(open_bound(address, SocketKind::udp));
   auto impl =
-      std::make_unique<Impl>(loop, std::move(*socket), family_of(address), std::move(on_receive));
+      std::make_unique<Impl>(loop, std::move(socket), family_of(address), std::move(on_receive));
   return std::make_unique<UdpSocket>(std::unique_ptr<Impl, Close>{impl.release()});
 }
 

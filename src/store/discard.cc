@@ -78,7 +78,7 @@ core::Result<void> discard_dead_keys(ports::Store& store, core::Hlc now) {
   for (auto rest : {core::all_keys(), derived_entries(core::index_prefix),
                     derived_entries(core::metadata_prefix)}) {
     while (!rest.is_empty()) {
-      if (auto done = discard_part(store, rest, now); !done) return done;
+      STARLING_TRY(discard_part(store, rest, now));
     }
   }
   return {};

@@ -111,7 +111,7 @@ core::Result<void> KeptValues::in_parts(
     });
     if (!walked || part.empty()) return walked;
     from = prefix.substr(0, kept_prefix_bytes) + part.back().age + part.back().place;
-    if (auto handled = handle(part); !handled) return handled;
+    STARLING_TRY(handle(part));
   }
 }
 
@@ -157,12 +157,11 @@ core::Result<std::optional<core::Hlc>> KeptValues::end_of_oldest(std::size_t fam
   auto counted = bytes(family);
   if (counted == 0) return end;
   std::uint64_t found = 0;
-  const auto walked = walk(list_of(family), {}, [&](const Entry& entry) {
+  STARLING_TRY(walk(list_of(family), {}, [&](const Entry& entry) {
     end = entry.end();
     found += entry.bytes;
     return found < wanted;
-  });
-  if (!walked) return std::unexpected(walked.error());
+  }));
   if (!end) bytes_[family] -= counted;
   return end;
 }

@@ -298,7 +298,7 @@ core::Result<void> RocksHistory::drop(std::size_t family, core::Hlc up_to) {
     core::Bytes encoded;
     for (const auto end : ends) core::append_little_endian(encoded, end.value, 8);
     const auto put = [&](auto& out) { out.Put(database_.families[meta], dropped_key, encoded); };
-    if (auto written = database_.write(put, true); !written) return written;
+    STARLING_TRY(database_.write(put, true));
     synced_ = ends;
   }
   auto& files = files_[family];
@@ -351,7 +351,7 @@ core::Result<void> RocksHistory::give_way(std::uint64_t bytes) {
       end = std::max(end, file.end);
       bytes -= std::min(bytes, file.bytes);
     }
-    if (auto done = drop(family, end); !done) return done;
+    STARLING_TRY(drop(family, end));
   }
   return {};
 }
@@ -380,17 +380,17 @@ core::Result<bool> RocksHistory::trim(const Bounds& bounds, core::Hlc now) {
 
 core::Result<void> RocksHistory::drop_all() {
   const std::scoped_lock lock{mutex_};
-  if (auto measured = kept_.measure(); !measured) return measured;
+  STARLING_TRY(kept_.measure());
   for (const auto family : row_families) find_files(family);
   return give_way(~std::uint64_t{0});
 }
 
 core::Result<void> RocksHistory::erase(core::Hlc up_to) {
   const std::scoped_lock lock{mutex_};
-  if (auto measured = kept_.measure(); !measured) return measured;
+  STARLING_TRY(kept_.measure());
   for (const auto family : row_families) {
     find_files(family);
-    if (auto done = drop(family, std::min(up_to, latest_end())); !done) return done;
+    STARLING_TRY(drop(family, std::min(up_to, latest_end())));
     auto& files = files_[family];
     if (files.empty()) continue;
     const auto is_newer = [up_to](core::BytesView position, core::BytesView) {
@@ -400,7 +400,7 @@ core::Result<void> RocksHistory::erase(core::Hlc up_to) {
     rewritten_at_ = database_.db.GetLatestSequenceNumber();
     // No row that is still needed depends on these files, unless one of them is damaged.
     for (auto& file : files) file.end = has_all ? core::Hlc{} : file.end;
-    if (auto done = drop(family, std::ranges::max(files, {}, &File::end).end); !done) return done;
+    STARLING_TRY(drop(family, std::ranges::max(files, {}, &File::end).end));
   }
   return erase_journal(database_, up_to);
 }

@@ -130,9 +130,7 @@ core::Result<ports::Listing> RocksReader::list(Family family, const core::Range&
   options.fill_cache = list_options.fills_cache;
   const std::unique_ptr<rocksdb::Iterator> cursor{db_.NewIterator(options, families_[family])};
   listing.is_backwards() ? cursor->SeekToLast() : cursor->Seek(begin);
-  if (const auto listed = list(listing, *cursor, options); !listed) {
-    return std::unexpected(listed.error());
-  }
+  STARLING_TRY(list(listing, *cursor, options));
   return listing.take(!cursor->Valid());
 }
 

@@ -296,12 +296,11 @@ core::Result<ports::PurgeCount> RocksStore::count_purgeable(core::Hlc horizon,
                                                             std::size_t keys_max) const {
   PurgeCounter counter{horizon, keys_max};
   const core::Range all{purge_keys_after({}), end_of_purge_keys()};
-  const auto walked = impl_->reader->walk(records, all, [&](auto key, auto value) {
+  STARLING_TRY(impl_->reader->walk(records, all, [&](auto key, auto value) {
     if (auto entry = decode_purge_key(key)) {
       counter.add(*std::move(entry), decode_purge_value(value));
     }
-  });
-  if (!walked) return std::unexpected(walked.error());
+  }));
   return counter.take();
 }
 
@@ -599,7 +598,7 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   if (!has_values && !has_records && !has_long_log && stale_rescued == 0) return {};
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
-  if (auto flushed = impl_->flush_all(); !flushed) return flushed;
+  STARLING_TRY(impl_->flush_all());
   Reclaimer reclaimer{
       *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
   rocksdb::Status status;
@@ -636,9 +635,9 @@ core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
 core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
   const auto outdated = STARLING_TRY(impl_->find_outdated(batch));
   for (;;) {
-    if (auto awaited = impl_->await_space(); !awaited) return awaited;
+    STARLING_TRY(impl_->await_space());
     const std::scoped_lock lock{impl_->writing};
-    if (auto ended = impl_->end_log(); !ended) return ended;
+    STARLING_TRY(impl_->end_log());
     if (impl_->want->is_there) continue;
     auto composed = impl_->compose(batch, outdated);
     const auto status = impl_->db->Write({}, &composed);
@@ -651,7 +650,7 @@ core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
 }
 
 core::Result<void> RocksStore::sync() {
-  if (auto awaited = impl_->await_space(); !awaited) return awaited;
+  STARLING_TRY(impl_->await_space());
   // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
   // and a second call would falsely succeed.
   const auto status = impl_->db->SyncWAL();
@@ -713,7 +712,7 @@ core::Result<void> Impl::write_for_history(const Database::Compose& fill, bool i
     return !want->is_there && free_bytes() >= free_bytes_to_resume;
   };
   if (has_free_space()) {
-    if (auto ended = end_log(); !ended) return ended;
+    STARLING_TRY(end_log());
   }
   if (!has_free_space() || is_ending) return failure(rocksdb::Status::NoSpace(), path);
   rocksdb::WriteBatch out;
@@ -757,14 +756,14 @@ core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing)
 
 // Blocks. Removes the logs, which hold the newest rows.
 core::Result<void> Impl::flush_logs() {
-  if (auto flushed = flush_all(); !flushed) return flushed;
+  STARLING_TRY(flush_all());
   if (want->is_there) return failure(rocksdb::Status::NoSpace(), path);
   return {};
 }
 
 core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
   for (;;) {
-    if (auto awaited = impl_->await_space(); !awaited) return awaited;
+    STARLING_TRY(impl_->await_space());
     auto done = impl_->flush_logs();
     if (done) done = impl_->history->erase(up_to);
     if (done || done.error().code != core::Errc::unavailable || impl_->is_ending) return done;
@@ -774,15 +773,15 @@ core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
 
 // Blocks. Meta::history is empty until this is done, so a start repeats it after a crash.
 core::Result<void> Impl::clear_history() {
-  if (auto flushed = flush_logs(); !flushed) return flushed;
-  if (auto dropped = history->drop_all(); !dropped) return dropped;
+  STARLING_TRY(flush_logs());
+  STARLING_TRY(history->drop_all());
   return history->forget();
 }
 
 core::Result<void> Impl::open_history() {
   history.emplace(Database{path, *db, families, std::bind_front(&Impl::write_for_history, this),
                            std::bind_front(&Impl::delete_value, this)});
-  if (auto loaded = history->load(); !loaded) return loaded;
+  STARLING_TRY(history->load());
   const auto name = slice(name_of(ports::Meta::history));
   core::Bytes ledger;
   const auto status = db->Get({}, families[meta], name, &ledger);
@@ -790,7 +789,7 @@ core::Result<void> Impl::open_history() {
   if (!status.ok()) return failure(status, path);
   if (history_bytes > 0 && !ledger.empty()) return {};
   const auto empty = [&](rocksdb::WriteBatch& out) { out.Put(families[meta], name, ""); };
-  if (auto written = write_for_history(empty, false); !written) return written;
+  STARLING_TRY(write_for_history(empty, false));
   return clear_history();
 }
 
@@ -805,9 +804,7 @@ bool is_rocksdb_debug_build() {
 }
 
 core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& options) {
-  if (const auto checked = check_alone(options); !checked) {
-    return std::unexpected(checked.error());
-  }
+  STARLING_TRY(check_alone(options));
   auto impl = std::make_unique<Impl>(options);
   const auto disk_bytes = impl->ballast.measure().total_bytes;
   impl->file_bytes = file_bytes_on(disk_bytes);

@@ -146,7 +146,7 @@ core::Result<void> merge(const std::vector<std::unique_ptr<Run>>& runs, const Vi
     if (!seen || key != *seen) {
       seen = key.ToString();
       if (newest->entry().type == rocksdb::kEntryPut) {
-        if (auto visited = visit(*seen, view(newest->value())); !visited) return visited;
+        STARLING_TRY(visit(*seen, view(newest->value())));
       }
     }
     newest->next();
@@ -408,7 +408,7 @@ core::Result<void> name_manifest(const fs::path& directory) {
   }
   if (manifests.size() != 1) return {};
   const auto draft = directory / "CURRENT.dbtmp";  // RocksDB deletes such files.
-  if (auto written = write_file(draft, manifests.front() + "\n"); !written) return written;
+  STARLING_TRY(write_file(draft, manifests.front() + "\n"));
   fs::rename(draft, current, error);
   if (error) return core::fail(core::Errc::io, current.string() + ": " + error.message());
   return make_durable(directory);
@@ -457,9 +457,7 @@ core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress
   }
   auto saved = STARLING_TRY(salvage(options, progress));
   STARLING_TRY(mark_damaged(options.path, "repaired; the loss is not recorded yet"));
-  if (auto whole = declare_whole(options.path, saved.damaged); !whole) {
-    return std::unexpected(whole.error());
-  }
+  STARLING_TRY(declare_whole(options.path, saved.damaged));
   STARLING_TRY(take_over_alone(options.path));
   result.store = STARLING_TRY(RocksStore::open(options));
   result.salvage = std::move(saved);

@@ -76,9 +76,9 @@ class SetAside {
           rest, {ports::Want::values, part_records, core::limits::listing_bytes_max}));
       for (const auto& [key, record, bytes] : part.records) {
         if (crdt::KeyMetadata::decode(record.value).hidden_since_ms <= bound_.ms()) continue;
-        if (auto done = doubt_entry_of(core::base_of_derived(key)); !done) return done;
+        STARLING_TRY(doubt_entry_of(core::base_of_derived(key)));
       }
-      if (auto written = write(); !written) return written;
+      STARLING_TRY(write());
       rest.begin = std::move(part.covered.end);
     }
     return {};
@@ -99,7 +99,7 @@ class SetAside {
     const auto space = core::space_of(key);
     if (space != 0 && !head.tombstone) --live_[space];
     ++moved_;
-    if (auto done = doubt_entry_of(key); !done) return done;
+    STARLING_TRY(doubt_entry_of(key));
     if (stored.presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored.record.value.size();
     if (!core::is_element(key) && crdt::is_stub(key, stored.record)) {
@@ -128,7 +128,7 @@ class SetAside {
     const auto stored = STARLING_TRY(store_.fetch(key, ports::Want::values));
     if (!crdt::is_stub(key, stored.record)) return {};
     recounted_ = core::key_for_users(key);
-    if (auto done = doubt_entry_of(key); !done) return done;
+    STARLING_TRY(doubt_entry_of(key));
     return batch_.records.all().size() >= part_records ? write() : core::Result<void>{};
   }
 

@@ -68,7 +68,7 @@ core::Result<void> clear(const fs::path& directory, const std::vector<std::strin
     }
     if (error) return failure(file, error);
   }
-  if (auto durable = make_durable(quarantine); !durable) return durable;
+  STARLING_TRY(make_durable(quarantine));
   return make_durable(directory);
 }
 
@@ -82,7 +82,7 @@ core::Result<void> move_in(const fs::path& from, const fs::path& directory) {
     fs::rename(file, directory / file.filename(), error);
     if (error) return failure(file, error);
   }
-  if (auto durable = make_durable(directory); !durable) return durable;
+  STARLING_TRY(make_durable(directory));
   fs::remove_all(from, error);
   if (error) return failure(from, error);
   return {};
@@ -95,9 +95,7 @@ std::string mended_directory(const std::string& directory) {
 }
 
 core::Result<void> mark_damaged(const std::string& directory, const std::string& why) {
-  if (auto written = write_file(fs::path{directory} / mark_name, why + "\n"); !written) {
-    return written;
-  }
+  STARLING_TRY(write_file(fs::path{directory} / mark_name, why + "\n"));
   return make_durable(directory);
 }
 
@@ -120,11 +118,11 @@ core::Result<void> declare_whole(const std::string& directory,
   for (const auto& name : damaged) text += name + "\n";
   const fs::path mended = mended_directory(directory);
   const auto written = mended / (std::string{whole_name} + ".tmp");
-  if (auto done = write_file(written, text); !done) return done;
+  STARLING_TRY(write_file(written, text));
   std::error_code error;
   fs::rename(written, mended / whole_name, error);
   if (error) return failure(mended, error);
-  if (auto durable = make_durable(mended); !durable) return durable;
+  STARLING_TRY(make_durable(mended));
   return make_durable(directory);
 }
 
@@ -140,10 +138,10 @@ core::Result<void> take_over(const std::string& directory) {
   const auto moving = path / "moving";
   std::error_code error;
   if (fs::exists(mended / whole_name, error)) {
-    if (auto cleared = clear(path, lines_of(mended / whole_name)); !cleared) return cleared;
+    STARLING_TRY(clear(path, lines_of(mended / whole_name)));
     fs::rename(mended, moving, error);
     if (error) return failure(mended, error);
-    if (auto durable = make_durable(path); !durable) return durable;
+    STARLING_TRY(make_durable(path));
   }
   if (fs::exists(moving, error)) return move_in(moving, path);
   fs::remove_all(mended, error);

@@ -28,12 +28,10 @@ core::Result<std::unique_ptr<Datagrams>> Datagrams::bind(
     std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing) {
   auto datagrams = std::make_unique<Datagrams>(
       loop, NameCacheOptions{.ipv4_only = address.is_ipv4()}, std::move(sink), sealing);
-  auto socket = net::UdpSocket::bind(
+  datagrams->socket_ = STARLING_TRY(net::UdpSocket::bind(
       loop, address, [self = datagrams.get()](const auto& from, core::BytesView bytes) {
         self->on_receive(from, bytes);
-      });
-  if (!socket) return std::unexpected{socket.error()};
-  datagrams->socket_ = std::move(*socket);
+      }));
   return datagrams;
 }
 

@@ -180,18 +180,17 @@ bool Enrolment::on_hello(core::BytesView payload) {
 }
 
 Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
-  auto welcome = wire::decode_welcome(payload);
-  if (!welcome) return welcome;
+  auto welcome = STARLING_TRY(wire::decode_welcome(payload));
   // This comparison need not take constant time: the right value is new in each session.
   if (const auto* const at = std::get_if<TokenAt>(&credential_);
-      at && welcome->token_proof !=
+      at && welcome.token_proof !=
                 identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
     return core::fail(core::Errc::refused, "the node at " + address() +
                                                " does not know the token " +
                                                core::to_hex(at->token.id()) +
                                                "; check starling cluster token list on that node");
   }
-  if (!welcome->refusal.empty()) return core::fail(core::Errc::refused, welcome->refusal);
+  if (!welcome.refusal.empty()) return core::fail(core::Errc::refused, welcome.refusal);
   return welcome;
 }
 

@@ -51,7 +51,7 @@ core::Result<void> FrameReader::read(core::BytesView bytes,
                                      const std::function<bool(core::BytesView)>& take) {
   while (!bytes.empty()) {
     if (header_bytes_ < header_.size()) {
-      if (auto header = read_header(bytes); !header) return header;
+      STARLING_TRY(read_header(bytes));
       if (header_bytes_ < header_.size()) return {};
     }
     const auto part = bytes.substr(0, payload_bytes_ - payload_.size());

@@ -648,11 +648,9 @@ LinkPool::~LinkPool() = default;
 
 core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& address) {
   auto* const impl = impl_.get();
-  auto listener = net::Listener::on_tcp(
+  impl->listener = STARLING_TRY(net::Listener::on_tcp(
       impl->loop, address, impl->options.dial.limits,
-      [impl](std::unique_ptr<net::ByteStream> stream) { impl->silent.add(std::move(stream)); });
-  if (!listener) return std::unexpected{listener.error()};
-  impl->listener = std::move(*listener);
+      [impl](std::unique_ptr<net::ByteStream> stream) { impl->silent.add(std::move(stream)); }));
   const auto bound = impl->listener->address();
   impl->options.dial.from = bound;
   if (impl->terms.self.address.empty()) impl->terms.self.address = bound.to_text();

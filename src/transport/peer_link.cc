@@ -297,8 +297,7 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
       if (now >= sent_at_ + terms_.times.ping_interval / 2) confirm_frames();
       return {};
     case FrameKind::received: {
-      auto good = buffer_->on_confirmed(core::from_little_endian(payload));
-      if (!good) return good;
+      STARLING_TRY(buffer_->on_confirmed(core::from_little_endian(payload)));
       note_moved();
       if (was_full_ && buffer_->is_below_half()) {
         was_full_ = false;

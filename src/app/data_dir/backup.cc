@@ -114,16 +114,15 @@ core::Result<std::string> checksum_of(const std::string& manifest, const fs::pat
 
 // Parses the manifest, and checks it and the files in `store` against its checksum.
 core::Result<Manifest> verify_backup(std::string text, const fs::path& store) {
-  auto manifest = parse_manifest(text);
-  if (!manifest) return manifest;
+  auto manifest = STARLING_TRY(parse_manifest(text));
   if (std::error_code error; !fs::exists(store / current_name, error))
     return core::fail(core::Errc::corrupt, "its store is missing");
-  if (manifest->checksum == no_checksum) return manifest;
+  if (manifest.checksum == no_checksum) return manifest;
   const std::string label = "\nchecksum ";
   if (const auto at = text.find(label); at != text.npos)
-    text.erase(at + label.size(), manifest->checksum.size());
+    text.erase(at + label.size(), manifest.checksum.size());
   const auto found = STARLING_TRY(checksum_of(text, store));
-  if (found == manifest->checksum) return manifest;
+  if (found == manifest.checksum) return manifest;
   return core::fail(core::Errc::corrupt,
                     "it is damaged: one of its files was changed, added or removed. Use another "
                     "backup. If you have no other, change the second line of its manifest to "
@@ -196,7 +195,7 @@ core::Result<void> copy_files(OpenFiles files, const fs::path& to) {
       return block.substr(0, static_cast<std::size_t>(size));
     };
     ::unlink((to / name).c_str());  // An interrupted restore in place has left it.
-    if (auto created = create_store_file(to / name, read); !created) return created;
+    STARLING_TRY(create_store_file(to / name, read));
   }
   return make_durable(to);
 }
@@ -216,8 +215,7 @@ core::Result<Manifest> extract_backup(TarReader& archive, const fs::path& data_d
       const auto text = STARLING_TRY(archive.read());
       manifest = text;
     } else if (path == *root / store_name / name && is_checkpoint_file(name)) {
-      if (auto done = create_store_file(data_dir / name, [&] { return archive.read(); }); !done)
-        return std::unexpected(done.error());
+      STARLING_TRY(create_store_file(data_dir / name, [&] { return archive.read(); }));
     } else {
       return core::fail(core::Errc::malformed, path.string() + " does not belong to the backup");
     }
@@ -285,11 +283,8 @@ core::Result<void> clear_for_restore(const fs::path& data_dir) {
 core::Result<void> begin_restore(const fs::path& data_dir) {
   if (std::error_code error; fs::is_symlink(data_dir / mark_name, error))
     return core::fail(core::Errc::bad_setting, data_dir.string() + " contains a symbolic link");
-  if (auto written =
-          write_file(data_dir / mark_name, "the restore into this directory is not complete\n");
-      !written) {
-    return written;
-  }
+  STARLING_TRY(
+      write_file(data_dir / mark_name, "the restore into this directory is not complete\n"));
   return make_durable(data_dir);
 }
 
@@ -311,15 +306,15 @@ core::Result<void> await_members(ports::Store& store, const std::string& data_di
 
 core::Result<void> renew_restored_store(const std::string& data_dir, const Manifest& manifest) {
   auto store = STARLING_TRY(store::RocksStore::open({.path = data_dir}));
-  if (auto renewed = renew_identity(*store); !renewed) return renewed;
+  STARLING_TRY(renew_identity(*store));
   ports::Batch thaw;
   thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
-  if (auto written = write_durably(*store, thaw); !written) return written;
+  STARLING_TRY(write_durably(*store, thaw));
   return await_members(*store, data_dir, manifest);
 }
 
 core::Result<void> end_restore(const fs::path& data_dir) {
-  if (auto durable = make_durable(data_dir); !durable) return durable;
+  STARLING_TRY(make_durable(data_dir));
   if (::unlink((data_dir / mark_name).c_str()) != 0) return failure(data_dir, last_error());
   return make_durable(data_dir);
 }
@@ -329,9 +324,8 @@ using BackupSource = std::function<core::Result<Manifest>()>;
 
 core::Result<Manifest> fill_from(const BackupSource& source, const std::string& data_dir) {
   STARLING_TRY(begin_restore(data_dir));
-  auto manifest = source();
-  if (!manifest) return manifest;
-  STARLING_TRY(renew_restored_store(data_dir, *manifest));
+  auto manifest = STARLING_TRY(source());
+  STARLING_TRY(renew_restored_store(data_dir, manifest));
   STARLING_TRY(end_restore(data_dir));
   return manifest;
 }
@@ -405,12 +399,12 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   }
   fs::permissions(path, fs::perms::owner_all, error);
   if (error) return failure(folder, error);
-  if (auto made = store.checkpoint((path / store_name).string()); !made) return made;
+  STARLING_TRY(store.checkpoint((path / store_name).string()));
   manifest.checksum.clear();
   const auto checksum = STARLING_TRY(checksum_of(to_text(manifest), path / store_name));
   manifest.checksum = checksum;
-  if (auto written = write_file(path / manifest_name, to_text(manifest)); !written) return written;
-  if (auto durable = make_durable(path); !durable) return durable;
+  STARLING_TRY(write_file(path / manifest_name, to_text(manifest)));
+  STARLING_TRY(make_durable(path));
   return make_durable(path / "..");  // Holds the entry of the new directory.
 }
 

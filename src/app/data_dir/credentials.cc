@@ -79,11 +79,8 @@ core::Result<void> put_in_place(const fs::path& folder, const char* next, const 
 }
 
 core::Result<identity::NodeKey> make_next_key(const fs::path& folder, const KeyMaker& make_key) {
-  auto fresh = make_key();
-  if (!fresh) return fresh;
-  if (auto written = write_private(folder / next_key_name, fresh->stored()); !written) {
-    return std::unexpected(written.error());
-  }
+  auto fresh = STARLING_TRY(make_key());
+  STARLING_TRY(write_private(folder / next_key_name, fresh.stored()));
   return fresh;
 }
 
@@ -129,7 +126,7 @@ core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
   } else {
     batch.meta = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
   }
-  if (auto written = write_durably(store, batch); !written) return written;
+  STARLING_TRY(write_durably(store, batch));
   return finish_change(folder, fresh.hash());
 }
 
@@ -155,9 +152,7 @@ core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_miss
                           "member's data directory");
   }
   auto secret = identity::random_bytes(secret_bytes);
-  if (auto written = write_private(folder / secret_name, secret); !written) {
-    return std::unexpected(written.error());
-  }
+  STARLING_TRY(write_private(folder / secret_name, secret));
   return secret;
 }
 
@@ -213,35 +208,27 @@ core::Result<void> finish_change(const std::string& data_dir, core::BytesView ke
   const auto next = read_key(folder / next_key_name);
   if (!next || !*next || (*next)->hash() != key) return {};  // A damaged one is replaced later.
   if (std::error_code error; fs::exists(folder / next_secret_name, error)) {  // It has joined.
-    if (auto done = set_restored_from(data_dir, std::nullopt); !done) return done;
-    if (auto done = put_in_place(folder, next_joined_name, joined_name); !done) return done;
-    if (auto done = put_in_place(folder, next_admission_name, admission_name); !done) return done;
+    STARLING_TRY(set_restored_from(data_dir, std::nullopt));
+    STARLING_TRY(put_in_place(folder, next_joined_name, joined_name));
+    STARLING_TRY(put_in_place(folder, next_admission_name, admission_name));
   }
   // The key last: until then the change can be repeated.
-  if (auto done = put_in_place(folder, next_secret_name, secret_name); !done) return done;
+  STARLING_TRY(put_in_place(folder, next_secret_name, secret_name));
   return put_in_place(folder, next_key_name, key_name);
 }
 
 core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
                                              const KeyMaker& make_key) {
   const fs::path folder{data_dir};
-  auto stored = read_identity(store);
-  if (!stored) return std::unexpected(stored.error());
-  if (auto finished = finish_change(data_dir, stored->key); !finished) {
-    return std::unexpected(finished.error());
-  }
-  auto key = read_key(folder / key_name);
-  if (!key) return std::unexpected(key.error());
-  if (*key && (*key)->hash() != stored->key) key->reset();  // It belongs to another store.
-  const bool has_key = key->has_value();
-  if (!has_key || stored->phase == IdentityPhase::retired) {
-    if (auto taken = assign_new_id(store, folder, *stored, *key, make_key); !taken) {
-      return std::unexpected(taken.error());
-    }
-    key = read_key(folder / key_name);
-    if (!key) return std::unexpected(key.error());
-    stored = read_identity(store);
-    if (!stored) return std::unexpected(stored.error());
+  auto stored = STARLING_TRY(read_identity(store));
+  STARLING_TRY(finish_change(data_dir, stored.key));
+  auto key = STARLING_TRY(read_key(folder / key_name));
+  if (key && key->hash() != stored.key) key.reset();  // It belongs to another store.
+  const bool has_key = key.has_value();
+  if (!has_key || stored.phase == IdentityPhase::retired) {
+    STARLING_TRY(assign_new_id(store, folder, stored, key, make_key));
+    key = STARLING_TRY(read_key(folder / key_name));
+    stored = STARLING_TRY(read_identity(store));
   }
   // This disk may be one of many from an image, which must not all join under one key.
   const bool is_bound =
@@ -253,7 +240,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   STARLING_TRY(finish_adoption(store, data_dir));
   const auto restored = STARLING_TRY(read_id_file(folder / restored_name));
   const auto admission = STARLING_TRY(read_admission(folder));
-  Credentials credentials{stored->id, *std::move(*key), std::move(secret), stored->voucher,
+  Credentials credentials{stored.id, *std::move(key), std::move(secret), stored.voucher,
                           invitation.value_or(0)};
   if (restored) credentials.restored_from = core::ClusterId{*restored};
   credentials.admission = admission;
@@ -267,7 +254,7 @@ void discard_next_secret(const std::string& data_dir) {
 
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present) {
   // The file may still be the only one with the present key.
-  if (auto done = finish_change(data_dir, present.key.hash()); !done) return done;
+  STARLING_TRY(finish_change(data_dir, present.key.hash()));
   const auto path = fs::path{data_dir} / next_key_name;
   std::error_code error;
   fs::remove(path, error);
@@ -313,10 +300,9 @@ core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView
   if (secret.size() != secret_bytes) {
     return core::fail(core::Errc::malformed, "the member did not send a valid cluster secret");
   }
-  if (auto bound = bind_next_key(data_dir, invitation); !bound) return bound;
+  STARLING_TRY(bind_next_key(data_dir, invitation));
   const fs::path folder{data_dir};
-  if (auto done = write_private(folder / next_admission_name, word_of(admission)); !done)
-    return done;
+  STARLING_TRY(write_private(folder / next_admission_name, word_of(admission)));
   return write_private(folder / next_secret_name, secret);
 }
 
@@ -346,13 +332,10 @@ core::Result<identity::Certificate> recall_client_certificate(
   const auto chain = STARLING_TRY(read_private(folder / certificate_name));
   const auto key = STARLING_TRY(read_private(folder / certificate_key_name));
   if (chain && key) return identity::Certificate{*chain, *key};
-  auto made = identity::make_certificate(title, names);
-  if (!made) return made;
+  auto made = STARLING_TRY(identity::make_certificate(title, names));
   for (const auto& [name, bytes] :
-       {std::pair{certificate_key_name, &made->key}, std::pair{certificate_name, &made->chain}}) {
-    if (auto written = write_private(folder / name, *bytes); !written) {
-      return std::unexpected(written.error());
-    }
+       {std::pair{certificate_key_name, &made.key}, std::pair{certificate_name, &made.chain}}) {
+    STARLING_TRY(write_private(folder / name, *bytes));
   }
   return made;
 }

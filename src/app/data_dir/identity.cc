@@ -62,7 +62,7 @@ core::Result<void> go_back_if_due(ports::Store& store, ports::Meta name) {
 core::Result<void> discard_dead_keys_if_due(ports::Store& store) {
   const auto at = STARLING_TRY(read_number(store, ports::Meta::discard_dead_at));
   if (at == 0) return {};
-  if (auto done = store::discard_dead_keys(store, {at}); !done) return done;
+  STARLING_TRY(store::discard_dead_keys(store, {at}));
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::discard_dead_at, core::little_endian(0));
   return write_durably(store, batch);
@@ -85,9 +85,8 @@ core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports:
 
 // Notes which keys have siblings or elements.
 core::Result<void> recall_places(const ports::Store& store, replica::Persisted& persisted) {
-  auto done = visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
-                        [&](auto key, auto) { persisted.siblings.add(key); });
-  if (!done) return done;
+  STARLING_TRY(visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
+                         [&](auto key, auto) { persisted.siblings.add(key); }));
   return visit_all(store, core::metadata_of(core::all_databases()), ports::Want::values,
                    [&](auto key, auto value) { persisted.note_entry(key, value); });
 }
@@ -100,7 +99,7 @@ core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta n
 }
 
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch) {
-  if (auto written = store.write_blocking(batch); !written) return written;
+  STARLING_TRY(store.write_blocking(batch));
   return store.sync();
 }
 
@@ -210,7 +209,7 @@ core::Result<void> note_loss(ports::Store& store) {
     auto membership_history = roster.membership_history();
     // No record in this store is stamped above the clock lease.
     membership_history.add({.id = id, .lost = lease});
-    if (auto fine = roster.follow(std::move(membership_history)); !fine) return fine;
+    STARLING_TRY(roster.follow(std::move(membership_history)));
     batch.meta.emplace_back(ports::Meta::roster, roster.encode());
   }
   return write_durably(store, batch);

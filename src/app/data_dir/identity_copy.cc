@@ -81,7 +81,7 @@ core::Result<bool> recover_identity(ports::Store& store, const std::string& data
   ports::Batch batch;
   batch.meta.assign(copy.begin(), copy.end());
   STARLING_TRY(write_durably(store, batch));
-  if (auto done = forget_id_if_alone(store); !done) return done;
+  STARLING_TRY(forget_id_if_alone(store));
   return true;
 }
 

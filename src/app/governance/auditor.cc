@@ -40,7 +40,7 @@ core::Result<void> Auditor::begin(const ports::Snapshot& store, core::WallTime n
   log_.add({event, now, "start", "the daemon started"});
   policy::Observations past;
   for (const auto kind : {metrics, event}) {
-    if (auto read = past.read(store, kind, {}); !read) return read;
+    STARLING_TRY(past.read(store, kind, {}));
   }
   // Other events can concern a time before this node, such as an hour in which witnesses differ.
   for (const auto& [ms, id] : past.events | std::views::keys) {

@@ -191,7 +191,7 @@ FleetPolicy::FleetPolicy(net::WorkerPool& workers, ports::Store& store, AuditLog
 
 core::Result<void> FleetPolicy::begin(core::Now now, core::NodeId self, core::BytesView welcomed) {
   self_ = self;
-  if (auto begun = votes_.begin(welcomed); !begun) return begun;
+  STARLING_TRY(votes_.begin(welcomed));
   const auto stored = STARLING_TRY(store_.read_meta(ports::Meta::followed));
   documents_ = read_documents(store_, votes_.followed().get(), self,
                               static_cast<std::uint64_t>(now.wall.ms));

@@ -53,17 +53,15 @@ core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std
 core::Result<std::set<std::string>> decided_limits(const ports::Store& store,
                                                    std::uint64_t now_ms) {
   std::set<std::string> keys;
-  const auto done =
-      visit_kind(store, "decision/", now_ms, [&](const auto&, const core::Record& record) {
-        const auto parts = policy::unpack(record.value);
-        const auto decision = parts.empty() ? std::nullopt : policy::decode_decision(parts.front());
-        if (!decision) return true;
-        for (const auto& [key, document] : decision->documents) {
-          if (keys.size() < documents_max && is_max_ttl(key)) keys.insert(key);
-        }
-        return keys.size() < documents_max;
-      });
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(visit_kind(store, "decision/", now_ms, [&](const auto&, const core::Record& record) {
+    const auto parts = policy::unpack(record.value);
+    const auto decision = parts.empty() ? std::nullopt : policy::decode_decision(parts.front());
+    if (!decision) return true;
+    for (const auto& [key, document] : decision->documents) {
+      if (keys.size() < documents_max && is_max_ttl(key)) keys.insert(key);
+    }
+    return keys.size() < documents_max;
+  }));
   return keys;
 }
 

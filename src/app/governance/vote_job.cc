@@ -136,10 +136,9 @@ core::Result<policy::DocumentChanges> VoteJob::step() {
   auto effects = voting_.take_effects();
   STARLING_TRY(persist(effects));
   // Members that trust no decision read the documents from their own keys.
-  auto records = as_records(std::move(effects.enacted), key_);
-  if (!records) return records;
+  auto records = STARLING_TRY(as_records(std::move(effects.enacted), key_));
   for (auto& [key, value] : effects.records)
-    (*records)[key] = policy::GovernedDocument{std::move(value)};
+    records[key] = policy::GovernedDocument{std::move(value)};
   return records;
 }
 

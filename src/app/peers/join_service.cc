@@ -186,7 +186,7 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   const membership::Rejoin rejoin{credentials.id, holdings(),         ours,
                                   theirs,         joined.inviter_key, parts_.peers.is_confirmed()};
   if (!theirs.contains(credentials.id)) return membership::may_rejoin(rejoin);
-  if (auto fine = membership::may_link_to_inviter(rejoin); !fine) return fine;
+  STARLING_TRY(membership::may_link_to_inviter(rejoin));
   parts_.peers.trust_inviter(joined);
   return core::fail(core::Errc::refused, "it is still a member and only needs to reconnect");
 }

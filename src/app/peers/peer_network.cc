@@ -22,17 +22,14 @@ core::Result<void> PeerNetwork::open(Driver& driver, const wire::Hello& self,
   links_ = std::make_unique<transport::LinkPool>(
       parts_.loop, std::move(options), parts_.secure_peers.security(), prng,
       [&driver](node::Event event) { driver.deliver(std::move(event)); });
-  if (auto listening = links_->listen(parts_.settings.listen); !listening) {
-    return std::unexpected(listening.error());
-  }
-  auto bound = transport::Datagrams::bind(parts_.loop, parts_.settings.listen,
-                                          [this, &driver](node::DatagramReceived event) {
-                                            links_->on_datagram(event.datagram.sender);
-                                            driver.deliver(std::move(event));
-                                          },
-                                          {self.node, parts_.secure_peers.channels()});
-  if (!bound) return std::unexpected(bound.error());
-  datagrams_ = std::move(*bound);
+  STARLING_TRY(links_->listen(parts_.settings.listen));
+  datagrams_ =
+      STARLING_TRY(transport::Datagrams::bind(parts_.loop, parts_.settings.listen,
+                                              [this, &driver](node::DatagramReceived event) {
+                                                links_->on_datagram(event.datagram.sender);
+                                                driver.deliver(std::move(event));
+                                              },
+                                              {self.node, parts_.secure_peers.channels()}));
   datagrams_->use_beacons(
       parts_.secure_peers.credentials().secret,
       [&driver](node::BeaconReceived event) { driver.deliver(std::move(event)); });

@@ -88,7 +88,7 @@ core::ClusterId SecurePeers::cluster() const {
 }
 
 core::Result<void> SecurePeers::begin_new_cluster() {
-  if (auto done = set_restored_from(data_dir_, std::nullopt); !done) return done;
+  STARLING_TRY(set_restored_from(data_dir_, std::nullopt));
   credentials_.restored_from.reset();
   return {};
 }

@@ -82,9 +82,7 @@ void Driver::perform(node::WriteBatch&& effect) {
     }
   }
   run_on(writer_, [this, effect = std::move(effect)]() mutable -> core::Result<node::Event> {
-    if (auto written = write_on_worker(effect.changes); !written) {
-      return std::unexpected(written.error());
-    }
+    STARLING_TRY(write_on_worker(effect.changes));
     return node::Written{effect.batch};
   });
 }
