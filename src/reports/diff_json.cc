@@ -67,7 +67,8 @@ std::string diff_page_json(const diff::Page& page, core::Hlc now) {
                           .questions = summary.questions,
                           .bytes = summary.bytes,
                           .failure = summary.failure};
-  if (summary.failure_cause == diff::FailureCause::no_link) report.failure_code = api::Reason::no_link;
+  if (summary.failure_cause == diff::FailureCause::no_link)
+    report.failure_code = api::Reason::no_link;
   if (summary.failure_cause == diff::FailureCause::other) report.failure_code = api::Reason::other;
   for (const auto& group : summary.groups) {
     const api::Counts<api::DiffKind> kinds{group.kinds};

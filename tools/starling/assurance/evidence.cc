@@ -9,8 +9,8 @@
 #include "tools/starling/assurance/evidence_file.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -8,12 +8,12 @@
 
 #include "api/json.h"
 #include "api/keys.h"
+#include "api/legacy.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/format/diff_printer.h"
 #include "tools/starling/format/text.h"
-#include "api/legacy.h"
 
 namespace starling::cli {
 namespace {

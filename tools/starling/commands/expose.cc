@@ -14,8 +14,8 @@
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 
 namespace starling::cli {
 namespace {

@@ -21,8 +21,8 @@
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/copy/spool.h"
 #include "tools/starling/format/entries.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -13,8 +13,8 @@
 #include "text/encoding.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

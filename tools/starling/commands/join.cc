@@ -17,8 +17,8 @@
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -7,8 +7,8 @@
 
 #include "text/encoding.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
