@@ -151,7 +151,7 @@ struct Assembly::Impl final : resp::World {
   std::unique_ptr<PeerNetwork> network;
   Monitor monitor{
       {to_node(),
-       [this](core::BytesView key, std::size_t parts) { return node->place_of(key, parts); },
+       [this](core::BytesView key, std::size_t parts) { return node->position_of(key, parts); },
        [this] { return loop.now(); }}};
   std::unique_ptr<AuditLog> audit;
   CoherenceLog coherence_log;

@@ -122,8 +122,8 @@ void Monitor::count_entry(const diff::Entry& entry) {
   if (entry.kind == diff::Kind::invisible) return;
   ++found.keys;
   const bool has_elements = entry.a.elements + entry.b.elements > 0;
-  const auto place = has_elements ? core::begin_of_elements(entry.key) : entry.key;
-  ++found.by_place[callbacks_.place_of(place, reports::cells)];
+  const auto first_key = has_elements ? core::begin_of_elements(entry.key) : entry.key;
+  ++found.by_position[callbacks_.position_of(first_key, reports::cells)];
   if (found.sample.size() < sample_max) found.sample.emplace_back(entry).elements.clear();
   if (found.oldest == core::Hlc{} || entry.changed < found.oldest) found.oldest = entry.changed;
 }

@@ -20,8 +20,8 @@ class Monitor {
  public:
   struct Callbacks {
     std::function<void(node::Event)> submit;
-    // See node::Node::place_of.
-    std::function<std::size_t(core::BytesView key, std::size_t parts)> place_of;
+    // See node::Node::position_of.
+    std::function<std::size_t(core::BytesView key, std::size_t parts)> position_of;
     std::function<core::Now()> now;
   };
   explicit Monitor(Callbacks callbacks) : callbacks_{std::move(callbacks)} {}

@@ -106,10 +106,10 @@ Written written_of(const toml::value& value) {
 
 Placed placed(const std::string& section, const std::string& key, const toml::value& value,
               const std::string& file) {
-  const auto place = value.location();
-  const auto line = place.first_line_number();
+  const auto location = value.location();
+  const auto line = location.first_line_number();
   return {line,
-          place.first_column_number(),
+          location.first_column_number(),
           {section, key, written_of(value), Source::file, file + ":" + std::to_string(line)}};
 }
 
@@ -140,8 +140,8 @@ std::string first_line_of(const toml::error_info& error, const std::string& file
   auto line = file;
   std::string hint;
   if (!error.locations().empty()) {
-    const auto& [place, what] = error.locations().front();
-    line += ":" + std::to_string(place.first_line_number());
+    const auto& [location, what] = error.locations().front();
+    line += ":" + std::to_string(location.first_line_number());
     hint = " (" + what + ")";
   }
   line += ": " + without_function(error.title()) + hint;

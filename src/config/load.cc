@@ -34,11 +34,11 @@ std::unexpected<core::Error> unknown(const Assignment& assignment) {
     for (const auto& setting : catalogue()) sections.emplace(setting.section);
     std::string known;
     for (const auto& section : sections) known += section.empty() ? "" : " [" + section + "]";
-    return fail(Errc::bad_setting, assignment.place + ": [" + assignment.section +
+    return fail(Errc::bad_setting, assignment.location + ": [" + assignment.section +
                                        "]: no such section; valid sections are" + known);
   }
   return fail(Errc::bad_setting,
-              assignment.place + ": " + title_of(assignment.section, assignment.key) +
+              assignment.location + ": " + title_of(assignment.section, assignment.key) +
                   ": no such setting" + suggestion_for(assignment.section, assignment.key));
 }
 
@@ -156,13 +156,13 @@ core::Result<Settings> parse_all(const std::vector<Assignment>& effective) {
   Settings settings;
   for (std::size_t i = 0; i < effective.size(); ++i) {
     const auto& setting = catalogue()[i];
-    const auto& [section, key, value, source, place] = effective[i];
+    const auto& [section, key, value, source, location] = effective[i];
     if (value.shape == setting.shape && setting.assign(value, settings)) continue;
     const std::string allowed{setting.allowed};
     if (source == Source::standard) {
       return fail(Errc::bad_setting, title_of(section, key) + ": missing; specify " + allowed);
     }
-    return fail(Errc::bad_setting, place + ": " + title_of(section, key) + ": " +
+    return fail(Errc::bad_setting, location + ": " + title_of(section, key) + ": " +
                                        redacted(effective[i]) + " is not " + allowed);
   }
   return settings;
@@ -192,7 +192,7 @@ std::string printed(std::span<const Assignment> assignments) {
     section = assignment.section;
     auto line = assignment.key + " = " + redacted(assignment);
     line.resize(std::max(line.size() + 2, comment_column), ' ');
-    text += line + "# " + assignment.place + "\n";
+    text += line + "# " + assignment.location + "\n";
   }
   return text;
 }
@@ -223,7 +223,7 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   for (const auto& assignment : effective) {
     if (assignment.source != Source::file || !holds_secret(assignment)) continue;
     if (!is_open_to_others(*flags.config_file)) continue;
-    warnings.push_back(assignment.place + ": " + title_of(assignment.section, assignment.key) +
+    warnings.push_back(assignment.location + ": " + title_of(assignment.section, assignment.key) +
                        ": the file is accessible to all users; make sure that it belongs to the "
                        "daemon's user or group, then run chmod o= " +
                        *flags.config_file);

@@ -71,7 +71,7 @@ class Reader {
  private:
   static std::unexpected<core::Error> wrong(const Assignment& at, const std::string& what) {
     return core::fail(core::Errc::bad_setting,
-                      at.place + ": " + (at.section.empty() ? "" : "[" + at.section + "] ") +
+                      at.location + ": " + (at.section.empty() ? "" : "[" + at.section + "] ") +
                           at.key + ": " + what);
   }
   static std::unexpected<core::Error> unknown(const Assignment& at,
@@ -168,7 +168,7 @@ class Reader {
     if (kind == kinds.end()) {
       std::vector<std::string> names;
       for (const auto& known : kinds) names.emplace_back(known.name);
-      return core::fail(core::Errc::bad_setting, at.place + ": [" + at.section +
+      return core::fail(core::Errc::bad_setting, at.location + ": [" + at.section +
                                                      "]: no such check" + suggestion(name, names) +
                                                      "; starling policy spec checks lists them");
     }

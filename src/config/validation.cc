@@ -30,13 +30,13 @@ class Validation {
   }
 
  private:
-  // "starling.toml:12: [resp] listen: WHAT"; without the place when the value is a default.
+  // "starling.toml:12: [resp] listen: WHAT"; without the location when the value is a default.
   std::string at(std::string_view section, std::string_view key, const std::string& what) const {
     const auto found = std::ranges::find_if(assignments_, [&](const Assignment& assignment) {
       return assignment.section == section && assignment.key == key;
     });
     const bool was_said = found->source != Source::standard;
-    return (was_said ? found->place + ": " : "") + title_of(section, key) + ": " + what;
+    return (was_said ? found->location + ": " : "") + title_of(section, key) + ": " + what;
   }
 
   std::unexpected<core::Error> broken(std::string_view section, std::string_view key,

@@ -40,7 +40,7 @@ struct Assignment {
   std::string key;
   Written value;
   Source source = Source::standard;
-  std::string place;  // "default", "starling.toml:12", "STARLING_RESP_ACK", "--resp-ack"
+  std::string location;  // "default", "starling.toml:12", "STARLING_RESP_ACK", "--resp-ack"
 };
 
 }

@@ -26,14 +26,14 @@ auto lower_bound_of(auto& entries, NodeId id, auto id_of) {
     return std::ranges::find_if(entries, [id](NodeId there) { return there >= id; }, id_of);
   }
   const auto id_at = [&](std::size_t at) -> NodeId { return std::invoke(id_of, entries[at]); };
-  const auto places_for = [size](std::uint64_t distance) {
+  const auto entries_within = [size](std::uint64_t distance) {
     return static_cast<std::size_t>(static_cast<unsigned __int128>(distance) * size >> 64);
   };
-  auto guess = places_for(id.value);
+  auto guess = entries_within(id.value);
   for (int corrections = 0; corrections < 2; ++corrections) {
     const auto there = id_at(guess);
-    guess = there < id ? std::min(size - 1, guess + places_for(id.value - there.value))
-                       : guess - std::min(guess, places_for(there.value - id.value));
+    guess = there < id ? std::min(size - 1, guess + entries_within(id.value - there.value))
+                       : guess - std::min(guess, entries_within(there.value - id.value));
   }
   auto low = guess;
   auto high = guess;
@@ -41,8 +41,8 @@ auto lower_bound_of(auto& entries, NodeId id, auto id_of) {
   for (std::size_t step = 1; high < size && id_at(high) < id; step *= 2) {
     high = std::min(size, high + step);
   }
-  const auto at = [&](std::size_t place) {
-    return entries.begin() + static_cast<std::ptrdiff_t>(place);
+  const auto at = [&](std::size_t position) {
+    return entries.begin() + static_cast<std::ptrdiff_t>(position);
   };
   return std::ranges::lower_bound(at(low), at(high), id, {}, id_of);
 }
@@ -74,9 +74,9 @@ class IdMap {
   }
 
   auto emplace(NodeId id, Value value) {
-    const auto place = lower_bound(id);
-    if (place != end() && place->first == id) return std::pair{place, false};
-    return std::pair{entries_.emplace(place, id, std::move(value)), true};
+    const auto position = lower_bound(id);
+    if (position != end() && position->first == id) return std::pair{position, false};
+    return std::pair{entries_.emplace(position, id, std::move(value)), true};
   }
   Value& operator[](NodeId id) {
     const auto found = find(id);

@@ -7,8 +7,8 @@ namespace starling::core {
 std::string to_hex(std::uint64_t value) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text(16, '0');
-  for (auto place = text.rbegin(); place != text.rend(); ++place, value >>= 4) {
-    *place = digits[value & 15];
+  for (auto digit = text.rbegin(); digit != text.rend(); ++digit, value >>= 4) {
+    *digit = digits[value & 15];
   }
   return text;
 }

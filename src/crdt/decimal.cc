@@ -36,8 +36,8 @@ std::optional<int> parse_exponent(core::BytesView text) {
 // next digit rounds it.
 std::optional<Bits> leading_number(core::BytesView digits, std::int64_t count) {
   const auto digit_at = [&](std::int64_t at) {
-    const auto place = static_cast<std::size_t>(at);
-    return at >= 0 && place < digits.size() ? static_cast<unsigned>(digits[place] - '0') : 0;
+    const auto index = static_cast<std::size_t>(at);
+    return at >= 0 && index < digits.size() ? static_cast<unsigned>(digits[index] - '0') : 0;
   };
   Bits number = 0;
   for (std::int64_t at = 0; at < count; ++at) {

@@ -63,7 +63,7 @@ core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp&
 
 // Once a string or field value is replaced, its TTL record matters only to increments that the
 // replacement had not seen. The replacing node therefore retires it. A retired record keeps its TTL
-// and its place in the merge order, but counts as dead and is purged like a tombstone.
+// and its position in the merge order, but counts as dead and is purged like a tombstone.
 //
 // No node holds a retired record together with a share that has a gain in its generation: it stores
 // this version instead, which lasts until its expiry. The horizon is settled, so every member has

@@ -29,8 +29,8 @@ constexpr int sequence_bit = 16;
 constexpr int stubbed_bit = 29;
 constexpr std::size_t stubbed_numbers = 3;
 static_assert(core::limits::context_entries_max < 32);
-// The place of `dead_weight` in visit_numbers(). `hidden_since_ms` and `removable_from` follow it.
-constexpr int dead_weight_place = 24;
+// The index of `dead_weight` in visit_numbers(). `hidden_since_ms` and `removable_from` follow it.
+constexpr int dead_weight_index = 24;
 constexpr std::size_t mask_bytes = 2;
 using GenerationNumbers = std::array<std::uint64_t, 10>;
 
@@ -471,8 +471,8 @@ KeyMetadata::Hidden KeyMetadata::hidden_in(core::BytesView bytes) {
   if (bytes.size() < 8) return {};
   const auto fixed = core::little_endian_at(bytes);
   const auto present = fixed >> 32;
-  if ((present >> dead_weight_place & 0b111) != 0b111) return {};
-  const auto before = std::popcount(present % (1U << dead_weight_place));
+  if ((present >> dead_weight_index & 0b111) != 0b111) return {};
+  const auto before = std::popcount(present % (1U << dead_weight_index));
   const auto at = 8 * static_cast<std::size_t>(1 + before);
   if (bytes.size() < at + 3 * 8) return {};
   const auto last_ms = std::min(core::little_endian_at(bytes, at + 8), core::Hlc::ms_max);

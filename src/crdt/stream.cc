@@ -107,7 +107,7 @@ bool is_stream_element(core::BytesView name, core::BytesView payload, const core
   return owner.id && owner.name.size() <= owner_name_bytes_max;
 }
 
-std::optional<core::Hlc> awaited_by(const EntryPlace& entry) {
+std::optional<core::Hlc> awaited_by(const EntryOrder& entry) {
   // Its successor did not name it, so its delete may be on its way.
   if (entry.timestamp <= entry.last_shown && core::holds(core::Guard::late_entry_waits)) {
     return entry.last_shown;

@@ -78,21 +78,21 @@ bool is_stream_element(core::BytesView name, core::BytesView payload, const core
 
 // ---- order --------------------------------------------------------------------------------------
 // Three timestamps of one writer.
-struct EntryPlace {
+struct EntryOrder {
   core::Hlc timestamp;
   core::Hlc predecessor;
   core::Hlc last_shown;  // Its newest entry that this node has shown.
 };
 // None: the entry may be shown. Otherwise it waits until this node holds all that the writer had
 // written up to the returned timestamp.
-std::optional<core::Hlc> awaited_by(const EntryPlace& entry);
+std::optional<core::Hlc> awaited_by(const EntryOrder& entry);
 
 // ---- indexes ------------------------------------------------------------------------------------
 enum class StreamIndex : char {
   names = 'i',    // id → name of the entry
   waiting = 'w',  // name → predecessor; nothing for a restored entry
   ids = 'x',      // name → id
-  writers = 'y',  // writer → EntryPlace::last_shown
+  writers = 'y',  // writer → EntryOrder::last_shown
 };
 core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, StreamIndex index);
 // The local state of all groups. It outlives epochs.

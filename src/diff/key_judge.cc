@@ -67,10 +67,10 @@ const Excerpt* KeyJudge::lift(std::size_t side, const Excerpt* element, Excerpt&
 void KeyJudge::add(const Excerpt* a, const Excerpt* b) {
   STARLING_ASSERT(a != nullptr || b != nullptr);
   STARLING_ASSERT(a == nullptr || b == nullptr || a->key == b->key);
-  const auto& place = (a != nullptr ? a : b)->key;
+  const auto& record_key = (a != nullptr ? a : b)->key;
   std::array<Excerpt, 2> lifted;
-  if (core::is_element(place)) {
-    const auto element = core::split_element(place).element;
+  if (core::is_element(record_key)) {
+    const auto element = core::split_element(record_key).element;
     if (element != element_) end_element();
     element_ = element;
     a = lift(of_a, a, lifted[of_a]);
@@ -78,7 +78,7 @@ void KeyJudge::add(const Excerpt* a, const Excerpt* b) {
   } else if (a != b) {
     for (const auto& [side, base] : {std::pair{of_a, a}, {of_b, b}}) {
       if (base != nullptr && base->record.head.made().hlc > options_.began &&
-          stability::is_replacement(place, base->record.head)) {
+          stability::is_replacement(record_key, base->record.head)) {
         late_floors_[side] = base->record.head.stamp;
       }
     }
@@ -101,7 +101,7 @@ void KeyJudge::add(const Excerpt* a, const Excerpt* b) {
             ? joined.record.value != (side == of_a ? b : a)->record.value || own > other
             : head_in(merged) != other;
     gives_[side] |= gives;
-    deletes_[side] |= gives && !core::is_ttl_record(place) && !own.is_live(options_.now_ms);
+    deletes_[side] |= gives && !core::is_ttl_record(record_key) && !own.is_live(options_.now_ms);
   }
 }
 

@@ -76,19 +76,19 @@ void SuccessorSearch::visit(LoggedRumours& message) {
   if (std::exchange(follows_, message.follows) != message.newest) later_ = {};
   const auto& records = *message.records;
   // Within a message, a version may have taken the place of an older one.
-  std::vector<std::size_t> places(records.size());
-  std::iota(places.begin(), places.end(), 0);
-  std::ranges::sort(places, std::greater{},
-                    [&](auto place) { return made_at(&records[place].record); });
+  std::vector<std::size_t> indexes(records.size());
+  std::iota(indexes.begin(), indexes.end(), 0);
+  std::ranges::sort(indexes, std::greater{},
+                    [&](auto index) { return made_at(&records[index].record); });
   std::vector<core::Hlc> successors(records.size());
-  for (const auto place : places) {
-    const auto successor = successor_of(records[place]);
-    if (are_in_one_hour(made_at(&records[place].record), successor)) successors[place] = successor;
+  for (const auto index : indexes) {
+    const auto successor = successor_of(records[index]);
+    if (are_in_one_hour(made_at(&records[index].record), successor)) successors[index] = successor;
   }
   keep_beside_replacements(records, successors);
   message.successors.resize(records.size());
-  for (const auto place : places) {
-    if (message.successors[place] == core::Hlc{}) message.successors[place] = successors[place];
+  for (const auto index : indexes) {
+    if (message.successors[index] == core::Hlc{}) message.successors[index] = successors[index];
   }
 }
 
@@ -121,20 +121,20 @@ core::Hlc SuccessorSearch::successor_of_element(const ports::KeyedRecord& elemen
 
 void LoggedRumours::remove_overwritten(std::span<const core::Hlc> run_ends) {
   STARLING_ASSERT(successors.empty() || successors.size() == records->size());
-  const auto is_needed = [&](std::size_t place) {
-    const auto end = std::ranges::lower_bound(run_ends, made_at(&(*records)[place].record));
-    return successors[place] == core::Hlc{} || (end != run_ends.end() && *end < successors[place]);
+  const auto is_needed = [&](std::size_t index) {
+    const auto end = std::ranges::lower_bound(run_ends, made_at(&(*records)[index].record));
+    return successors[index] == core::Hlc{} || (end != run_ends.end() && *end < successors[index]);
   };
-  const auto places = std::views::iota(std::size_t{0}, successors.size());
-  if (std::ranges::all_of(places, is_needed)) return;
+  const auto indexes = std::views::iota(std::size_t{0}, successors.size());
+  if (std::ranges::all_of(indexes, is_needed)) return;
   std::vector<ports::KeyedRecord> kept;
   std::vector<core::Hlc> of_kept;
-  for (const auto place : places) {
-    if (is_needed(place)) {
-      kept.push_back((*records)[place]);
-      of_kept.push_back(successors[place]);
+  for (const auto index : indexes) {
+    if (is_needed(index)) {
+      kept.push_back((*records)[index]);
+      of_kept.push_back(successors[index]);
     } else {
-      coalesced_until = std::max(coalesced_until, successors[place]);
+      coalesced_until = std::max(coalesced_until, successors[index]);
     }
   }
   records = std::move(kept);
@@ -158,12 +158,12 @@ bool RumourPacker::add(const LoggedRumours& next) {
   auto bytes = bytes_;
   auto until = std::max(coalesced_.until, next.coalesced_until);
   kept_.reserve(before + next.records->size());
-  for (std::size_t place = 0; place < next.records->size(); ++place) {
-    const auto successor = next.successors.empty() ? core::Hlc{} : next.successors[place];
+  for (std::size_t index = 0; index < next.records->size(); ++index) {
+    const auto successor = next.successors.empty() ? core::Hlc{} : next.successors[index];
     if (successor != core::Hlc{} && successor <= run_end_) {
       until = std::max(until, successor);
     } else {
-      bytes += size_of(*kept_.emplace_back(&(*next.records)[place]));
+      bytes += size_of(*kept_.emplace_back(&(*next.records)[index]));
     }
   }
   if (before > 0 && kept_.size() > before && bytes > core::limits::rumour_message_bytes) {

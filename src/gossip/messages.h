@@ -103,8 +103,8 @@ class SharedRecords {
   Identity identity() const { return {held_}; }
   // Call these two only while no other SharedRecords holds the same list.
   void append(ports::KeyedRecord record) { held_->push_back(std::move(record)); }
-  void replace(std::size_t place, ports::KeyedRecord record) {
-    (*held_)[place] = std::move(record);
+  void replace(std::size_t index, ports::KeyedRecord record) {
+    (*held_)[index] = std::move(record);
   }
   // Moves the records out, or copies them when another SharedRecords holds them too.
   std::vector<ports::KeyedRecord> take() && {

@@ -47,7 +47,7 @@ void RumourLog::set_peers(std::span<const core::NodeId> peers) {
 
 void RumourLog::Chunk::close() {
   is_closed = true;
-  places = {};
+  index_by_key = {};
 }
 
 void RumourLog::on_sync_begun() {
@@ -140,9 +140,9 @@ void RumourLog::give_up_front() {
 bool RumourLog::supersede(ports::KeyedRecord& record) {
   if (chunks_.empty() || chunks_.back().is_closed) return false;
   auto& chunk = chunks_.back();
-  const auto place = chunk.places.find(std::hash<core::BytesView>{}(record.key));
-  if (place == chunk.places.end()) return false;
-  const auto& older = (*chunk.records)[place->second];
+  const auto found = chunk.index_by_key.find(std::hash<core::BytesView>{}(record.key));
+  if (found == chunk.index_by_key.end()) return false;
+  const auto& older = (*chunk.records)[found->second];
   const auto stamp = record.record.head.made().hlc;
   const bool is_same_cut = core::cut_of(older.record.head.made().hlc) == core::cut_of(stamp);
   if (older.key != record.key || !is_same_cut) return false;
@@ -156,7 +156,7 @@ bool RumourLog::supersede(ports::KeyedRecord& record) {
   const auto bytes = size_of(record);
   const bool fits = chunk.bytes - freed + bytes <= core::limits::rumour_message_bytes;
   if (!fits && chunk.records->size() > 1) return false;
-  chunk.records.replace(place->second, std::move(record));
+  chunk.records.replace(found->second, std::move(record));
   chunk.newest = stamp;
   chunk.bytes += bytes - freed;
   bytes_ += bytes - freed;
@@ -179,12 +179,12 @@ bool RumourLog::replace_withheld(ports::KeyedRecord& record, core::Hlc withheld)
   for (auto chunk = first; chunk != chunks_.end(); ++chunk) bytes += chunk->bytes;
   if (bytes > 4 * core::limits::rumour_group_bytes_max) return false;
 
-  const auto place = static_cast<std::size_t>(older - records.begin());
+  const auto index = static_cast<std::size_t>(older - records.begin());
   const auto growth = size_of(record) - size_of(*older);
   join_chunks_from(first);
   auto& chunk = chunks_.back();
   chunk.newest = record.record.head.made().hlc;
-  chunk.records.replace(place, std::move(record));
+  chunk.records.replace(index, std::move(record));
   chunk.successors.clear();
   chunk.bytes += growth;
   bytes_ += growth;
@@ -225,7 +225,7 @@ void RumourLog::append(ports::KeyedRecord record) {
     chunks_.push_back({{.follows = follows, .oldest = stamp}, end_});
   }
   auto& chunk = chunks_.back();
-  chunk.places[std::hash<core::BytesView>{}(record.key)] = chunk.records->size();
+  chunk.index_by_key[std::hash<core::BytesView>{}(record.key)] = chunk.records->size();
   chunk.records.append(std::move(record));
   chunk.newest = stamp;
   chunk.bytes += bytes;

@@ -147,9 +147,9 @@ class RumourLog {
     std::uint64_t first = 0;    // Sequence of its first record.
     std::uint64_t removed = 0;  // The number of overwritten records that were freed.
     std::size_t bytes = 0;
-    // Until it is closed: the place of the newest version of each key, by the key's hash. If two
+    // Until it is closed: the index of the newest version of each key, by the key's hash. If two
     // keys have the same hash, one of them may be sent in several versions.
-    std::map<std::size_t, std::size_t> places{};
+    std::map<std::size_t, std::size_t> index_by_key{};
     bool is_closed = false;
 
     std::uint64_t end() const { return first + records->size() + removed; }

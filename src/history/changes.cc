@@ -33,14 +33,14 @@ auto events_of(const Item& item, const Selection& selection) {
     if (!one.head.tombstone) add(one.head.stamp, Change::Kind::written, one);
     add(one.head.tombstone ? one.head.stamp : one.head.made(), kind_of_write(one), one);
   }
-  for (const auto& place : item.shares) {
-    for (const auto& one : place.versions) {
-      if (one.has_value() && share_in(place, one).added.last() == one.head.made().hlc)
+  for (const auto& chain : item.shares) {
+    for (const auto& one : chain.versions) {
+      if (one.has_value() && share_in(chain, one).added.last() == one.head.made().hlc)
         add(one.head.made(), Change::Kind::incremented, one);
     }
   }
-  for (const auto& place : item.ttls) {
-    for (const auto& one : place.versions) {
+  for (const auto& chain : item.ttls) {
+    for (const auto& one : chain.versions) {
       if (one.head.kind == core::ChangeKind::write)
         add(one.head.stamp, Change::Kind::ttl_changed, one);
     }
@@ -49,8 +49,8 @@ auto events_of(const Item& item, const Selection& selection) {
 }
 
 // A version that its writer has replaced within the same second has only its head left.
-void drop_short_lived(Place& place) {
-  auto& versions = place.versions;
+void drop_short_lived(VersionChain& chain) {
+  auto& versions = chain.versions;
   for (auto at = versions.size(); at-- > 1;) {
     const auto& one = versions[at - 1];
     const auto& next = versions[at].head.made();

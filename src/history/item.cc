@@ -19,14 +19,14 @@ namespace {
 using crdt::Type;
 
 // None: the share was not there, or has lost its value.
-std::optional<core::Record> joined_share(const Place& place, const Moment& moment) {
-  const auto* const last = place.at(moment);
+std::optional<core::Record> joined_share(const VersionChain& chain, const Moment& moment) {
+  const auto* const last = chain.at(moment);
   if (last == nullptr || !last->has_value()) return std::nullopt;
   core::Record joined = *last;
-  for (const auto& one : place.versions) {
+  for (const auto& one : chain.versions) {
     if (&one != last && one.head.stamp == last->head.stamp && one.has_value() && moment.has(one) &&
         core::holds(core::Guard::past_shares_joined)) {
-      joined = crdt::join_shares(core::split_element(place.key), joined, one).record;
+      joined = crdt::join_shares(core::split_element(chain.key), joined, one).record;
     }
   }
   return joined;
@@ -47,8 +47,8 @@ auto writes_at(const Item& item, const Moment& moment) {
   const auto rank = [&](const Version& of) {
     return std::tuple{moment.has(of), of.head.amended, of.has_value(), of.has_context()};
   };
-  const auto add = [&](const Place& place) {
-    for (const auto& one : place.versions) {
+  const auto add = [&](const VersionChain& chain) {
+    for (const auto& one : chain.versions) {
       const bool is_written = moment.up_to ? one.head.stamp.hlc <= *moment.up_to : moment.has(one);
       if (!is_written || one.source == Version::Source::floor) continue;
       auto& best = writes.try_emplace(one.head.stamp, &one).first->second;
@@ -70,8 +70,8 @@ std::vector<const core::Record*> concurrent_values(const Item& item, const Momen
     const bool survives = core::survives(*one, surviving);
     if (one->has_context()) (survives ? surviving : replaced).push_back(one);
     if (!survives) continue;
-    const auto holds_it = [&](const Place& place) {
-      return stamp_of(place.at(moment)) == one->head.stamp;
+    const auto holds_it = [&](const VersionChain& chain) {
+      return stamp_of(chain.at(moment)) == one->head.stamp;
     };
     // A write on a copied disk, or over a corrupt record, replaces a write without knowing what
     // that one had replaced. The result then depends on the order of arrival.
@@ -96,11 +96,11 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
   }
   if (string) found.value = {std::move(string->value), 0, string->head.expiry_ms};
   std::optional<crdt::Decimal> gain;
-  for (const auto& place : item.shares) {
-    const auto record = joined_share(place, moment);
+  for (const auto& chain : item.shares) {
+    const auto record = joined_share(chain, moment);
     const auto share = record ? crdt::gain_of(record->value) : std::nullopt;
     if (!share) continue;
-    const auto generation = core::split_element(place.key).generation();
+    const auto generation = core::split_element(chain.key).generation();
     const auto end_ms =
         crdt::earlier_end(item.end_of(generation.id, moment), generation.deadline_ms);
     if (crdt::is_over(end_ms, moment.time_ms)) continue;
@@ -125,7 +125,7 @@ bool is_dropped_early(const Item& string, const Item& item, const Version& versi
 }
 
 // Whether this node has a placeholder for the write, and has not fetched its value since.
-bool awaits_value(const Place& element, const Version& write) {
+bool awaits_value(const VersionChain& element, const Version& write) {
   if (write.has_value()) return false;
   return std::ranges::any_of(element.versions, [&](const Version& one) {
     return one.head.stamp == write.head.stamp && crdt::is_placeholder(element.key, one.head);
@@ -136,11 +136,11 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   std::vector<crdt::Row> rows;
   std::vector<core::Record> joined;
   joined.reserve(item.shares.size());  // `rows` refers to them.
-  const auto add = [&](const Place& place, const core::Record& record) {
-    rows.push_back(crdt::Row::of(place.key, record.value, record.head));
+  const auto add = [&](const VersionChain& chain, const core::Record& record) {
+    rows.push_back(crdt::Row::of(chain.key, record.value, record.head));
   };
-  const auto add_last = [&](const Place& place) {
-    if (const auto* one = place.at(moment); one != nullptr && one->has_value()) add(place, *one);
+  const auto add_last = [&](const VersionChain& chain) {
+    if (const auto* one = chain.at(moment); one != nullptr && one->has_value()) add(chain, *one);
   };
   add_last(item.value);
   // The TTL of a field ends its increments, even if only the head of that field is left.
@@ -148,9 +148,9 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   const auto* const own = item.value.at(moment);
   const bool has_expired = stamp_of(own) > floor && own->head.is_expired(moment.time_ms);
   std::ranges::for_each(item.ttls, add_last);
-  for (const auto& place : item.shares) {
-    if (auto record = joined_share(place, moment))
-      add(place, joined.emplace_back(*std::move(record)));
+  for (const auto& chain : item.shares) {
+    if (auto record = joined_share(chain, moment))
+      add(chain, joined.emplace_back(*std::move(record)));
   }
   std::ranges::sort(rows, {}, &crdt::Row::key);
 
@@ -178,14 +178,14 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
 
 }
 
-const Version* Place::last(core::FunctionRef<bool(const Version&)> counts) const {
+const Version* VersionChain::last(core::FunctionRef<bool(const Version&)> counts) const {
   for (const auto& one : versions | std::views::reverse) {
     if (counts(one)) return &one;
   }
   return nullptr;
 }
 
-void Place::tidy() {
+void VersionChain::tidy() {
   if (versions.size() < 2) return;
   std::ranges::sort(versions, {}, [](const Version& one) {
     return std::tuple{one.head.stamp, one.head.amended,   -std::to_underlying(one.source),
@@ -220,9 +220,9 @@ Type Item::type() const {
 core::Bytes Item::name() const {
   if (is_string()) return {};
   const auto has_value = [](const Version& one) { return one.has_value(); };
-  for (const auto& place : shares) {
-    if (const auto* one = place.last(has_value))
-      return crdt::name_of(core::split_element(place.key), one->value);
+  for (const auto& chain : shares) {
+    if (const auto* one = chain.last(has_value))
+      return crdt::name_of(core::split_element(chain.key), one->value);
   }
   const auto* const one =
       value.last([](const Version& of) { return of.has_value() || of.is_stub; });
@@ -239,8 +239,8 @@ std::uint64_t Item::end_of(const core::Stamp& generation, const Moment& moment) 
   if (own != nullptr && own->head.stamp == generation) return own->head.expiry_ms;
   if (ttls.empty()) return 0;
   const auto key = ttl_key(generation);
-  const auto place = std::ranges::lower_bound(ttls, key, {}, &Place::key);
-  const auto* const ttl = place != ttls.end() && place->key == key ? place->at(moment) : nullptr;
+  const auto chain = std::ranges::lower_bound(ttls, key, {}, &VersionChain::key);
+  const auto* const ttl = chain != ttls.end() && chain->key == key ? chain->at(moment) : nullptr;
   return ttl != nullptr && ttl->has_value() ? ttl->head.expiry_ms : 0;
 }
 
@@ -277,8 +277,8 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   return found;
 }
 
-crdt::Share share_in(const Place& place, const Version& version) {
-  return crdt::share_in(core::split_element(place.key), version).value_or(crdt::Share{});
+crdt::Share share_in(const VersionChain& chain, const Version& version) {
+  return crdt::share_in(core::split_element(chain.key), version).value_or(crdt::Share{});
 }
 
 std::optional<Value> preview_of(const std::optional<Value>& value) {

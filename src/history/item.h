@@ -41,7 +41,7 @@ struct Moment {
   }
 };
 
-struct Place {
+struct VersionChain {
   core::Bytes key;
   std::vector<Version> versions{};    // In merge order.
   std::vector<core::Stamp> missed{};  // Writes that this node may never have received.
@@ -60,10 +60,10 @@ inline core::Stamp stamp_of(const Version* version) {
 }
 
 struct Item {
-  Place value;                  // The base record, or the element.
-  std::vector<Place> ttls{};    // The TTL records of the key, or of the field. In key order.
-  std::vector<Place> shares{};  // In key order.
-  std::vector<Place> siblings{};
+  VersionChain value;                  // The base record, or the element.
+  std::vector<VersionChain> ttls{};    // The TTL records of the key, or of the field. In key order.
+  std::vector<VersionChain> shares{};  // In key order.
+  std::vector<VersionChain> siblings{};
   bool is_damaged = false;   // Versions are missing: unreadable, erased, or too many.
   bool is_selected = false;  // Query::selection has one of its changes.
   core::Stamp newest{};
@@ -102,8 +102,8 @@ struct ItemReading {
 ItemReading read_item(const Item& string, const Item& item, const Moment& moment,
                       const Circumstances& node);
 
-// Requires that `place` holds a share and that `version` has a value.
-crdt::Share share_in(const Place& place, const Version& version);
+// Requires that `chain` holds a share and that `version` has a value.
+crdt::Share share_in(const VersionChain& chain, const Version& version);
 
 std::optional<Value> preview_of(const std::optional<Value>& value);
 

@@ -44,7 +44,7 @@ bool may_have_been_deleted(core::BytesView key, const core::RecordHead& head, co
          (head.made().hlc <= purged || !core::is_ttl_record(key));
 }
 
-// The write that has added this item of a list, or entry of a stream. None for other places.
+// The write that has added this item of a list, or entry of a stream. None for other keys.
 std::optional<core::Stamp> job_added_by(core::BytesView key) {
   if (!core::is_element(key)) return std::nullopt;
   const auto split = core::split_element(key);

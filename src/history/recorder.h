@@ -57,9 +57,9 @@ class Recorder {
   // `after` takes the place of `before`, which may be absent or corrupt.
   void on_written(core::BytesView key, const ports::ReadResult& before,
                   const core::RecordHead& after);
-  // `after` is from a peer. Its context may name writes of this place that never came here.
+  // `after` is from a peer. Its context may name writes of this key that never came here.
   void on_received(core::BytesView key, const core::Stamp& before, const core::Record& after);
-  // The record has lost against `successor`, at its own place or at that of its base record.
+  // The record has lost against `successor`, under its own key or that of its base record.
   void on_replaced(const Leaving& leaving, const core::RecordHead& successor,
                    ports::Ending ending = ports::Ending::replaced);
   // The generation of this element or share has ended.
@@ -67,7 +67,7 @@ class Recorder {
   void on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata);
   // The store is about to drop the value of this record (crdt/stub.h).
   void on_stubbed(core::BytesView key, const core::RecordHead& head);
-  // Keeps the head of a record that may have ended records at other places.
+  // Keeps the head of a record that may have ended records under other keys.
   void keep_trace(core::BytesView key, const core::RecordHead& head);
 
   // Moves the rows into the batch, and adds the ledger if it has changed.
@@ -95,7 +95,7 @@ class Recorder {
   std::vector<ports::Row> rows_;
   std::size_t open_bytes_ = 0;
   std::vector<ports::KeptValue> values_;
-  // Digests of place, second and member. So a busy lock leaves one trace a second.
+  // Digests of key, second and member. So a busy lock leaves one trace a second.
   std::array<std::uint64_t, limits::recent_traces> traced_{};
 
   std::uint64_t step_seconds_ = 1;

@@ -29,7 +29,7 @@ core::Bytes sibling_bound(core::BytesView position) {
   return rest < core::BytesView{&ports::sibling_tag, 1} ? key : core::end_of_prefix(key);
 }
 
-// The element of which this is a place; empty if it is a place of the string.
+// The element to which this key belongs; empty if it belongs to the string.
 core::BytesView element_of(core::BytesView key) {
   if (!core::is_element(key)) return {};
   const auto split = core::split_element(key);
@@ -37,16 +37,16 @@ core::BytesView element_of(core::BytesView key) {
                                                                            : split.element;
 }
 
-std::vector<Place>& places_for(Item& item, core::BytesView key) {
+std::vector<VersionChain>& chains_for(Item& item, core::BytesView key) {
   if (!core::is_element(key)) return item.siblings;
   return core::is_share(key) ? item.shares : item.ttls;
 }
 
 // See limits::item_bytes_max.
-std::size_t weight_of(const Place& place) {
-  std::size_t bytes = sizeof place + place.key.size() + place.missed.size() * sizeof(core::Stamp);
+std::size_t weight_of(const VersionChain& chain) {
+  std::size_t bytes = sizeof chain + chain.key.size() + chain.missed.size() * sizeof(core::Stamp);
   std::size_t largest = 0;
-  for (const auto& one : place.versions) {
+  for (const auto& one : chain.versions) {
     bytes += sizeof one + one.value.size();
     largest = std::max(largest, one.value.size());
   }
@@ -60,8 +60,8 @@ bool is_purged_ttl(const ports::Row& row) {
 
 // A command has extended or removed the TTL, but arrived after its purge. The versions then show
 // data as live that this node has removed.
-bool was_extended_too_late(const Place& place, const ports::Row& purged) {
-  return std::ranges::any_of(place.versions, [&](const Version& one) {
+bool was_extended_too_late(const VersionChain& chain, const ports::Row& purged) {
+  return std::ranges::any_of(chain.versions, [&](const Version& one) {
     const auto& head = one.head;
     return head.stamp > purged.record.head.stamp && head.stamp.hlc < purged.end &&
            head.kind != core::ChangeKind::creation && !head.is_expired(purged.end.ms());
@@ -153,19 +153,19 @@ void Scanner::read_into(KeyPart& part) {
   STARLING_ASSERT(first != nullptr);
   const auto& base_key = part.string.value.key;
   const core::Bytes element{element_of(first->row.key)};
-  auto& item = element.empty() ? part.string : part.elements.emplace_back(Place{element});
+  auto& item = element.empty() ? part.string : part.elements.emplace_back(VersionChain{element});
   std::size_t weight = 0;
   while (position().starts_with(base_key) && element_of(peek()->row.key) == element) {
     if (peek()->row.key == item.value.key) {
-      read_place(item, item.value);
+      read_chain(item, item.value);
       continue;
     }
-    Place place{peek()->row.key};
-    read_place(item, place);
-    if (place.versions.empty()) continue;
-    weight += weight_of(place);
+    VersionChain chain{peek()->row.key};
+    read_chain(item, chain);
+    if (chain.versions.empty()) continue;
+    weight += weight_of(chain);
     item.is_damaged |= weight > limits::item_bytes_max;
-    if (!item.is_damaged) places_for(item, place.key).push_back(std::move(place));
+    if (!item.is_damaged) chains_for(item, chain.key).push_back(std::move(chain));
   }
   // The context of a base record also names elements, which may have come after it.
   std::erase_if(part.string.value.missed, [&](const core::Stamp& write) {
@@ -176,33 +176,33 @@ void Scanner::read_into(KeyPart& part) {
   item.is_damaged |= item.newest.hlc > since && erased_at(node_.erasures, base_key) > since;
 }
 
-void Scanner::read_place(Item& item, Place& place) {
+void Scanner::read_chain(Item& item, VersionChain& chain) {
   std::size_t added = 0;
   std::optional<ports::Row> purged_ttl;
   for (std::size_t allowed = limits::page_bytes;
-       peek() != nullptr && peek()->row.key == place.key;) {
+       peek() != nullptr && peek()->row.key == chain.key;) {
     auto row = std::move(peek()->row);
     ++std::exchange(first_, nullptr)->next;
     ++versions_read_;
     bytes_read_ += row.key.size() + row.record.value.size();
     added += 2 * sizeof(Version) + row.record.value.size();
     if (is_purged_ttl(row)) purged_ttl = row;
-    add(item, place, std::move(row));
+    add(item, chain, std::move(row));
     if (added < allowed) continue;
-    place.tidy();
-    downsample(place);
-    if (weight_of(place) > limits::item_bytes_max) {
+    chain.tidy();
+    downsample(chain);
+    if (weight_of(chain) > limits::item_bytes_max) {
       item.is_damaged = true;
-      place = {place.key};
+      chain = {chain.key};
     }
     added = 0;
-    allowed = std::max(limits::page_bytes, weight_of(place) / 2);
+    allowed = std::max(limits::page_bytes, weight_of(chain) / 2);
   }
-  place.tidy();
-  item.is_damaged |= purged_ttl && was_extended_too_late(place, *purged_ttl);
+  chain.tidy();
+  item.is_damaged |= purged_ttl && was_extended_too_late(chain, *purged_ttl);
 }
 
-void Scanner::add(Item& item, Place& place, ports::Row row) const {
+void Scanner::add(Item& item, VersionChain& chain, ports::Row row) const {
   using enum ports::Ending;
   using From = Version::Source;
   const auto& selection = query_.selection;
@@ -213,10 +213,10 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
     const auto& head = record.head;
     item.newest = std::max(item.newest, head.made());
     item.is_selected |= selection.has(head.stamp) || selection.has(head.amended);
-    const bool is_stub = source >= From::row && crdt::is_stub(place.key, record);
+    const bool is_stub = source >= From::row && crdt::is_stub(chain.key, record);
     const auto ending = source == From::row ? std::optional{row.ending} : std::nullopt;
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back({std::move(record), source, is_stub, ending});
+      chain.versions.push_back({std::move(record), source, is_stub, ending});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare &&
@@ -225,13 +225,13 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
                                 !crdt::is_well_formed(core::split_element(row.key), row.record))) {
     item.is_damaged = true;
   } else if (row.ending == missed) {
-    place.missed.push_back(row.record.head.stamp);
+    chain.missed.push_back(row.record.head.stamp);
   } else {
     // The rest has room for the generation and the name of an element.
     constexpr auto shown_bytes = limits::preview_bytes + ports::shared_value_bytes_min;
     if (query_.kind == Query::Kind::changes && row.record.value.size() > shown_bytes &&
         item.type() != crdt::Type::set && item.type() != crdt::Type::zset &&
-        &place == &item.value) {
+        &chain == &item.value) {
       row.record.value = row.record.value.substr(0, shown_bytes);
     }
     push(std::move(row.record), is_present            ? From::present
@@ -243,11 +243,11 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
 }
 
 // Keeps the first and the last of each run of versions that the query treats alike.
-void Scanner::downsample(Place& place) const {
-  auto& versions = place.versions;
+void Scanner::downsample(VersionChain& chain) const {
+  auto& versions = chain.versions;
   const auto selection = query_.widened();
-  const bool is_share = core::is_share(place.key);
-  const bool is_ttl = core::is_ttl_record(place.key);
+  const bool is_share = core::is_share(chain.key);
+  const bool is_ttl = core::is_ttl_record(chain.key);
   // Under a conflict rule, the last write of each member counts.
   const bool is_ruled =
       std::ranges::any_of(versions, [](const Version& one) { return core::is_ruled(one); });
@@ -262,13 +262,13 @@ void Scanner::downsample(Place& place) const {
         is_ttl && one.head.kind != core::ChangeKind::write,
         is_ruled ? one.head.stamp.origin : core::NodeId{},
         is_share ? one.head.stamp : core::Stamp{},
-        is_share && one.has_value() ? share_in(place, one).taken.last() : core::Hlc{}};
+        is_share && one.has_value() ? share_in(chain, one).taken.last() : core::Hlc{}};
   };
   // An undo does not look below the last write that stays.
   const bool has_writes = !is_share && !is_ttl && !is_ruled;
   const auto stays =
       has_writes
-          ? stamp_of(place.last([&](const Version& one) { return !selection.has(one.head.stamp); }))
+          ? stamp_of(chain.last([&](const Version& one) { return !selection.has(one.head.stamp); }))
           : core::Stamp{};
 
   std::vector<Version> needed;

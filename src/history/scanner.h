@@ -1,6 +1,6 @@
 #pragma once
 // Reads history rows and current records from one snapshot in position order (ports/history.h), and
-// groups them into items. If a place has many versions, only those the query needs are kept.
+// groups them into items. If a chain has many versions, only those the query needs are kept.
 
 #include <array>
 #include <optional>
@@ -53,9 +53,9 @@ class Scanner {
   Entry* peek();
   void list_rows(Stream& stream);
   void list_records(Source source, const core::Bytes& end);
-  void read_place(Item& item, Place& place);
-  void add(Item& item, Place& place, ports::Row row) const;
-  void downsample(Place& place) const;
+  void read_chain(Item& item, VersionChain& chain);
+  void add(Item& item, VersionChain& chain, ports::Row row) const;
+  void downsample(VersionChain& chain) const;
 
   const ports::Snapshot& store_;
   const Query& query_;

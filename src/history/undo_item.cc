@@ -14,14 +14,14 @@ namespace {
 
 constexpr core::Hlc ever = core::end_of(Ledger::never);
 
-// Whether load may have downsampled the version that the place had at `cut`. That happens only to
+// Whether load may have downsampled the version that the chain had at `cut`. That happens only to
 // a young record that is overwritten before the next kept cut.
-bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger) {
+bool may_be_downsampled(const VersionChain& chain, core::Cut cut, const Ledger& ledger) {
   if (ledger.has_rows_of(cut, {})) return false;
   const auto then = Moment::at(core::end_of(cut));
-  const auto* const known = place.at(then);
+  const auto* const known = chain.at(then);
   // Its row names the next version. That of a share may have brought earlier increments.
-  if (known && known->ending == ports::Ending::replaced && !core::is_share(place.key)) return false;
+  if (known && known->ending == ports::Ending::replaced && !core::is_share(chain.key)) return false;
   // It was no longer young at the cut, so it got a row whenever it was overwritten.
   if (known && known->has_value() && known->ending != ports::Ending::late &&
       known->head.made().hlc.ms() + limits::young_ms <= then.time_ms)
@@ -29,7 +29,7 @@ bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger)
   // Otherwise, any write between this cut and the next kept one may have replaced it unrecorded.
   while (const auto rest = cut.second % ledger.step_at(cut))
     cut.second += ledger.step_at(cut) - rest;
-  return std::ranges::any_of(place.versions, [&](const Version& one) {
+  return std::ranges::any_of(chain.versions, [&](const Version& one) {
     return !then.has(one) && !one.head.is_dead_when_made() &&
            one.head.made().hlc <= core::end_of(cut);
   });
@@ -37,13 +37,13 @@ bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger)
 
 // The join of a share's versions up to that time. A last version without a value was reset and
 // purged.
-crdt::Share share_at(const Place& place, core::Hlc up_to) {
+crdt::Share share_at(const VersionChain& chain, core::Hlc up_to) {
   const auto moment = Moment::at(up_to);
   crdt::Share share;
-  for (const auto& one : place.versions) {
-    if (one.has_value() && moment.has(one)) share = crdt::join(share, share_in(place, one));
+  for (const auto& one : chain.versions) {
+    if (one.has_value() && moment.has(one)) share = crdt::join(share, share_in(chain, one));
   }
-  if (const auto* const last = place.at(moment); last && !last->has_value()) share.take_all();
+  if (const auto* const last = chain.at(moment); last && !last->has_value()) share.take_all();
   return share;
 }
 
@@ -232,9 +232,9 @@ class ItemPlanner {
   // last TTL that is not selected.
   GenerationTtl ttl_of(const Item& owner, const core::Stamp& generation, core::Hlc written) const {
     const auto key = owner.ttl_key(generation);
-    const auto place = std::ranges::lower_bound(owner.ttls, key, {}, &Place::key);
+    const auto chain = std::ranges::lower_bound(owner.ttls, key, {}, &VersionChain::key);
     std::span<const Version> records;
-    if (place != owner.ttls.end() && place->key == key) records = place->versions;
+    if (chain != owner.ttls.end() && chain->key == key) records = chain->versions;
     if (&owner == &item_ && write_ != nullptr && generation == written_)
       return ttl_of_write(records, written);
     GenerationTtl ttl{.written = written, .is_old = generation.hlc <= terms_.since()};
@@ -327,8 +327,8 @@ class ItemPlanner {
 
   // A rule combines concurrent writes, so only the value of a cut can be restored.
   std::optional<Value> value_under_rule() {
-    const auto look_at = [this](const Place& place) {
-      for (const auto& one : place.versions) {
+    const auto look_at = [this](const VersionChain& chain) {
+      for (const auto& one : chain.versions) {
         const auto& made = one.head.made();
         is_replaced_ |= selection_.has(made);
         // The value of the cut would also revert a later change that is not selected.
@@ -339,7 +339,7 @@ class ItemPlanner {
       // The value of the cut includes its increments, which add_share() would count again.
       if (!item_.shares.empty()) leave(Outcome::not_kept);
       if (reason_to_leave_ == Outcome::unchanged &&
-          may_be_downsampled(place, selection_.since, node_.ledger))
+          may_be_downsampled(chain, selection_.since, node_.ledger))
         leave(Outcome::not_kept);
     };
     look_at(item_.value);
@@ -350,7 +350,7 @@ class ItemPlanner {
   }
 
   // The increments that the owner of a share had made by then.
-  crdt::Tally added_at(const Place& share, core::Cut cut) {
+  crdt::Tally added_at(const VersionChain& share, core::Cut cut) {
     const auto at = core::end_of(cut);
     crdt::Tally found;
     bool has_later = false;
@@ -376,17 +376,17 @@ class ItemPlanner {
   //
   //   replaced │ move │ selected │ move │ are left
   //          from   first      last   up_to
-  void add_share(const Place& place) {
-    const auto key = core::split_element(place.key);
-    const auto& begun = place.versions.front().head.stamp;
-    const auto then = share_at(place, start_);
-    const auto all = share_at(place, ever);
+  void add_share(const VersionChain& chain) {
+    const auto key = core::split_element(chain.key);
+    const auto& begun = chain.versions.front().head.stamp;
+    const auto then = share_at(chain, start_);
+    const auto all = share_at(chain, ever);
     const auto& from = then.taken;
     const auto written = (then.has_gain() ? then : all).added.last();
     Ttls ttls;
     if (has_own_ttl()) ttls.own = ttl_of(item_, key.first_generation(), written);
     if (!item_.is_string()) ttls.of_key = ttl_of(string_, key.generation().id, written);
-    const bool has_gain = place.at(now_) != nullptr && all.has_gain();
+    const bool has_gain = chain.at(now_) != nullptr && all.has_gain();
     // Only present TTL records count: clients read a share that has arrived after their purge.
     const bool is_live = has_gain && !is_over(item_.end_of(key.first_generation(), now_)) &&
                          (item_.is_string() || !is_over(string_.end_of(key.generation().id, now_)));
@@ -401,15 +401,15 @@ class ItemPlanner {
       }
     }
     const bool was_taken_since = all.taken != from;
-    if (!is_start_certain(place, then, is_live, was_taken_since)) leave(Outcome::not_kept);
+    if (!is_start_certain(chain, then, is_live, was_taken_since)) leave(Outcome::not_kept);
 
     // Only its owner adds to a share, so its selected increments are consecutive.
     auto first = from;
     auto last = from;
     if (selection_.has(begun.origin) && start_ <= core::end_of(selection_.until)) {
-      first = join(from, added_at(place, selection_.since));
-      last = join(from, added_at(place, selection_.until));
-      if (is_live && counts_selected(place, all, first, last)) has_wrong_increments_ = true;
+      first = join(from, added_at(chain, selection_.since));
+      last = join(from, added_at(chain, selection_.until));
+      if (is_live && counts_selected(chain, all, first, last)) has_wrong_increments_ = true;
     }
     // A counter that is alive only because of the selection is left alone.
     const bool has_staying = first != from || !last.includes(all.added);
@@ -418,7 +418,7 @@ class ItemPlanner {
     const auto is_selected_change = [this](const Version& one) {
       return one.head.made().hlc > start_ && selection_.has(one.head.made());
     };
-    if (was_taken_since && place.last(is_selected_change)) is_replaced_ = true;
+    if (was_taken_since && chain.last(is_selected_change)) is_replaced_ = true;
 
     if (first == last) first = last = from;  // None is selected, so none moves on that account.
     // Nobody reads a share that has ended, so all of its increments that stay must move.
@@ -429,7 +429,7 @@ class ItemPlanner {
     // Even an ended share is taken, or it would count twice if its generation ran again.
     if (has_gain && !all.taken.includes(up_to) &&
         (is_live || core::holds(core::Guard::undo_takes_ended)))
-      restore_.takes.push_back({place.key, begun, up_to});
+      restore_.takes.push_back({chain.key, begun, up_to});
     if (is_live && has_own_ttl() &&
         !std::ranges::contains(live_generations_, key.first_generation()))
       live_generations_.push_back(key.first_generation());
@@ -442,7 +442,7 @@ class ItemPlanner {
 
   // Whether the history shows which increments had been replaced at the start. `then` is the share
   // at that time.
-  bool is_start_certain(const Place& share, const crdt::Share& then, bool is_live,
+  bool is_start_certain(const VersionChain& share, const crdt::Share& then, bool is_live,
                         bool was_taken_since) const {
     const auto& begun = share.versions.front().head.stamp;
     const auto* const at_start = share.at(Moment::at(start_));
@@ -462,7 +462,7 @@ class ItemPlanner {
   }
 
   // Whether clients may still read some of the selected increments, those from `first` to `last`.
-  bool counts_selected(const Place& share, const crdt::Share& all, const crdt::Tally& first,
+  bool counts_selected(const VersionChain& share, const crdt::Share& all, const crdt::Tally& first,
                        const crdt::Tally& last) const {
     if (!join(first, all.taken).includes(last)) return true;
     // The selection has begun the share, but no version from that period is kept.
@@ -594,9 +594,9 @@ const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& 
   for (const auto& one : owner.value.versions) {
     if (!one.head.tombstone) look_at(one, one.head.stamp, one.head.amended);
   }
-  for (const auto& place : owner.ttls) {
-    const auto generation = core::split_element(place.key).first_generation();
-    for (const auto& one : place.versions) look_at(one, generation, one.head.stamp);
+  for (const auto& chain : owner.ttls) {
+    const auto generation = core::split_element(chain.key).first_generation();
+    for (const auto& one : chain.versions) look_at(one, generation, one.head.stamp);
   }
   if (command == nullptr || newest.hlc <= terms.since()) return nullptr;
 
@@ -610,7 +610,7 @@ const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& 
   return std::ranges::any_of(creations, ends_ttl) ? nullptr : command;
 }
 
-bool may_hide_selected(const Place& share, const UndoTerms& terms) {
+bool may_hide_selected(const VersionChain& share, const UndoTerms& terms) {
   const auto& selection = terms.selection;
   const auto& begun = share.versions.front().head.stamp;
   const auto until = core::end_of(selection.until);

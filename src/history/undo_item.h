@@ -10,7 +10,7 @@
 //
 // Terms that the rules use:
 //
-//   place       The versions that are or were stored under one encoded key.
+//   chain       The versions that are or were stored under one encoded key.
 //   floor       The last SET or DEL of the whole key that stays. It ends all older elements.
 //   generation  Data that expires together. Its TTL is a record of its own (crdt/generations.h).
 //   share       One member's increments of a number. A write of the number takes the increments
@@ -64,7 +64,7 @@ const Version* later_ttl(const Item& owner, crdt::Type type, const core::Stamp& 
                          const UndoTerms& terms);
 
 // Whether load may have downsampled the versions that show selected increments which still count.
-bool may_hide_selected(const Place& share, const UndoTerms& terms);
+bool may_hide_selected(const VersionChain& share, const UndoTerms& terms);
 
 struct ItemPlan {
   Outcome outcome = Outcome::unchanged;

@@ -71,7 +71,7 @@ struct OpenConnection {
   net::SocketAddress host;
 };
 
-// Keeps a place free, so that slow clients cannot lock out a probe: the last place costs the host
+// Keeps a slot free, so that slow clients cannot lock out a probe: the last slot costs the host
 // with the most connections its oldest one.
 void note_connection(void* context, MHD_Connection* connection, void**,
                      MHD_ConnectionNotificationCode code) {

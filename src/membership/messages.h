@@ -51,7 +51,7 @@ inline constexpr Condition cannot_catch_up = 512;
 inline constexpr Condition has_unsent_rescued = 1024;
 }
 
-// The place of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
+// The role of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
 enum class Role : std::uint8_t {
   unknown,  // Also used when all members can connect to each other.
   hub,      // Spokes can connect to it.

@@ -10,10 +10,12 @@ namespace starling::membership {
 
 Rings::Rings(core::NodeId self, std::span<const core::NodeId> members, std::size_t rings) {
   for (std::uint64_t ring = 0; ring < rings; ++ring) {
-    const auto place_of = [ring](core::NodeId id) { return core::mix(core::mix(id.value) + ring); };
+    const auto position_of = [ring](core::NodeId id) {
+      return core::mix(core::mix(id.value) + ring);
+    };
     std::vector<std::pair<std::uint64_t, core::NodeId>> by_distance;
     for (const auto id : members) {
-      if (id != self) by_distance.emplace_back(place_of(id) - place_of(self), id);
+      if (id != self) by_distance.emplace_back(position_of(id) - position_of(self), id);
     }
     std::ranges::sort(by_distance);
     const auto ids = std::views::values(by_distance);

@@ -77,26 +77,26 @@ std::optional<RecordHead> decode_head(const char* in) {
 }
 
 // A change begins where even the largest one would fit into the rest of the block.
-ChangeLog::Place ChangeLog::begin_of_next(Place end) {
+ChangeLog::Offset ChangeLog::begin_of_next(Offset end) {
   const auto left = block_bytes - end % block_bytes;
   return left < change_bytes_max ? end + left : end;
 }
 
-char* ChangeLog::address(Place place) const {
-  return blocks_[place / block_bytes - first_ / block_bytes].get() + place % block_bytes;
+char* ChangeLog::address(Offset offset) const {
+  return blocks_[offset / block_bytes - first_ / block_bytes].get() + offset % block_bytes;
 }
 
-ChangeLog::Entry ChangeLog::entry(Place place) const {
+ChangeLog::Entry ChangeLog::entry(Offset offset) const {
   Entry entry;
-  take(address(place), entry);
+  take(address(offset), entry);
   return entry;
 }
 
-void ChangeLog::set(Place place, const Entry& entry) { put(address(place), entry); }
+void ChangeLog::set(Offset offset, const Entry& entry) { put(address(offset), entry); }
 
-Change ChangeLog::at(Place place) const {
+Change ChangeLog::at(Offset offset) const {
   Entry entry;
-  const auto* const key = take(address(place), entry);
+  const auto* const key = take(address(offset), entry);
   const auto* const removed = key + entry.key_bytes;
   return {{key, entry.key_bytes},
           decode_head(removed),
@@ -104,7 +104,7 @@ Change ChangeLog::at(Place place) const {
           entry.cut};
 }
 
-void ChangeLog::push(const Change& change, Place chain) {
+void ChangeLog::push(const Change& change, Offset chain) {
   if (next_ / block_bytes - first_ / block_bytes == blocks_.size()) {
     blocks_.push_back(std::make_unique_for_overwrite<char[]>(block_bytes));
   }
@@ -130,69 +130,69 @@ void ChangeLog::drop_oldest() {
   if (first_ / block_bytes != block) blocks_.pop_front();
 }
 
-std::optional<Change> ChangeLog::find(Place place) const {
-  return is_kept(place) ? std::optional{at(place)} : std::nullopt;
+std::optional<Change> ChangeLog::find(Offset offset) const {
+  return is_kept(offset) ? std::optional{at(offset)} : std::nullopt;
 }
 
-bool ChangeLog::replace_added(Place place, const RecordHead& added) {
+bool ChangeLog::replace_added(Offset offset, const RecordHead& added) {
   const EncodedHead encoded{added};
-  const auto entry = this->entry(place);
+  const auto entry = this->entry(offset);
   if (encoded.size > entry.added_bytes) return false;
-  std::memcpy(address(place) + entry.bytes() - entry.added_bytes, encoded.data, encoded.size);
+  std::memcpy(address(offset) + entry.bytes() - entry.added_bytes, encoded.data, encoded.size);
   return true;
 }
 
-void ChangeLog::clear(Place place) {
-  const auto entry = this->entry(place);
-  char* const removed = address(place) + sizeof entry + entry.key_bytes;
+void ChangeLog::clear(Offset offset) {
+  const auto entry = this->entry(offset);
+  char* const removed = address(offset) + sizeof entry + entry.key_bytes;
   *removed = 0;
   removed[entry.removed_bytes] = 0;
 }
 
-void ChangeLog::shorten(Place chain) {
+void ChangeLog::shorten(Offset chain) {
   if (!is_kept(chain)) return;
   Chain left{chain, chain};
-  for (auto place = entry(chain).before; is_kept(place);) {
-    const auto before = entry(place).before;
-    if (const auto change = at(place); change.removed || change.added) {
-      left.oldest = place;
+  for (auto offset = entry(chain).before; is_kept(offset);) {
+    const auto before = entry(offset).before;
+    if (const auto change = at(offset); change.removed || change.added) {
+      left.oldest = offset;
     } else {
       link(left, before);
     }
-    place = before;
+    offset = before;
   }
 }
 
-void ChangeLog::link(Chain& chain, Place place) {
+void ChangeLog::link(Chain& chain, Offset offset) {
   if (chain.oldest == nowhere) {
-    chain.latest = place;
+    chain.latest = offset;
   } else {
     auto last = entry(chain.oldest);
-    last.before = place;
+    last.before = offset;
     set(chain.oldest, last);
   }
 }
 
-ChangeLog::Place ChangeLog::append(Chain& chain, Place place) {
-  auto moved = entry(place);
+ChangeLog::Offset ChangeLog::append(Chain& chain, Offset offset) {
+  auto moved = entry(offset);
   const auto before = std::exchange(moved.before, nowhere);
-  set(place, moved);
-  link(chain, place);
-  chain.oldest = place;
+  set(offset, moved);
+  link(chain, offset);
+  chain.oldest = offset;
   return before;
 }
 
-ChangeLog::Place ChangeLog::divide(Place& chain, core::BytesView boundary) {
+ChangeLog::Offset ChangeLog::divide(Offset& chain, core::BytesView boundary) {
   Chain left;
   Chain right;
-  for (auto place = chain; is_kept(place);) {
-    place = append(at(place).key < boundary ? left : right, place);
+  for (auto offset = chain; is_kept(offset);) {
+    offset = append(at(offset).key < boundary ? left : right, offset);
   }
   chain = left.latest;
   return right.latest;
 }
 
-ChangeLog::Place ChangeLog::join(Place a, Place b) {
+ChangeLog::Offset ChangeLog::join(Offset a, Offset b) {
   Chain joined;
   while (is_kept(a) && is_kept(b)) {
     auto& later = a > b ? a : b;

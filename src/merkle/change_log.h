@@ -33,51 +33,51 @@ struct Change {
 class ChangeLog {
  public:
   // The byte offset of a change in the log. Offsets only increase. A chain is identified by the
-  // place of its latest change.
-  using Place = std::uint64_t;
-  static constexpr Place nowhere = 0;
+  // offset of its latest change.
+  using Offset = std::uint64_t;
+  static constexpr Offset nowhere = 0;
 
-  Place next() const { return next_; }
+  Offset next() const { return next_; }
   bool is_empty() const { return first_ == next_; }
   std::size_t size() const { return size_; }
   std::size_t bytes() const { return next_ - first_; }
 
   // Appends `change` at next(), making it the latest change in `chain`.
-  void push(const Change& change, Place chain);
+  void push(const Change& change, Offset chain);
   core::Cut oldest_cut() const { return entry(first_).cut; }
   void drop_oldest();
   // None if the change was dropped. The key is valid until then.
-  std::optional<Change> find(Place place) const;
+  std::optional<Change> find(Offset offset) const;
   // Returns false and changes nothing if `added` does not fit in the space of the head it replaces.
-  bool replace_added(Place place, const core::RecordHead& added);
+  bool replace_added(Offset offset, const core::RecordHead& added);
   // Leaves only the key and the cut.
-  void clear(Place place);
+  void clear(Offset offset);
   // Takes cleared changes out of the chain, except the latest one, which identifies it.
-  void shorten(Place chain);
+  void shorten(Offset chain);
 
   // Visits the changes at `since` or later: of one chain, the latest first, or of all. Calls
-  // `visitor(change, place)`.
-  void visit_chain(Place chain, Place since, auto visitor) const {
+  // `visitor(change, offset)`.
+  void visit_chain(Offset chain, Offset since, auto visitor) const {
     while (is_kept(chain) && chain >= since) {
       const auto before = entry(chain).before;
       visitor(at(chain), chain);
       chain = before;
     }
   }
-  void visit_all(Place since, auto visitor) const {
-    for (auto place = std::max(since, first_); place < next_; place = behind(place)) {
-      visitor(at(place), place);
+  void visit_all(Offset since, auto visitor) const {
+    for (auto offset = std::max(since, first_); offset < next_; offset = behind(offset)) {
+      visitor(at(offset), offset);
     }
   }
 
   // Moves the changes of keys at or above `boundary` to a new chain, and returns that.
-  Place divide(Place& chain, core::BytesView boundary);
-  Place join(Place a, Place b);
+  Offset divide(Offset& chain, core::BytesView boundary);
+  Offset join(Offset a, Offset b);
 
  private:
   // The key and the two heads follow.
   struct Entry {
-    Place before;  // The previous change of the same chain.
+    Offset before;  // The previous change of the same chain.
     core::Cut cut;
     std::uint16_t key_bytes;
     std::uint8_t removed_bytes;
@@ -87,25 +87,25 @@ class ChangeLog {
   };
 
   struct Chain {
-    Place latest = nowhere;
-    Place oldest = nowhere;
+    Offset latest = nowhere;
+    Offset oldest = nowhere;
   };
 
-  static Place begin_of_next(Place end);
-  bool is_kept(Place place) const { return place >= first_; }
-  char* address(Place place) const;
-  Entry entry(Place place) const;
-  void set(Place place, const Entry& entry);
-  Change at(Place place) const;
-  // Puts the change at `place`, with all changes before it, at the old end of `chain`.
-  void link(Chain& chain, Place place);
+  static Offset begin_of_next(Offset end);
+  bool is_kept(Offset offset) const { return offset >= first_; }
+  char* address(Offset offset) const;
+  Entry entry(Offset offset) const;
+  void set(Offset offset, const Entry& entry);
+  Change at(Offset offset) const;
+  // Puts the change at `offset`, with all changes before it, at the old end of `chain`.
+  void link(Chain& chain, Offset offset);
   // Moves the change to the old end of `chain`. Returns the one that was before it.
-  Place append(Chain& chain, Place place);
-  Place behind(Place place) const { return begin_of_next(place + entry(place).bytes()); }
+  Offset append(Chain& chain, Offset offset);
+  Offset behind(Offset offset) const { return begin_of_next(offset + entry(offset).bytes()); }
 
   std::deque<std::unique_ptr<char[]>> blocks_;  // The first block contains first_.
-  Place first_ = nowhere + 1;
-  Place next_ = nowhere + 1;
+  Offset first_ = nowhere + 1;
+  Offset next_ = nowhere + 1;
   std::size_t size_ = 0;
 };
 

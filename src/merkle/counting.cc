@@ -82,7 +82,7 @@ void Counting::on_listed(core::BytesView covered_end, std::span<const KeyHead> r
                             core::Bytes{std::min(covered_end, core::BytesView{asked_.end})}};
   const auto merged = merge(records, covered, *changes, passed);
   join_stale(covered, merged);
-  for (const auto& record : merged) place(record);
+  for (const auto& record : merged) append(record);
   flush();
   // Meanwhile the range may have grown to the left.
   const auto part = left_.extract(std::prev(left_.upper_bound(covered.begin)));
@@ -104,7 +104,7 @@ void Counting::join_stale(const core::Range& range, std::span<const KeyHead> rec
   for (const auto& boundary : stale) tree_.join(boundary);
 }
 
-void Counting::place(const KeyHead& record) {
+void Counting::append(const KeyHead& record) {
   const auto hash = key_.key_hash(record.key);
   if (boundary_level(hash) != no_boundary) {
     flush();

@@ -41,8 +41,8 @@ class Counting {
   void on_listed(core::BytesView covered_end, std::span<const KeyHead> records,
                  const core::PurgePoint& passed);
 
-  // For callers that have all records at hand: place each in key order, then finish.
-  void place(const KeyHead& record);
+  // For callers that have all records at hand: append each in key order, then finish.
+  void append(const KeyHead& record);
   void finish();
 
  private:

@@ -61,18 +61,18 @@ void CutSums::on_change(core::BytesView key, const std::optional<RecordHead>& be
   // end.
   if (before && delta.count == 1) window.sum -= summary_of(key, before);
   auto& changes = tree_.changes();
-  auto place = ChangeLog::nowhere;
-  if (before && cut_of(*before) == cut) place = place_of(key, *before);
+  auto offset = ChangeLog::nowhere;
+  if (before && cut_of(*before) == cut) offset = offset_of(key, *before);
   // If both versions belong to the same cut, one change is enough.
-  if (place != ChangeLog::nowhere && changes.replace_added(place, after)) {
+  if (offset != ChangeLog::nowhere && changes.replace_added(offset, after)) {
     tree_.add(key, delta);
   } else {
-    place = changes.next();
+    offset = changes.next();
     ++window.changes;
     tree_.add(delta, {key, before, after, cut});
   }
   if (changes.size() > added_at_.size()) added_at_.assign(2 * added_at_.size(), {});
-  added_at_[slot_of(after, added_at_.size())] = place;
+  added_at_[slot_of(after, added_at_.size())] = offset;
   evict_to_limit(dropped_per_change);
 }
 
@@ -85,11 +85,11 @@ void CutSums::on_ended(core::BytesView key, const RecordHead& before, core::Cut 
   evict_to_limit(dropped_per_change);
 }
 
-ChangeLog::Place CutSums::place_of(core::BytesView key, const RecordHead& added) {
-  const auto place = added_at_[slot_of(added, added_at_.size())];
-  const auto change = tree_.changes().find(place);
+ChangeLog::Offset CutSums::offset_of(core::BytesView key, const RecordHead& added) {
+  const auto offset = added_at_[slot_of(added, added_at_.size())];
+  const auto change = tree_.changes().find(offset);
   const bool is_it = change && change->added == added && change->key == key;
-  return is_it ? place : ChangeLog::nowhere;
+  return is_it ? offset : ChangeLog::nowhere;
 }
 
 void CutSums::on_loser(core::BytesView key, const RecordHead& stored, const RecordHead& loser) {
@@ -103,9 +103,9 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
   std::vector<RecordHead> later{newest};  // Versions that are in later cuts only.
   const auto visit = [&](const auto& visitor) {
     tree_.changes().visit_chain(tree_.latest_beside(key), first_above(cut),
-                                [&](const Change& change, ChangeLog::Place place) {
+                                [&](const Change& change, ChangeLog::Offset offset) {
                                   if (change.key == key && !is_stale(change))
-                                    visitor(change, place);
+                                    visitor(change, offset);
                                 });
   };
   std::optional<RecordHead> ended;
@@ -124,8 +124,8 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
   if (hidden <= ended) hidden.reset();
   // The later cuts are described anew. A version that is older than `late` is in none of them, even
   // if it was amended after `late` was written.
-  visit([&](const Change& change, auto place) {
-    if (change.cut > cut) forget(change, place);
+  visit([&](const Change& change, auto offset) {
+    if (change.cut > cut) forget(change, offset);
   });
   if (cut_of(late) > oldest_) remember({key, hidden, late, cut});
   std::ranges::sort(later, {}, cut_of);
@@ -145,13 +145,13 @@ void CutSums::remember(const Change& change) {
   tree_.add({}, change);
 }
 
-void CutSums::forget(const Change& change, ChangeLog::Place place) {
+void CutSums::forget(const Change& change, ChangeLog::Offset offset) {
   if (!change.removed && !change.added) return;  // Forgotten before.
   if (const auto window = windows_.find(change.cut); window != windows_.end()) {
     window->second.sum -= summary_of(change);
     --window->second.changes;
   }
-  tree_.changes().clear(place);
+  tree_.changes().clear(offset);
 }
 
 void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
@@ -159,8 +159,8 @@ void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
   // chain then: after removals have joined many leaves, it is very long.
   if (cut_of(newest) <= oldest_) return;
   const auto chain = tree_.latest_beside(key);
-  tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto place) {
-    if (change.key == key) forget(change, place);
+  tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto offset) {
+    if (change.key == key) forget(change, offset);
   });
   tree_.changes().shorten(chain);
 }
@@ -218,7 +218,7 @@ void CutSums::evict_to_limit(std::size_t steps) {
 }
 
 std::size_t CutSums::bytes() const {
-  return tree_.changes().bytes() + changes() * slots_per_change * sizeof(ChangeLog::Place);
+  return tree_.changes().bytes() + changes() * slots_per_change * sizeof(ChangeLog::Offset);
 }
 
 bool CutSums::exceeds(std::size_t limit) const {
@@ -246,7 +246,7 @@ std::size_t CutSums::changes_above(core::Cut cut) const {
   return newer;
 }
 
-ChangeLog::Place CutSums::first_above(core::Cut cut) const {
+ChangeLog::Offset CutSums::first_above(core::Cut cut) const {
   auto first = tree_.changes().next();
   for (auto at = windows_.upper_bound(cut); at != windows_.end(); ++at) {
     first = std::min(first, at->second.first);

@@ -58,8 +58,8 @@ class CutSums {
 
   // The summary to subtract from that of the newest records to get the summary of `cut`.
   Summary newer_than(core::Cut cut) const;
-  // All changes above `cut` are at this place or later.
-  ChangeLog::Place first_above(core::Cut cut) const;
+  // All changes above `cut` are at this offset or later.
+  ChangeLog::Offset first_above(core::Cut cut) const;
   Summary summary_of(const Change& change) const;
   // Whether the change is just waiting to be dropped. Its versions may already have been removed.
   bool is_stale(const Change& change) const { return change.cut <= oldest_; }
@@ -78,19 +78,19 @@ class CutSums {
  private:
   // The changes that first appear in one cut.
   struct Window {
-    ChangeLog::Place first;
+    ChangeLog::Offset first;
     Summary sum;  // Set as of this cut minus set as of the cut before.
     std::size_t changes = 0;
   };
 
   Summary summary_of(core::BytesView key, const std::optional<core::RecordHead>& head) const;
   Window& window_of(core::Cut cut);
-  ChangeLog::Place place_of(core::BytesView key, const core::RecordHead& added);
+  ChangeLog::Offset offset_of(core::BytesView key, const core::RecordHead& added);
   // Puts `late` into the cuts that contain it and no larger version. Before it arrived, `newest`
   // was the newest version of the key.
   void insert(core::BytesView key, const core::RecordHead& newest, const core::RecordHead& late);
   void remember(const Change& change);
-  void forget(const Change& change, ChangeLog::Place place);
+  void forget(const Change& change, ChangeLog::Offset offset);
   bool exceeds(std::size_t limit) const;
   void evict_to_limit(std::size_t steps);
   bool can_drop() const;
@@ -100,10 +100,10 @@ class CutSums {
   const std::size_t bytes_max_;
   std::size_t lent_ = 0;
   std::map<core::Cut, Window> windows_;  // Only cuts above the oldest one.
-  // A hash table from the stamp of a newest version to the place of its change. It lets a busy key
+  // A hash table from the stamp of a newest version to the offset of its change. It lets a busy key
   // have one change for each cut. If two stamps collide, the older entry is lost, and its key gets
   // an additional change. The size is a power of two.
-  std::vector<ChangeLog::Place> added_at_;
+  std::vector<ChangeLog::Offset> added_at_;
   core::Cut newest_;
   core::Cut oldest_;
   core::PurgePoint passed_;

@@ -117,7 +117,7 @@ bool Index::is_counted() const { return impl_->counting.is_done(); }
 void Index::load(const KeyHead& record) {
   auto& in = *impl_;
   in.largest_hlc = std::max(in.largest_hlc, record.head.made().hlc);
-  if (!in.passed.has_passed(record.key, record.head)) in.counting.place(record);
+  if (!in.passed.has_passed(record.key, record.head)) in.counting.append(record);
 }
 
 void Index::finish_loading() {

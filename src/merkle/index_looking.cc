@@ -107,16 +107,16 @@ std::optional<std::vector<Segment>> Index::cut_range_at(const Range& range,
                                                         std::span<const std::uint32_t> boundaries,
                                                         Cut cut) const {
   STARLING_ASSERT(is_kept(cut) || cut == newest_records);
-  std::vector<std::pair<std::uint32_t, std::size_t>> places;
-  places.reserve(boundaries.size());
-  for (std::size_t i = 0; i < boundaries.size(); ++i) places.emplace_back(boundaries[i], i);
-  std::ranges::sort(places);
-  // Both lists are in key order, so only later places can match after a match.
+  std::vector<std::pair<std::uint32_t, std::size_t>> positions;
+  positions.reserve(boundaries.size());
+  for (std::size_t i = 0; i < boundaries.size(); ++i) positions.emplace_back(boundaries[i], i);
+  std::ranges::sort(positions);
+  // Both lists are in key order, so only later positions can match after a match.
   std::size_t next = 0;
   return impl_->cut(range, 0, cut, boundaries.size() + 1, [&](const LeafIndex::Run& run) {
-    const auto place = std::ranges::lower_bound(places, std::pair{run.boundary, next});
-    if (place == places.end() || place->first != run.boundary) return false;
-    next = place->second + 1;
+    const auto match = std::ranges::lower_bound(positions, std::pair{run.boundary, next});
+    if (match == positions.end() || match->first != run.boundary) return false;
+    next = match->second + 1;
     return true;
   });
 }

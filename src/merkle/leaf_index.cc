@@ -118,8 +118,8 @@ LeafIndex::LeafIndex() {
 
 LeafIndex::~LeafIndex() = default;
 
-ChangeLog::Place LeafIndex::add(core::BytesView key, const Summary& delta,
-                                ChangeLog::Place latest) {
+ChangeLog::Offset LeafIndex::add(core::BytesView key, const Summary& delta,
+                                 ChangeLog::Offset latest) {
   total_ += delta;
   auto before = ChangeLog::nowhere;
   for (auto* node = root_.get(); node != nullptr;) {
@@ -140,7 +140,7 @@ void LeafIndex::add(const Summary& delta, const Change& change) {
   changes_.push(change, chain);
 }
 
-void LeafIndex::visit_changes(const core::Range& range, ChangeLog::Place since,
+void LeafIndex::visit_changes(const core::Range& range, ChangeLog::Offset since,
                               const std::function<void(const Change&)>& visitor) const {
   const auto visit_leaf = [&](const Child& leaf) {
     changes_.visit_chain(leaf.latest, since, [&](const Change& change, auto) {
@@ -162,7 +162,7 @@ void LeafIndex::visit_changes(const core::Range& range, ChangeLog::Place since,
   walk(*root_);
 }
 
-ChangeLog::Place LeafIndex::latest_beside(core::BytesView key) const {
+ChangeLog::Offset LeafIndex::latest_beside(core::BytesView key) const {
   return leaf_with(key).latest;
 }
 

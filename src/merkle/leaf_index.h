@@ -35,7 +35,7 @@ class LeafIndex {
     bool is_saved = false;       // For a leaf: the store holds this summary.
     Summary summary;
     // Its latest change; for a branch, an upper bound.
-    ChangeLog::Place latest = ChangeLog::nowhere;
+    ChangeLog::Offset latest = ChangeLog::nowhere;
   };
 
   LeafIndex();
@@ -53,12 +53,12 @@ class LeafIndex {
   // ---- changes of the last cuts -----------------------------------------------------------------
   // Adds `delta` and remembers the change of its key.
   void add(const Summary& delta, const Change& change);
-  // Visits the changes of keys in `range` at place `since` or later: leaf by leaf, within a leaf
+  // Visits the changes of keys in `range` at offset `since` or later: leaf by leaf, within a leaf
   // the latest first.
-  void visit_changes(const core::Range& range, ChangeLog::Place since,
+  void visit_changes(const core::Range& range, ChangeLog::Offset since,
                      const std::function<void(const Change&)>& visitor) const;
   // The latest change in the leaf that holds `key`.
-  ChangeLog::Place latest_beside(core::BytesView key) const;
+  ChangeLog::Offset latest_beside(core::BytesView key) const;
   ChangeLog& changes() { return changes_; }
   const ChangeLog& changes() const { return changes_; }
 
@@ -92,7 +92,7 @@ class LeafIndex {
 
   // Returns the latest change of the leaf so far, and replaces it by `latest` unless that is
   // nowhere.
-  ChangeLog::Place add(core::BytesView key, const Summary& delta, ChangeLog::Place latest);
+  ChangeLog::Offset add(core::BytesView key, const Summary& delta, ChangeLog::Offset latest);
   Child& leaf_with(core::BytesView key) const;
   void unsave(Child& leaf);
 

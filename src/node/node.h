@@ -110,7 +110,7 @@ class Node {
   // The roster in its stored form, for a new member.
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
-  std::size_t place_of(core::BytesView key, std::size_t parts) const;
+  std::size_t position_of(core::BytesView key, std::size_t parts) const;
   // Prefetches the records for a coming call on this key: see RecentRecords::prefetch.
   void prefetch(core::BytesView key, crdt::Type type, core::BytesView name) {
     type == crdt::Type::none ? storage_.records.prefetch(key) : storage_.prefetch(key, type, name);

@@ -176,7 +176,7 @@ MemberMetrics Node::own_metrics() {
           .lag_p99_ms = own.record_lag_p99 ? std::max(cut(ms_of(*own.record_lag_p99)), 1U) : 0,
           .uptime_seconds = cut(ms_of(own.uptime) / 1000),
           .pairing = partner == roster.end() ? Pairing::none : own.pairs.pairing,
-          .partner_place = static_cast<std::uint32_t>(partner - roster.begin()),
+          .partner_index = static_cast<std::uint32_t>(partner - roster.begin()),
           .has_writes = day.writes > 0,
           .coherence_per_million = cut(day.per_million().value_or(0)),
           .times_alone = cut(day.times_alone),
@@ -184,7 +184,7 @@ MemberMetrics Node::own_metrics() {
           .answered_alone = cut(day.answered_alone)};
 }
 
-std::size_t Node::place_of(core::BytesView key, std::size_t parts) const {
+std::size_t Node::position_of(core::BytesView key, std::size_t parts) const {
   const auto& index = storage_.index;
   const auto all = std::max<std::uint64_t>(index.newest().count, 1);
   return std::min(parts - 1, index.records_before(key) * parts / all);

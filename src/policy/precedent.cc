@@ -85,9 +85,9 @@ std::vector<Advice> advise(const std::vector<Verdict>& decisions, const Preceden
     for (const auto& rule : verdict.rules) ++count.hits[rule];
   }
   std::vector<Advice> advice;
-  for (const auto& [place, count] : counts) {
+  for (const auto& [scope, count] : counts) {
     if (count.decisions < decisions_least || count.hits.empty()) continue;
-    const auto& [database, prefix] = place;
+    const auto& [database, prefix] = scope;
     const auto best =
         std::ranges::max_element(count.hits, {}, [](const auto& one) { return one.second; });
     const bool has_one = std::ranges::any_of(precedents, [&](const auto& entry) {

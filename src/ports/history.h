@@ -23,13 +23,13 @@ using Dropped = std::array<core::Hlc, families>;
 inline constexpr std::size_t shared_value_bytes_min = 4 * 1024;
 
 enum class Ending : std::uint8_t {
-  replaced,  // By `successor`, at the same place.
+  replaced,  // By `successor`, under the same key.
   with_key,  // By a SET or DEL of the whole key. `successor` is a tombstone with that stamp.
   late,      // It has arrived after `successor`, so other versions may lie between them.
   removed,   // Its generation has ended, or it is a TTL record that was purged.
   trace,     // Only the head of a record that has expired, or that ends other records.
   missed,    // Only the stamp of a write that `successor` has replaced before it arrived here.
-  damaged,   // What the place held before `end` is unknown.
+  damaged,   // What the key held before `end` is unknown.
 };
 
 // A record that was replaced or removed.

@@ -17,7 +17,7 @@ core::Bytes with_zeros_escaped(core::BytesView key) {
   return escaped;
 }
 
-// It precedes the mark, so that counting needs only the places.
+// It precedes the mark, so that counting needs only the list keys.
 constexpr char pop_tag = 'p';
 
 bool may_be_pop(core::BytesView key, const core::RecordHead& head) {
@@ -26,41 +26,42 @@ bool may_be_pop(core::BytesView key, const core::RecordHead& head) {
   return kind == core::Kind::item || kind == core::Kind::scored || kind == core::Kind::entry;
 }
 
-bool is_unsent_pop(core::BytesView place) {
-  return place.size() >= 2 && place[place.size() - 2] == pop_tag && mark_at(place) == Mark::unsent;
+bool is_unsent_pop(core::BytesView list_key) {
+  return list_key.size() >= 2 && list_key[list_key.size() - 2] == pop_tag &&
+         mark_at(list_key) == Mark::unsent;
 }
 
 }
 
-void RescueCount::add(core::BytesView place) {
-  ++of(mark_at(place));
-  if (is_unsent_pop(place)) ++pops;
+void RescueCount::add(core::BytesView list_key) {
+  ++of(mark_at(list_key));
+  if (is_unsent_pop(list_key)) ++pops;
 }
 
-void RescueCount::remove(core::BytesView place) {
-  if (auto& count = of(mark_at(place)); count > 0) --count;
-  if (is_unsent_pop(place) && pops > 0) --pops;
+void RescueCount::remove(core::BytesView list_key) {
+  if (auto& count = of(mark_at(list_key)); count > 0) --count;
+  if (is_unsent_pop(list_key) && pops > 0) --pops;
 }
 
-core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark mark) {
-  auto place = with_zeros_escaped(key);
-  place += end_of_key;
+core::Bytes rescue_key(core::BytesView key, const core::RecordHead& head, Mark mark) {
+  auto list_key = with_zeros_escaped(key);
+  list_key += end_of_key;
   for (const auto& [hlc, origin] : {head.stamp, head.made()}) {
     for (const auto number : {~hlc.value, ~origin.value}) {
-      for (int shift = 56; shift >= 0; shift -= 8) place += static_cast<char>(number >> shift);
+      for (int shift = 56; shift >= 0; shift -= 8) list_key += static_cast<char>(number >> shift);
     }
   }
-  place += may_be_pop(key, head) ? pop_tag : '\0';
-  place += static_cast<char>(mark);
-  return place;
+  list_key += may_be_pop(key, head) ? pop_tag : '\0';
+  list_key += static_cast<char>(mark);
+  return list_key;
 }
 
-core::Range rescue_places(const core::Range& keys) {
+core::Range rescue_range(const core::Range& keys) {
   return {with_zeros_escaped(keys.begin), with_zeros_escaped(keys.end)};
 }
 
-core::Bytes key_at(core::BytesView place) {
-  const auto escaped = place.substr(0, place.find(end_of_key));
+core::Bytes key_at(core::BytesView list_key) {
+  const auto escaped = list_key.substr(0, list_key.find(end_of_key));
   core::Bytes key;
   for (std::size_t at = 0; at < escaped.size(); ++at) {
     key += escaped[at];
@@ -69,8 +70,8 @@ core::Bytes key_at(core::BytesView place) {
   return key;
 }
 
-Mark mark_at(core::BytesView place) {
-  return place.ends_with(static_cast<char>(Mark::none)) ? Mark::none : Mark::unsent;
+Mark mark_at(core::BytesView list_key) {
+  return list_key.ends_with(static_cast<char>(Mark::none)) ? Mark::none : Mark::unsent;
 }
 
 }

@@ -1,9 +1,9 @@
 #pragma once
-// Rescue list entries, and the storage keys ("places") under which they are kept:
+// Rescue list entries, and the list keys under which they are kept:
 //
-//   place   encoded key, 0x00 as 0x00 0xFF   0x00 0x01   ~stamp   ~made()   mark
+//   list key   encoded key, 0x00 as 0x00 0xFF   0x00 0x01   ~stamp   ~made()   mark
 //
-// This layout gives each version its own place. Entries sort by key, with the newest version first.
+// Each version thus has its own list key. Entries sort by key, with the newest version first.
 
 #include <cstdint>
 
@@ -31,16 +31,16 @@ struct RescueCount {
   // The unsent entries that remove an element of a list, sorted set or stream.
   std::uint64_t pops = 0;
 
-  void add(core::BytesView place);
-  void remove(core::BytesView place);
+  void add(core::BytesView list_key);
+  void remove(core::BytesView list_key);
   std::uint64_t& of(Mark mark) { return mark == Mark::unsent ? unsent : unmarked; }
   std::uint64_t total() const { return unsent + unmarked; }
 };
 
-core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark mark);
-// The places of all entries whose keys are in this range.
-core::Range rescue_places(const core::Range& keys);
-core::Bytes key_at(core::BytesView place);
-Mark mark_at(core::BytesView place);
+core::Bytes rescue_key(core::BytesView key, const core::RecordHead& head, Mark mark);
+// The list keys of all entries whose keys are in this range.
+core::Range rescue_range(const core::Range& keys);
+core::Bytes key_at(core::BytesView list_key);
+Mark mark_at(core::BytesView list_key);
 
 }

@@ -89,7 +89,7 @@ enum class Meta : std::uint8_t {
   live_records,     // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,    // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
   rewind_to,        // 8 bytes: the next start resumes at this node time, or at its floor: likewise.
-  places_met,       // The address at which each member was last seen.
+  last_addresses,   // The address at which each member was last seen.
   role,             // 8 bytes: the membership::Role that tests have found.
   dialled,          // The members that this node has connected to, one id per line.
   purge_progress,   // stability/progress.h; empty: none.
@@ -160,7 +160,7 @@ struct Batch {
   // that part of its purge index in one operation.
   std::optional<core::PurgeSpan> purged;
   ChangeList records;                        // With the derived entries. Applied in order.
-  std::vector<core::Bytes> rescues_dropped;  // Places on the rescue list. Applied first.
+  std::vector<core::Bytes> rescues_dropped;  // Keys on the rescue list. Applied first.
   std::vector<Rescued> rescues;
   // Journal entries to remove, by key and stamp. Applied first. They come with a changed record.
   std::vector<Kept> conflicts_dropped;
@@ -218,14 +218,15 @@ struct Listing {
 struct KeptListing {
   std::vector<Kept> records;
   core::Bytes rest;                    // Where to continue; empty: at the end.
-  std::vector<core::Bytes> corrupt{};  // Places. The journal skips unreadable rows.
+  std::vector<core::Bytes> corrupt{};  // List keys. The journal skips unreadable rows.
 
   // `listing` has read `range` of the rescue list, forwards.
   static KeptListing of(Listing listing, const core::Range& range) {
     KeptListing kept{{}, {}, std::move(listing.corrupt)};
     if (listing.covered.end < range.end) kept.rest = std::move(listing.covered.end);
-    for (auto& [place, record, bytes] : listing.records) {
-      kept.records.push_back({key_at(place), std::move(record), {}, {}, bytes, mark_at(place)});
+    for (auto& [list_key, record, bytes] : listing.records) {
+      kept.records.push_back(
+          {key_at(list_key), std::move(record), {}, {}, bytes, mark_at(list_key)});
     }
     return kept;
   }
@@ -273,7 +274,7 @@ class Snapshot {
   // index, but at least one, and no record: a record that has become unreadable is listed too.
   virtual core::Result<PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                                     std::size_t entries_max) const = 0;
-  // Blocks. Lists forwards. For the rescue list, `range` is one of places. For the journal,
+  // Blocks. Lists forwards. For the rescue list, `range` consists of list keys. For the journal,
   // `range.begin` is empty or the `rest` of another listing, and `range.end` is ignored.
   virtual core::Result<KeptListing> list_kept(KeptList which, const core::Range& range,
                                               ListOptions options) const = 0;

@@ -41,7 +41,7 @@ inline constexpr std::size_t held_replacement_bytes_max = 2 * 1024 * 1024;
 
 inline constexpr std::size_t sessions_out_max = 3;
 // A node admits this many large repairs of peers at a time, and as many small ones. A repair that
-// has run for `session_slow_after` waits for its link, holds little memory, and frees its place.
+// has run for `session_slow_after` waits for its link, holds little memory, and frees its slot.
 inline constexpr std::size_t sessions_in_max = 3;
 inline constexpr auto session_slow_after = 10s;
 // The total including slow repairs. Above this or `bulks_max`, repairs rotate every `session_turn`.

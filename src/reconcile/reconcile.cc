@@ -28,7 +28,7 @@ bool is_fast(const Bulk& bulk, core::Instant now) {
   return bulk.bytes >= seconds * limits::fast_bulk_bytes_per_second;
 }
 
-// If all places are taken: the peer of the oldest bulk repair, once its turn is over.
+// If all slots are taken: the peer of the oldest bulk repair, once its turn is over.
 std::optional<core::NodeId> peer_past_its_turn(const std::vector<Bulk>& bulks, core::Instant now) {
   if (bulks.size() < limits::bulks_max) return std::nullopt;
   const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);

@@ -39,7 +39,7 @@ const std::vector<Kept>& kept() {
   return all;
 }
 
-std::size_t place_of(std::int64_t minute) {
+std::size_t slot_of(std::int64_t minute) {
   return static_cast<std::size_t>(minute) % History::minutes;
 }
 
@@ -66,7 +66,7 @@ void History::sample(const Measurements& from, core::WallTime now) {
     if (is_first) std::ranges::fill(values, unknown);
     const auto gap_end = std::min(minute, last_ + static_cast<std::int64_t>(minutes));
     for (auto gone = last_ + 1; !is_first && gone < gap_end; ++gone) {
-      values[place_of(gone)] = unknown;
+      values[slot_of(gone)] = unknown;
     }
     double sum = 0;
     bool is_known = true;
@@ -78,7 +78,7 @@ void History::sample(const Measurements& from, core::WallTime now) {
       is_counter = metric.is_counter;
       sum += value.value_or(0) * (metric.unit == Unit::duration ? 1000 : 1);
     }
-    auto& value = values[place_of(minute)];
+    auto& value = values[slot_of(minute)];
     value = is_known ? static_cast<float>(sum) : unknown;
     if (is_counter) {
       const auto seconds = static_cast<double>(now.ms - last_ms_) / 1000;
@@ -97,7 +97,7 @@ std::string History::json(std::size_t newest) const {
   for (std::size_t at = 0; at < series_.size(); ++at) {
     auto values = Json::array();
     for (auto minute = begin; last_ != 0 && minute <= last_; ++minute) {
-      values.push_back(rounded(series_[at].values[place_of(minute)]));
+      values.push_back(rounded(series_[at].values[slot_of(minute)]));
     }
     all[kept()[at].name] = std::move(values);
   }

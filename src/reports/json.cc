@@ -312,12 +312,12 @@ std::string survey_json(const node::MetricsReport& report, const MemberNames& na
   for (const auto id : report.members)
     members.push_back({.name = name_in(names, id), .id = core::to_text(id)});
   for (const auto& metrics : report.answers) {
-    if (metrics.place >= members.size()) continue;
-    auto& member = members[metrics.place];
+    if (metrics.roster_index >= members.size()) continue;
+    auto& member = members[metrics.roster_index];
     member.answered = true;
     member.answer = survey_answer_of(metrics);
-    if (metrics.pairing != node::Pairing::none && metrics.partner_place < members.size())
-      member.answer.pairs->partner = members[metrics.partner_place].name;
+    if (metrics.pairing != node::Pairing::none && metrics.partner_index < members.size())
+      member.answer.pairs->partner = members[metrics.partner_index].name;
   }
   return api::to_line(survey);
 }

@@ -75,11 +75,12 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
 
 api::MemberDifference member_difference(const Difference& difference, const std::string& a,
                                         const std::string& b, core::Now now) {
-  api::MemberDifference report{.keys = difference.keys,
-                               .invisible = difference.invisible,
-                               .partial = difference.is_partial,
-                               .compared_ago_ms = ms_of(now.instant - difference.compared_at),
-                               .cells = {difference.by_place.begin(), difference.by_place.end()}};
+  api::MemberDifference report{
+      .keys = difference.keys,
+      .invisible = difference.invisible,
+      .partial = difference.is_partial,
+      .compared_ago_ms = ms_of(now.instant - difference.compared_at),
+      .cells = {difference.by_position.begin(), difference.by_position.end()}};
   if (!difference.sample.empty())
     report.oldest_ms = ms_since(difference.oldest, core::hlc_of(now.wall));
   for (const auto& entry : difference.sample) {
@@ -146,7 +147,7 @@ std::optional<api::LargestDifference> largest_difference(const api::MonitoredMem
   for (const auto& [id, difference] : sights.differences) {
     most.keys = std::max(most.keys, difference.keys);
     for (std::size_t at = 0; at < cells; ++at) {
-      most.cells[at] = std::max(most.cells[at], difference.by_place[at]);
+      most.cells[at] = std::max(most.cells[at], difference.by_position[at]);
     }
   }
   return most;

@@ -28,7 +28,7 @@ struct Difference {
   std::uint64_t keys = 0;       // Keys whose difference is visible to clients.
   std::uint64_t invisible = 0;  // Keys that differ only in their internal records.
   core::Hlc oldest{};           // The oldest stamp among the newer records of the keys that differ.
-  Cells by_place{};
+  Cells by_position{};
   std::vector<diff::Entry> sample;  // A few of `keys`, without their elements.
   bool is_partial = false;          // More keys differ than were listed.
   core::Instant compared_at{};

@@ -106,7 +106,7 @@ FleetPairs fleet_pairs_of(const node::MetricsReport& report) {
   FleetPairs fleet{.members = report.members.size()};
   std::vector<double> shares;
   for (const auto& one : report.answers) {
-    if (one.place >= fleet.members) continue;
+    if (one.roster_index >= fleet.members) continue;
     ++fleet.answered;
     if (one.pairing != node::Pairing::none) ++fleet.with_partner;
     fleet.times_alone += one.times_alone;

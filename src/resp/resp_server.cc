@@ -49,9 +49,9 @@ struct Client {
 
   std::unique_ptr<identity::SecureStream> stream;
   Connection connection;
-  std::unique_ptr<ClientGate::Place> tls_place;  // Null in clear.
-  std::uint64_t blocked_by = 0;                  // Connection::blocked_by() at the last tick.
-  core::Instant blocked_at;                      // The first tick at which it was so.
+  std::unique_ptr<ClientGate::Slot> tls_slot;  // Null in clear.
+  std::uint64_t blocked_by = 0;                // Connection::blocked_by() at the last tick.
+  core::Instant blocked_at;                    // The first tick at which it was so.
   core::Instant queued_at{};  // The last tick at which it was left unread in a moving queue.
   bool is_touched = false;
   bool is_awaiting = false;       // Listed in `awaiting`.
@@ -138,20 +138,20 @@ struct RespServer::Impl {
       const auto dialled = stream->local();
       welcome(std::make_unique<identity::SecureStream>(encryption.tls.accept(), std::move(stream),
                                                        &encryption.workers, traffic),
-              Via::tcp, dialled, std::move(admitted->place));
+              Via::tcp, dialled, std::move(admitted->slot));
     }
   }
 
   void welcome(std::unique_ptr<identity::SecureStream> stream, Via via, const std::string& local,
-               std::unique_ptr<ClientGate::Place> tls_place = {}) {
+               std::unique_ptr<ClientGate::Slot> tls_slot = {}) {
     auto made = std::make_unique<Client>(service, via, std::move(stream), local);
     const auto id = made->id();
     auto& client = *clients.emplace(id, std::move(made)).first->second;
-    client.tls_place = std::move(tls_place);
+    client.tls_slot = std::move(tls_slot);
     client.stream->start(
         {.on_ready =
              [this, &client] {
-               client.tls_place->end_handshake();
+               client.tls_slot->end_handshake();
                next_turn.signal();
              },
          .on_bytes = [this, &client](core::BytesView bytes) { receive(client, bytes); },

@@ -21,14 +21,14 @@ template <typename Socket>
 class TlsGate {
  public:
   // The memory of one admitted connection. The gate outlives it.
-  class Place {
+  class Slot {
    public:
-    Place(TlsGate& gate, const std::string& host) : gate_{gate}, host_{host} {
+    Slot(TlsGate& gate, const std::string& host) : gate_{gate}, host_{host} {
       ++gate_.handshakes_[host];
       gate_.bytes_ += limits::tls_handshake_bytes;
     }
-    Place(const Place&) = delete;
-    ~Place() {
+    Slot(const Slot&) = delete;
+    ~Slot() {
       end_handshake();
       gate_.bytes_ -= limits::tls_session_bytes;
     }
@@ -47,7 +47,7 @@ class TlsGate {
 
   struct Admitted {
     Socket connection;
-    std::unique_ptr<Place> place;
+    std::unique_ptr<Slot> slot;
   };
 
   explicit TlsGate(std::size_t bytes_max) : bytes_max_{bytes_max} {}
@@ -64,7 +64,7 @@ class TlsGate {
       return running == handshakes_.end() || running->second < limits::tls_handshakes_per_host_max;
     });
     if (next == waiting_.end()) return std::nullopt;
-    Admitted admitted{std::move(next->connection), std::make_unique<Place>(*this, next->host)};
+    Admitted admitted{std::move(next->connection), std::make_unique<Slot>(*this, next->host)};
     waiting_.erase(next);
     return admitted;
   }

@@ -28,24 +28,24 @@ core::Bytes list_of(std::size_t family) {
 }
 
 struct KeptValues::Entry {
-  core::Bytes age;    // Family and end.
-  core::Bytes place;  // From value_key().
+  core::Bytes age;         // Family and end.
+  core::Bytes stored_key;  // From value_key().
   std::uint64_t bytes;
 
   std::size_t family() const { return static_cast<std::uint8_t>(age[0]) % ports::families; }
   core::Hlc end() const { return {core::big_endian_at(age, 1)}; }
-  core::Bytes key() const { return place.substr(2, place.size() - value_key_bytes_min); }
+  core::Bytes key() const { return stored_key.substr(2, stored_key.size() - value_key_bytes_min); }
   core::Stamp stamp() const {
-    return {{core::big_endian_at(place, place.size() - 16)},
-            {core::little_endian_at(place, place.size() - 8)}};
+    return {{core::big_endian_at(stored_key, stored_key.size() - 16)},
+            {core::little_endian_at(stored_key, stored_key.size() - 8)}};
   }
 };
 
 void KeptValues::begin_batch(const ports::Batch& batch) {
   claims_.clear();
   added_.clear();
-  const auto claim = [this](core::Bytes place, const Claim& one) {
-    auto& all = claims_[std::move(place)];
+  const auto claim = [this](core::Bytes stored_key, const Claim& one) {
+    auto& all = claims_[std::move(stored_key)];
     all = {std::max(all.family, one.family), std::max(all.end, one.end),
            std::max(all.bytes, one.bytes)};
   };
@@ -58,15 +58,15 @@ void KeptValues::begin_batch(const ports::Batch& batch) {
   }
 }
 
-bool KeptValues::keep(rocksdb::WriteBatch& out, const core::Bytes& place) {
-  const auto found = claims_.find(place);
+bool KeptValues::keep(rocksdb::WriteBatch& out, const core::Bytes& stored_key) {
+  const auto found = claims_.find(stored_key);
   if (found == claims_.end()) return false;
   const auto& [family, end, length] = added_.emplace_back(found->second);
   const auto age = static_cast<char>(family) + core::little_endian(std::byteswap(end.value));
   auto* facts = database_.families[meta];
-  out.Put(facts, (length > 0 ? measured_prefix : unmeasured_prefix) + age + place,
+  out.Put(facts, (length > 0 ? measured_prefix : unmeasured_prefix) + age + stored_key,
           core::little_endian(length));
-  out.Put(facts, latest_prefix + place, age);
+  out.Put(facts, latest_prefix + stored_key, age);
   return true;
 }
 
@@ -110,7 +110,7 @@ core::Result<void> KeptValues::in_parts(
       return part.size() < limits::kept_values_part;
     });
     if (!walked || part.empty()) return walked;
-    from = prefix.substr(0, kept_prefix_bytes) + part.back().age + part.back().place;
+    from = prefix.substr(0, kept_prefix_bytes) + part.back().age + part.back().stored_key;
     STARLING_TRY(handle(part));
   }
 }
@@ -126,16 +126,17 @@ core::Result<void> KeptValues::measure() {
   if (!has_unmeasured_.exchange(false)) return {};
   rocksdb::ReadOptions options;
   options.fill_cache = false;
-  const auto length_at = [&](const core::Bytes& place) {
+  const auto length_at = [&](const core::Bytes& stored_key) {
     rocksdb::PinnableSlice value;
-    const auto status = database_.db.Get(options, database_.families[values], place, &value);
+    const auto status = database_.db.Get(options, database_.families[values], stored_key, &value);
     return status.ok() ? value.size() : 0;
   };
   auto done = in_parts(unmeasured_prefix, {~std::uint64_t{0}}, [&](std::vector<Entry>& part) {
-    for (auto& entry : part) entry.bytes = std::max(length_at(entry.place), length_at(entry.key()));
+    for (auto& entry : part)
+      entry.bytes = std::max(length_at(entry.stored_key), length_at(entry.key()));
     const auto compose = [&](rocksdb::WriteBatch& out) {
       for (const auto& entry : part) {
-        const auto name = entry.age + entry.place;
+        const auto name = entry.age + entry.stored_key;
         out.Delete(database_.families[meta], unmeasured_prefix + name);
         if (entry.bytes == 0) {
           compose_release(out, entry);
@@ -174,7 +175,7 @@ core::Result<void> KeptValues::release(std::size_t family, core::Hlc up_to) {
     std::uint64_t released = 0;
     const auto compose = [&](rocksdb::WriteBatch& out) {
       for (const auto& entry : part) {
-        out.Delete(database_.families[meta], measured_prefix + entry.age + entry.place);
+        out.Delete(database_.families[meta], measured_prefix + entry.age + entry.stored_key);
         compose_release(out, entry);
         released += entry.bytes;
       }
@@ -187,13 +188,14 @@ core::Result<void> KeptValues::release(std::size_t family, core::Hlc up_to) {
 
 void KeptValues::compose_release(rocksdb::WriteBatch& out, const Entry& entry) const {
   if (!is_latest(entry)) return;
-  out.Delete(database_.families[meta], latest_prefix + entry.place);
+  out.Delete(database_.families[meta], latest_prefix + entry.stored_key);
   if (!is_in_use(entry)) database_.delete_value(out, entry.key(), entry.stamp());
 }
 
 bool KeptValues::is_latest(const Entry& entry) const {
   core::Bytes age;
-  return database_.db.Get({}, database_.families[meta], latest_prefix + entry.place, &age).ok() &&
+  return database_.db.Get({}, database_.families[meta], latest_prefix + entry.stored_key, &age)
+             .ok() &&
          age == entry.age;
 }
 

@@ -97,8 +97,8 @@ class LogFile final : public rocksdb::FSWritableFileOwnerWrapper {
   std::atomic<std::uint64_t> last_sync_bytes_ = 0;
 };
 
-// The place of the first zeros where a record should begin; none: there are none.
-IOStatus find_zeros(rocksdb::FSSequentialFile& file, std::optional<std::uint64_t>& place) {
+// The offset of the first zeros where a record should begin; none: there are none.
+IOStatus find_zeros(rocksdb::FSSequentialFile& file, std::optional<std::uint64_t>& offset) {
   std::vector<char> memory(block_bytes);
   for (std::uint64_t begin = 0;; begin += block_bytes) {
     Slice block;
@@ -110,7 +110,7 @@ IOStatus find_zeros(rocksdb::FSSequentialFile& file, std::optional<std::uint64_t
       const std::size_t length = byte(at + 4) + 256U * byte(at + 5);
       const auto type = byte(at + 6);
       if (length == 0 && type == 0) {
-        place = begin + at;
+        offset = begin + at;
         return status;
       }
       at += header_bytes + length;
@@ -120,7 +120,7 @@ IOStatus find_zeros(rocksdb::FSSequentialFile& file, std::optional<std::uint64_t
     // not open a store that has a later log.
     const auto rest =
         std::string_view{block.data(), block.size()}.substr(std::min(at, block.size()));
-    if (rest.find_first_not_of('\0') == rest.npos) place = begin + at;
+    if (rest.find_first_not_of('\0') == rest.npos) offset = begin + at;
     return status;
   }
 }

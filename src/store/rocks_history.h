@@ -52,7 +52,7 @@ class KeptValues {
   // For the thread that writes, in this order. They do not block.
   void begin_batch(const ports::Batch& batch);
   // The batch removes this value's record. Returns whether the value must stay.
-  bool keep(rocksdb::WriteBatch& out, const core::Bytes& place);
+  bool keep(rocksdb::WriteBatch& out, const core::Bytes& stored_key);
   void on_written();
 
   std::uint64_t bytes(std::size_t family) const { return bytes_[family]; }

@@ -145,7 +145,7 @@ struct RocksStore::Impl {
   core::Result<std::vector<core::Bytes>> find_outdated(const ports::Batch& batch) const;
   void compose_write(rocksdb::WriteBatch& out, const ports::Change& change);
   void compose_value(rocksdb::WriteBatch& out, const ports::Change& change);
-  bool may_be_stored(core::BytesView place) const;
+  bool may_be_stored(core::BytesView stored_key) const;
   void delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
   void retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
   core::Result<void> write_for_history(const Database::Compose& fill, bool is_synced);
@@ -279,8 +279,8 @@ core::Result<std::optional<core::Bytes>> RocksStore::read_meta(ports::Meta key) 
 
 core::Result<ports::RescueCount> RocksStore::count_rescued() const {
   ports::RescueCount count;
-  STARLING_TRY(
-      impl_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); }));
+  STARLING_TRY(impl_->reader->walk(rescue, core::all_keys(),
+                                   [&](auto list_key, auto) { count.add(list_key); }));
   return count;
 }
 
@@ -345,9 +345,9 @@ rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
     ++stale_records;
   }
   stale_rescued += batch.rescues_dropped.size();
-  for (const auto& place : batch.rescues_dropped) out.Delete(families[rescue], slice(place));
+  for (const auto& list_key : batch.rescues_dropped) out.Delete(families[rescue], slice(list_key));
   for (const auto& [key, record, mark] : batch.rescues) {
-    out.Put(families[rescue], ports::rescue_place(key, record.head, mark),
+    out.Put(families[rescue], ports::rescue_key(key, record.head, mark),
             core::encode_record(record));
   }
   for (const auto& conflict : batch.conflicts_dropped)
@@ -434,11 +434,11 @@ void Impl::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch)
 
 // Uses only memory and filters. Also true if only the disk could tell: an unnecessary delete
 // costs a few bytes, but a forgotten value would stay forever.
-bool Impl::may_be_stored(core::BytesView place) const {
+bool Impl::may_be_stored(core::BytesView stored_key) const {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice value;
-  return !db->Get(options, families[values], slice(place), &value).IsNotFound();
+  return !db->Get(options, families[values], slice(stored_key), &value).IsNotFound();
 }
 
 // Deletes a large value, unless the history needs it.

@@ -334,12 +334,12 @@ class Copy {
     return flush_when_full();
   }
 
-  core::Result<void> add_rescued(core::BytesView place, core::BytesView bytes) {
-    const auto key = ports::key_at(place);
+  core::Result<void> add_rescued(core::BytesView list_key, core::BytesView bytes) {
+    const auto key = ports::key_at(list_key);
     auto record = read(key, bytes);
     if (!record) return {};
     batch_.bytes += key.size() + record->value.size();
-    batch_.rescues.push_back({key, *std::move(record), ports::mark_at(place)});
+    batch_.rescues.push_back({key, *std::move(record), ports::mark_at(list_key)});
     return flush_when_full();
   }
 

@@ -135,12 +135,12 @@ class SetAside {
   // An empty entry of the directory has the key counted again. A stream keeps its ids: its readers
   // would skip lower ones.
   core::Result<void> doubt_entry_of(core::BytesView key) {
-    auto place = core::metadata_key(core::key_for_users(key));
-    const auto entry = STARLING_TRY(store_.fetch(place, ports::Want::values));
+    auto metadata_key = core::metadata_key(core::key_for_users(key));
+    const auto entry = STARLING_TRY(store_.fetch(metadata_key, ports::Want::values));
     if (entry.presence != ports::Presence::absent) {
       auto doubted = crdt::KeyMetadata::in_doubt(entry.record.value);
       doubted.writers.clear();
-      batch_.records.add_derived(place, doubted.stream.added > 0 ? doubted.encode() : "");
+      batch_.records.add_derived(metadata_key, doubted.stream.added > 0 ? doubted.encode() : "");
     }
     return {};
   }

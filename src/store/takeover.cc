@@ -46,11 +46,11 @@ std::vector<std::string> lines_of(const fs::path& path) {
 }
 
 // A free name: each store numbers its files from the start.
-fs::path place_in(const fs::path& quarantine, const fs::path& file) {
+fs::path free_path_in(const fs::path& quarantine, const fs::path& file) {
   for (std::size_t number = 1;; ++number) {
-    const auto place = quarantine / (std::to_string(number) + "-" + file.filename().string());
+    const auto path = quarantine / (std::to_string(number) + "-" + file.filename().string());
     std::error_code error;
-    if (!fs::exists(place, error)) return place;
+    if (!fs::exists(path, error)) return path;
   }
 }
 
@@ -62,7 +62,7 @@ core::Result<void> clear(const fs::path& directory, const std::vector<std::strin
   for (const auto& file : files_in(directory)) {
     if (!is_of_database(file)) continue;
     if (std::ranges::contains(damaged, file.filename().string())) {
-      fs::rename(file, place_in(quarantine, file), error);
+      fs::rename(file, free_path_in(quarantine, file), error);
     } else {
       fs::remove(file, error);
     }

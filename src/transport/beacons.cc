@@ -10,9 +10,9 @@ Beacons::Beacons(core::BytesView cluster_secret)
       id_{identity::hmac_sha256(key_, "id").substr(0, id_bytes)} {}
 
 core::Bytes Beacons::make(const net::SocketAddress& from) const {
-  core::Bytes place{reinterpret_cast<const char*>(from.ip().data()), from.ip().size()};
-  core::append_little_endian(place, from.port(), 2);
-  return id_ + identity::hmac_sha256(key_, place).substr(0, code_bytes);
+  core::Bytes address{reinterpret_cast<const char*>(from.ip().data()), from.ip().size()};
+  core::append_little_endian(address, from.port(), 2);
+  return id_ + identity::hmac_sha256(key_, address).substr(0, code_bytes);
 }
 
 // The comparison need not take constant time: a wrong guess is not answered.

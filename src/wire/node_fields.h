@@ -153,8 +153,9 @@ void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
 }
 
 void fields(auto& pass, Is<node::MemberFrontier> auto& frontier) {
-  pass(FIELD(Place), frontier.place);
-  pass.require(frontier.place < core::limits::roster_members_max, "roster index out of range");
+  pass(FIELD(Place), frontier.roster_index);
+  pass.require(frontier.roster_index < core::limits::roster_members_max,
+               "roster index out of range");
   pass(FIELD(Age), frontier.age);
 }
 
@@ -164,8 +165,9 @@ void fields(auto& pass, Is<node::KeyVersion> auto& version) {
 }
 
 void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
-  pass(FIELD(Place), metrics.place);
-  pass.require(metrics.place < core::limits::roster_members_max, "roster index out of range");
+  pass(FIELD(Place), metrics.roster_index);
+  pass.require(metrics.roster_index < core::limits::roster_members_max,
+               "roster index out of range");
   pass(FIELD(Keys), metrics.keys);
   pass(FIELD(Tombstones), metrics.tombstones);
   pass(FIELD(ConflictsLastHour), metrics.conflicts_last_hour);
@@ -173,7 +175,7 @@ void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
   pass(FIELD(LagP99Ms), metrics.lag_p99_ms);
   pass(FIELD(UptimeSeconds), metrics.uptime_seconds);
   pass(FIELD(Pairing), metrics.pairing, UpTo{node::Pairing::other_site});
-  pass(FIELD(PartnerPlace), metrics.partner_place);
+  pass(FIELD(PartnerPlace), metrics.partner_index);
   pass(FIELD(HasWrites), metrics.has_writes);
   pass(FIELD(CoherencePerMillion), metrics.coherence_per_million);
   pass.require(metrics.coherence_per_million <= 1'000'000, "coherence out of range");

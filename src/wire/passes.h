@@ -195,8 +195,8 @@ class Write : public Sending {
     field(To<Access::set>{}, to_, static_cast<Sent>(number));
   }
   // May truncate a fingerprint to its low half.
-  static void set_element(auto& list, unsigned place, const auto& value) {
-    list.set(place, static_cast<decltype(list[place])>(number_of(value)));
+  static void set_element(auto& list, unsigned index, const auto& value) {
+    list.set(index, static_cast<decltype(list[index])>(number_of(value)));
   }
 
   Builder to_;

@@ -220,9 +220,9 @@ TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHom
   Home home;
   CHECK(*home.store().read_meta(Meta::identity) == std::nullopt);
   ports::Batch batch;
-  for (const auto meta :
-       {Meta::identity, Meta::incarnation, Meta::clock_lease, Meta::roster, Meta::horizon,
-        Meta::completeness, Meta::frozen, Meta::acknowledged, Meta::places_met, Meta::max_ttl}) {
+  for (const auto meta : {Meta::identity, Meta::incarnation, Meta::clock_lease, Meta::roster,
+                          Meta::horizon, Meta::completeness, Meta::frozen, Meta::acknowledged,
+                          Meta::last_addresses, Meta::max_ttl}) {
     batch.meta.emplace_back(meta, "fact " + std::to_string(static_cast<int>(meta)));
   }
   testing::add_write(batch.records, make_change("beside them", make_value(1, "in one batch")));
@@ -677,7 +677,7 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   const auto snapshot = home.store().snapshot();
   ports::Batch next;
   for (const auto& [key, record, mark] : {batch.rescues[1], batch.rescues[2]})
-    next.rescues_dropped.push_back(ports::rescue_place(key, record.head, mark));
+    next.rescues_dropped.push_back(ports::rescue_key(key, record.head, mark));
   next.rescues = {{encode_key("small"), make_value(4, "newer")}};
   REQUIRE(home.store().write_blocking(next).has_value());
   const auto left = list_rescued(home.store(), core::all_keys(), all_values);
@@ -707,7 +707,7 @@ TEST_CASE_TEMPLATE("the rescue list keeps all versions with their marks, in key 
   REQUIRE(keys_of(all) == std::vector{field, field, longer});
   CHECK(all.records[0].record.value == "newer");
   CHECK(all.records[1].mark == ports::Mark::none);
-  const auto of_field = ports::rescue_places({field, field + '\0'});
+  const auto of_field = ports::rescue_range({field, field + '\0'});
   CHECK(keys_of(list_rescued(home.store(), of_field, all_heads)) == std::vector{field, field});
 }
 

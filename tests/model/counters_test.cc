@@ -38,10 +38,10 @@ struct Share {
   friend bool operator==(const Share&, const Share&) = default;
 };
 
-using Place = std::pair<std::size_t, std::uint64_t>;  // The owner and the series.
+using ShareKey = std::pair<std::size_t, std::uint64_t>;  // The owner and the series.
 
 struct Host {
-  std::map<Place, Share> store;
+  std::map<ShareKey, Share> store;
   crdt::RunId run;
   core::Hlc clock;
   std::uint64_t lag = 0;  // Of its date.
@@ -61,8 +61,8 @@ class Fleet {
 
   void increment(std::size_t who) {
     auto& host = hosts[who];
-    const auto place = own_place(who);
-    auto& share = host.store[place];
+    const auto share_key = own_share_key(who);
+    auto& share = host.store[share_key];
     auto& runs = share.added.runs;
     const auto now = read_clock(host);
     if (runs.empty() || (runs.back().id.nonce != host.run.nonce && without_ != Without::new_runs))
@@ -71,27 +71,29 @@ class Fleet {
     const auto amount = Increments{1} << made_.size();
     runs.back().total += {1, now, {crdt::Decimal::from_bits(amount)}};
     share.known |= amount;
-    made_.push_back({place, runs.back().id, amount});
+    made_.push_back({share_key, runs.back().id, amount});
 
     const bool folds = host.has_caught_up || without_ == Without::more_runs_offline;
     share.added.fold(folds ? Tally::runs_kept : Tally::runs_kept_offline);
     has_folded_past_ |= std::ranges::any_of(made_, [&](const Made& one) {
-      return one.place == place && one.run <= share.added.base.id && !(share.known & one.amount);
+      return one.share_key == share_key && one.run <= share.added.base.id &&
+             !(share.known & one.amount);
     });
   }
 
   void reset(std::size_t who) {
-    for (auto& [place, share] : hosts[who].store) {
+    for (auto& [share_key, share] : hosts[who].store) {
       share.taken = share.added;
       share.reset = share.known;
     }
   }
 
-  void receive(std::size_t who, const Place& place, const Share& theirs) {
+  void receive(std::size_t who, const ShareKey& share_key, const Share& theirs) {
     auto& host = hosts[who];
-    auto& ours = host.store[place];
-    has_warned_ |= have_diverged(ours.added, theirs.added) ||
-                   (place.first == who && ours != Share{} && !ours.added.includes(theirs.added));
+    auto& ours = host.store[share_key];
+    has_warned_ |=
+        have_diverged(ours.added, theirs.added) ||
+        (share_key.first == who && ours != Share{} && !ours.added.includes(theirs.added));
     const auto taken = without_ == Without::joined_takes
                            ? std::ranges::max(ours.taken, theirs.taken, {}, &Tally::last)
                            : join(ours.taken, theirs.taken);
@@ -101,8 +103,8 @@ class Fleet {
   }
 
   void repair(std::size_t a, std::size_t b) {
-    for (const auto& [place, share] : hosts[a].store) receive(b, place, share);
-    for (const auto& [place, share] : hosts[b].store) receive(a, place, share);
+    for (const auto& [share_key, share] : hosts[a].store) receive(b, share_key, share);
+    for (const auto& [share_key, share] : hosts[b].store) receive(a, share_key, share);
     hosts[a].has_caught_up = hosts[b].has_caught_up = true;
   }
 
@@ -125,7 +127,7 @@ class Fleet {
     REQUIRE((hosts[0].store == hosts[1].store && hosts[0].store == hosts[2].store));
     Increments value = 0;
     Increments expected = 0;
-    for (const auto& [place, share] : hosts[0].store) {
+    for (const auto& [share_key, share] : hosts[0].store) {
       if (share.added != share.taken) value += difference(share.added, share.taken).decimal.bits();
       expected |= share.known & ~share.reset;
     }
@@ -140,7 +142,7 @@ class Fleet {
 
  private:
   struct Made {
-    Place place;
+    ShareKey share_key;
     crdt::RunId run;
     Increments amount;
   };
@@ -150,7 +152,7 @@ class Fleet {
     return host.clock = {std::max(host.clock.value + 1, time_ - host.lag)};
   }
 
-  Place own_place(std::size_t who) {
+  ShareKey own_share_key(std::size_t who) {
     const auto found = hosts[who].store.lower_bound({who, 0});
     if (found != hosts[who].store.end() && found->first.first == who) return found->first;
     return {who, without_ == Without::random_series ? 0 : ++draws_};
@@ -194,7 +196,7 @@ Fleet random_walk(std::uint64_t seed, Faults faults) {
   core::Prng prng{seed};
   Fleet fleet;
   std::vector<Host> snapshots;
-  std::vector<std::pair<Place, Share>> in_flight;
+  std::vector<std::pair<ShareKey, Share>> in_flight;
   for (int step = 0; step < 120; ++step) {
     const auto who = prng.chance(1, 2) ? 0 : prng.below(3);
     const auto act = prng.below(100);
@@ -207,8 +209,8 @@ Fleet random_walk(std::uint64_t seed, Faults faults) {
     } else if (act < 75) {
       for (const auto& record : fleet.hosts[who].store) in_flight.emplace_back(record);
     } else if (act < 83 && !in_flight.empty()) {
-      const auto& [place, share] = in_flight[prng.below(in_flight.size())];
-      fleet.receive(prng.below(3), place, share);
+      const auto& [share_key, share] = in_flight[prng.below(in_flight.size())];
+      fleet.receive(prng.below(3), share_key, share);
     } else if (act < 88) {
       fleet.reset(prng.below(3));
     } else if (act < 93 && fleet.purge(who)) {

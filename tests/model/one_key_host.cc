@@ -83,10 +83,10 @@ bool Host::take(std::vector<ports::KeyedRecord> records, bool is_repair) {
 
 std::vector<ports::KeyedRecord> Host::tree() const {
   std::vector<ports::KeyedRecord> records;
-  for (const auto& [place, record] : store.records) {
-    if (core::is_derived(place) || core::key_for_users(place) != key) continue;
-    if (!core::PurgePoint::end_of(horizon_).has_passed(place, record.head))
-      records.push_back({place, record});
+  for (const auto& [record_key, record] : store.records) {
+    if (core::is_derived(record_key) || core::key_for_users(record_key) != key) continue;
+    if (!core::PurgePoint::end_of(horizon_).has_passed(record_key, record.head))
+      records.push_back({record_key, record});
   }
   return records;
 }

@@ -82,7 +82,7 @@ class World {
 
  private:
   struct Write {
-    core::Bytes place;
+    core::Bytes record_key;
     std::set<core::Stamp> known_deleted;  // On its host, when it was made.
   };
 
@@ -90,32 +90,34 @@ class World {
     if (!holds && broken_.empty()) broken_ = otherwise;
   }
 
-  static Type type_at(core::BytesView place) {
-    return core::is_element(place) ? crdt::type_of(core::split_element(place).kind) : Type::string;
+  static Type type_at(core::BytesView record_key) {
+    return core::is_element(record_key) ? crdt::type_of(core::split_element(record_key).kind)
+                                        : Type::string;
   }
 
   // No command sets a TTL, so an amendment ends its record.
-  static bool has_deleted(const Host& host, const core::Bytes& place, const core::Stamp& write) {
+  static bool has_deleted(const Host& host, const core::Bytes& record_key,
+                          const core::Stamp& write) {
     const auto& records = host.store.records;
-    if (const auto at = records.find(place); at != records.end()) {
+    if (const auto at = records.find(record_key); at != records.end()) {
       if (at->second.head.tombstone || at->second.head.is_amended()) return true;
     }
-    if (core::is_share(place)) {  // It ends with the string that it has incremented.
-      const auto string = core::split_element(place).first_generation();
+    if (core::is_share(record_key)) {  // It ends with the string that it has incremented.
+      const auto string = core::split_element(record_key).first_generation();
       auto ttl = records.find(Host::key);
       if (ttl == records.end() || ttl->second.head.stamp != string)
         ttl = records.find(core::encode_key_ttl(Host::key, string));
       return ttl != records.end() && ttl->second.head.expiry_ms != 0;
     }
-    return type_at(place) != Type::string && records.contains(Host::key) &&
+    return type_at(record_key) != Type::string && records.contains(Host::key) &&
            write <= records.at(Host::key).head.stamp;
   }
 
   static std::set<std::pair<Type, core::Stamp>> live_writes(const Host& host) {
     std::set<std::pair<Type, core::Stamp>> live;
-    for (const auto& [place, record] : host.tree()) {
-      if (!core::is_ttl_record(place) && !has_deleted(host, place, record.head.stamp))
-        live.emplace(type_at(place), record.head.stamp);
+    for (const auto& [record_key, record] : host.tree()) {
+      if (!core::is_ttl_record(record_key) && !has_deleted(host, record_key, record.head.stamp))
+        live.emplace(type_at(record_key), record.head.stamp);
     }
     return live;
   }
@@ -173,12 +175,13 @@ class World {
     const auto live = live_writes(host);
     const auto older_entries = std::ssize(host.store.conflicts);
     require(host.take(records, true), "a record is refused");
-    for (const auto& [place, record] : records) {
+    for (const auto& [record_key, record] : records) {
       const auto& stamp = record.head.stamp;
-      const auto stored = host.store.records.find(place);
+      const auto stored = host.store.records.find(record_key);
       if (live.empty() || !live.contains({live.rbegin()->first, stamp}) ||
           !withdrawals_.contains(record.head) || stored == host.store.records.end() ||
-          stored->second.head != record.head || live_writes(host).contains({type_at(place), stamp}))
+          stored->second.head != record.head ||
+          live_writes(host).contains({type_at(record_key), stamp}))
         continue;
       require(std::ranges::any_of(host.store.conflicts | std::views::drop(older_entries),
                                   [&](const auto& one) { return one.record.head.stamp == stamp; }),
@@ -208,7 +211,7 @@ class World {
     const auto shown = live.empty() ? Type::none : live.rbegin()->first;
     std::set<core::Stamp> deleted;
     for (const auto& [stamp, write] : writes_) {
-      if (has_deleted(host, write.place, stamp)) deleted.insert(stamp);
+      if (has_deleted(host, write.record_key, stamp)) deleted.insert(stamp);
     }
     for (const auto& one : host.call([&](auto& key, auto&) { execute(step, shown, key); })) {
       if (!one.record.head.is_amended()) {
@@ -244,7 +247,7 @@ class World {
     withdrawals_.insert(withdrawn.record.head);
     const auto& stamp = withdrawn.record.head.stamp;
     const auto is_rival = [&](const auto& other) {
-      return type_at(other.second.place) > type_at(withdrawn.key) &&
+      return type_at(other.second.record_key) > type_at(withdrawn.key) &&
              !writes_.at(stamp).known_deleted.contains(other.first);
     };
     require(std::ranges::any_of(writes_, is_rival), "a write is withdrawn without a conflict");

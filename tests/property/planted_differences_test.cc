@@ -114,11 +114,11 @@ TEST_CASE("the comparison of two trees finds exactly the planted differences") {
     const bool is_clustered = prng.chance(1, 2);
     const auto chance_of = base.empty() ? 1 : prng.below(base.size()) + 1;
     const auto cluster = prng.below(base.size() + 1);
-    std::uint64_t place = 0;
+    std::uint64_t index = 0;
     for (const auto& [key, head] : base) {
-      const bool is_chosen = is_clustered ? place >= cluster && place < cluster + chance_of / 8
+      const bool is_chosen = is_clustered ? index >= cluster && index < cluster + chance_of / 8
                                           : prng.chance(1, chance_of);
-      ++place;
+      ++index;
       if (!is_chosen) continue;
       plant(prng.chance(1, 2) ? a : b, key, prng.below(3));
       planted.insert(key);

@@ -78,8 +78,8 @@ Stores draw_stores(core::Prng& prng) {
   const auto start = prng.below(keys.size());
   const bool is_cluster = prng.chance(1, 2);
   for (std::uint64_t i = 0; i < count; ++i) {
-    const auto place = is_cluster ? (start + i) % keys.size() : prng.below(keys.size());
-    plant(prng, stores, keys[place]);
+    const auto index = is_cluster ? (start + i) % keys.size() : prng.below(keys.size());
+    plant(prng, stores, keys[index]);
   }
   return stores;
 }

@@ -257,7 +257,7 @@ struct Spoil {
   void operator()(reconcile::Offer& offer) { shuffle_size(prng, offer.heads); }
   void operator()(reconcile::OfferReply& reply) {
     shuffle_size(prng, reply.leave);
-    for (auto& place : reply.leave) place += static_cast<std::uint32_t>(prng.below(3));
+    for (auto& index : reply.leave) index += static_cast<std::uint32_t>(prng.below(3));
   }
   void operator()(reconcile::Abort&) {}
 };

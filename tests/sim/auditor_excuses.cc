@@ -274,22 +274,22 @@ Excuse Auditor::excuse_after_absence(const Violation& violation) {
   if (excuse == Exemption::rescue_list && is_typed(key) && is_listed_after_transfer(key, other))
     return Exemption::interrupted_transfer;
   const auto explains = [&](const auto& entry) {
-    const auto& [place, survivor] = entry;
-    if (core::key_for_users(place) != core::key_for_users(key)) return false;
+    const auto& [record_key, survivor] = entry;
+    if (core::key_for_users(record_key) != core::key_for_users(key)) return false;
     if (invariant == Invariant::no_delete_undone || invariant == Invariant::no_write_lost ||
         invariant == Invariant::reads_rise)
-      return place == key && stamp <= survivor.purged;
+      return record_key == key && stamp <= survivor.purged;
     // The collection has lost its TTL, or has got an older one.
     if (invariant == Invariant::no_key_becomes_immortal || invariant == Invariant::later_ttl_holds)
       return true;
-    if (symptom == Symptom::lost) return core::is_ttl_record(place);
+    if (symptom == Symptom::lost) return core::is_ttl_record(record_key);
     if (symptom != Symptom::still_counts) return false;
     // A set does not show which write of a member counts.
-    if (place == key && core::is_element(key) &&
+    if (record_key == key && core::is_element(key) &&
         core::split_element(key).kind == core::Kind::member)
       return true;
-    return core::is_ttl_record(place) ||
-           (stamp.origin == survivor.made.origin && place.starts_with(key));
+    return core::is_ttl_record(record_key) ||
+           (stamp.origin == survivor.made.origin && record_key.starts_with(key));
   };
   return excuse_if(std::ranges::any_of(holdings_.survivors(), explains),
                    Exemption::outlives_purged_delete);

@@ -17,8 +17,8 @@ Violations BoundBook::on_batch(core::NodeId node, const ports::Batch& batch, con
   auto& [next, above] = nodes_[node];
   while (next < history.writes().size()) above.push_back(next++);
   Violations violations;
-  std::erase_if(above, [&](std::size_t place) {
-    const auto& write = history.writes()[place];
+  std::erase_if(above, [&](std::size_t index) {
+    const auto& write = history.writes()[index];
     if (write.fate == Fate::open) return false;
     if (write.fate != Fate::acknowledged || write.excuse || !write.rank) return true;
     const auto& key = write.intent.key;

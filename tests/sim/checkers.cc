@@ -320,8 +320,8 @@ void ReadBook::on_read(const History& history, std::size_t host, const core::Byt
 }
 
 void ReadBook::on_loss(std::size_t host, Exemption why) {
-  for (auto& [place, served] : served_) {
-    if (place.first == host) served.excuse = why;
+  for (auto& [host_and_key, served] : served_) {
+    if (host_and_key.first == host) served.excuse = why;
   }
 }
 

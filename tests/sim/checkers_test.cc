@@ -610,7 +610,7 @@ TEST_CASE("under a conflict rule, only a synced copy saves a write from a lost d
 TEST_CASE("under a conflict rule, a loss is blamed on the winner that removed the write") {
   const auto ruled = core::encode_key("key-2");
   const auto loser = value_at(at(1), 1);
-  const auto place = core::encode_sibling(ruled, at(1).origin);
+  const auto record_key = core::encode_sibling(ruled, at(1).origin);
   const auto beaten_by = [&](const core::Stamp& winner, ports::Batch batch) {
     auto& entry = batch.conflicts.emplace_back();
     entry.key = ruled;
@@ -619,9 +619,9 @@ TEST_CASE("under a conflict rule, a loss is blamed on the winner that removed th
     return batch;
   };
   ports::Batch removal;
-  removal.removals.push_back({place, loser.head});
+  removal.removals.push_back({record_key, loser.head});
   SiblingBook book;
-  book.on_batch(0, beaten_by(at(2), batch_of(place, loser)));
+  book.on_batch(0, beaten_by(at(2), batch_of(record_key, loser)));
   book.on_batch(0, beaten_by(at(3), removal));
   book.on_batch(1, beaten_by(at(4), {}));
   CHECK(book.check({}, {}).at(0).other == at(3));

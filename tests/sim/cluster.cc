@@ -67,7 +67,7 @@ void Cluster::on_datagram(std::size_t to, std::size_t from, const core::Bytes& b
   auto datagram = at(to).unpack(bytes);
   if (!datagram) return logbook_.add(check_wire("a datagram", datagram.error().detail));
   if (!*datagram) return;
-  at(to).deliver(node::DatagramReceived{at(from).place(), **std::move(datagram)});
+  at(to).deliver(node::DatagramReceived{at(from).location(), **std::move(datagram)});
 }
 
 // The id under which `host` is linked to `peer`. There is one link for each id, and none to the own
@@ -95,7 +95,8 @@ void Cluster::on_refused(std::size_t host, std::size_t peer, node::LinkRefusal r
     network_.drop_link(host, link->second, "two processes use copies of its data directory");
   }
   const bool is_member = is_copied || is_by_peer;
-  node::PeerRefused refused{at(peer).place(), is_member ? id : core::NodeId{}, reason, is_by_peer};
+  node::PeerRefused refused{at(peer).location(), is_member ? id : core::NodeId{}, reason,
+                            is_by_peer};
   if (is_copied) refused.keys = at(host).accepted_keys(at(peer)).keys;
   at(host).deliver(std::move(refused));
 }
@@ -105,7 +106,7 @@ void Cluster::on_link_up(std::size_t host, std::size_t peer, std::uint64_t conne
   if (!heard) return logbook_.add(check_wire("a hello", heard.error().detail));
   logbook_.tell(std::format("host {}: link to {} is up", host, peer));
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
-  const auto dialled = has_dialled ? at(peer).place() : membership::Address{};
+  const auto dialled = has_dialled ? at(peer).location() : membership::Address{};
   at(host).deliver(node::DialAnswered{dialled, heard->node});
   // If both have dialled, the transport reports both connections.
   if (has_dialled && network_.has_dialled(peer, host) && network_.can_dial(peer, host))
@@ -119,7 +120,7 @@ void Cluster::on_link_up(std::size_t host, std::size_t peer, std::uint64_t conne
   }
   if (!at(host).is_up()) return;
   node::LinkUp up{heard->node, heard->address, heard->name};
-  up.met_at = at(peer).place();
+  up.met_at = at(peer).location();
   up.path = network_.path_between(host, peer);
   open_channel(host, peer, connection);
   up.keys = proven_keys_[{host, peer}].keys;
@@ -155,7 +156,7 @@ void Cluster::on_link_resumed(std::size_t host, std::size_t peer) {
   if (!id) return;
   logbook_.tell(std::format("host {}: link to {} goes on", host, peer));
   node::LinkUp up{id, at(peer).address(), "n" + std::to_string(peer)};
-  up.met_at = at(peer).place();
+  up.met_at = at(peer).location();
   up.keys = proven_keys_[{host, peer}].keys;
   up.inviter = proven_keys_[{host, peer}].inviter;
   up.continues = true;
@@ -215,7 +216,7 @@ void Cluster::on_beacon(std::size_t host) {
                           (!plan_.is_star || network_.can_dial(other, host)) &&
                           at(host).cluster() == at(other).cluster();
     if (!is_heard) continue;
-    timeline_.after(1ms, [this, other, from = at(host).place()] {
+    timeline_.after(1ms, [this, other, from = at(host).location()] {
       at(other).deliver(node::BeaconReceived{from});
     });
   }
@@ -223,24 +224,24 @@ void Cluster::on_beacon(std::size_t host) {
 
 // The hosts have other addresses: new ones, or those of each other.
 void Cluster::move(const std::vector<std::size_t>& hosts, bool swap) {
-  std::vector<membership::Address> places;
+  std::vector<membership::Address> locations;
   for (const auto host : hosts) {
-    places.push_back(hosts_[host]->place());
+    locations.push_back(hosts_[host]->location());
     for (std::size_t other = 0; other < links_.size(); ++other) {
-      if (dials(other, places.back())) network_.undial(other, host);
+      if (dials(other, locations.back())) network_.undial(other, host);
     }
-    host_of_address_.erase(places.back());
+    host_of_address_.erase(locations.back());
   }
-  std::ranges::rotate(places, places.begin() + 1);
+  std::ranges::rotate(locations, locations.begin() + 1);
   for (std::size_t i = 0; i < hosts.size(); ++i) {
     const auto host = hosts[i];
     const bool is_new = !swap || hosts.size() == 1;
     hosts_[host]->move(is_new ? std::format("host-{}:{}", host, ++addresses_had_[host])
-                              : places[i]);
-    host_of_address_[hosts_[host]->place()] = host;
-    logbook_.tell(std::format("host {} has the address {}", host, hosts_[host]->place()));
+                              : locations[i]);
+    host_of_address_[hosts_[host]->location()] = host;
+    logbook_.tell(std::format("host {} has the address {}", host, hosts_[host]->location()));
     for (std::size_t other = 0; other < links_.size(); ++other) {
-      if (other != host && dials(other, hosts_[host]->place())) network_.dial(other, host);
+      if (other != host && dials(other, hosts_[host]->location())) network_.dial(other, host);
     }
   }
 }
@@ -273,7 +274,7 @@ void Cluster::create_hosts(Surroundings& around, core::Prng& prng) {
     auto& hosts = i < plan_.hosts + plan_.spares ? hosts_ : thieves_;
     hosts.push_back(std::make_unique<Host>(options, plan_.knobs, timeline_, around,
                                            prng.fork("host" + std::to_string(i))));
-    host_of_address_[at(i).place()] = i;
+    host_of_address_[at(i).location()] = i;
   }
   for (const auto& [host, bytes] : plan_.small_disks) at(host).set_disk_size(bytes);
   for (const auto& [from, to] : plan_.shut) {

@@ -68,7 +68,7 @@ Fleet::Fleet(const FleetOptions& options)
     Surroundings& around = *this;
     hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,
                                             prng_.fork(std::format("host {}", i))));
-    host_of_address_[hosts_.back()->place()] = i;
+    host_of_address_[hosts_.back()->location()] = i;
   }
   while (audited_.size() < std::min(hosts_audited, options.hosts))
     audited_.insert(prng_.below(options.hosts));
@@ -80,7 +80,7 @@ void Fleet::found(std::size_t members) {
   membership::RosterContents contents;
   for (std::size_t i = 0; i < members; ++i) {
     const auto contact = hosts_[i]->enrol(*hosts_[0]);
-    contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->place(), contact.key});
+    contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->location(), contact.key});
     contents.entries.back().standing = {1, membership::VoterStanding::Tenure::established};
   }
   const auto first = contents.entries.front().interval.id;
@@ -295,7 +295,7 @@ void Fleet::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
   if (auto datagram = hosts_[to]->unpack(bytes).value()) {
     traffic[to].bytes_received += bytes.size() + udp_packet_head;
     if (alter_datagram) alter_datagram(to, *datagram);
-    hosts_[to]->deliver(node::DatagramReceived{hosts_[from]->place(), *std::move(datagram)});
+    hosts_[to]->deliver(node::DatagramReceived{hosts_[from]->location(), *std::move(datagram)});
   }
 }
 
@@ -348,13 +348,14 @@ void Fleet::report_removal(std::size_t member, std::size_t host) {
   const auto reason = hosts_[member]->judge(*hosts_[host]).reason;
   if (reason != absent && reason != return_later) return;
   if (reason == absent) rejoining_.insert(host);
-  deliver(host, node::PeerRefused{hosts_[member]->place(), hosts_[member]->id(), reason, true});
+  deliver(host, node::PeerRefused{hosts_[member]->location(), hosts_[member]->id(), reason, true});
 }
 
 void Fleet::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connection) {
   linked_ids_[host][peer] = hosts_[peer]->id();
   const bool has_dialled = network_.has_dialled(host, peer) && network_.can_dial(host, peer);
-  deliver(host, node::DialAnswered{has_dialled ? hosts_[peer]->place() : "", hosts_[peer]->id()});
+  deliver(host,
+          node::DialAnswered{has_dialled ? hosts_[peer]->location() : "", hosts_[peer]->id()});
   // If both have dialled, the transport reports both connections.
   if (has_dialled && network_.has_dialled(peer, host) && network_.can_dial(peer, host))
     deliver(host, node::DialAnswered{{}, hosts_[peer]->id()});
@@ -371,7 +372,7 @@ void Fleet::report_up(std::size_t host, std::size_t peer, bool continues) {
                   .address = other.address(),
                   .name = std::format("n{}", peer),
                   .keys = {other.key()},
-                  .met_at = other.place(),
+                  .met_at = other.location(),
                   .continues = continues,
                   .path = network_.path_between(host, peer)};
   if (other.is_up()) up.inviter = hosts_[host]->accepted_keys(other).inviter;

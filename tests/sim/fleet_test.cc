@@ -180,8 +180,8 @@ TEST_CASE("a survey brings the figures of each member that answers in time, once
     CHECK(members.size() == hosts);
     CHECK(answers.size() == hosts - 1);
     for (const auto& one : answers) {
-      CHECK(members.at(one.place) != fleet.host(2).id());
-      CHECK(one.keys == (members.at(one.place) == fleet.host(1).id() ? 0 : 1));
+      CHECK(members.at(one.roster_index) != fleet.host(2).id());
+      CHECK(one.keys == (members.at(one.roster_index) == fleet.host(1).id() ? 0 : 1));
     }
   }
 }

@@ -103,7 +103,7 @@ struct SmallDisks {
       for (int call = 0; call < 4; ++call) {
         fleet.deliver(host, node::LocalRescue{.reply_to = fleet.reply_to(host),
                                               .act = node::LocalRescue::Act::apply,
-                                              .range = ports::rescue_places(core::all_keys()),
+                                              .range = ports::rescue_range(core::all_keys()),
                                               .scope = node::LocalRescue::Scope::unsent});
         fleet.run_for(2s);
       }

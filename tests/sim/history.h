@@ -22,7 +22,7 @@ std::string stamp_text(const core::Stamp& stamp);
 // The key of the user; for an element also its kind and the begin of its name.
 std::string text_of_key(core::BytesView key);
 
-// The place of a record in the merge order of its key.
+// The position of a record in the merge order of its key.
 struct Rank {
   core::Stamp stamp;
   core::Stamp amended;

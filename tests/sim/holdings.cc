@@ -66,8 +66,8 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes, now);
   for (const auto& one : testing::writes_of(changes)) check_not_dead(node, one);
   for (const auto& one : testing::writes_of(changes)) change(node, batch, one);
-  for (const auto& place : changes.rescues_dropped)
-    nodes_[node].rescued.erase(ports::key_at(place));
+  for (const auto& record_key : changes.rescues_dropped)
+    nodes_[node].rescued.erase(ports::key_at(record_key));
   for (const auto& [key, record, mark] : changes.rescues) {
     auto& aside = nodes_[node].rescued[key];
     aside = std::max(aside, Rank{record.head});
@@ -143,8 +143,8 @@ bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::
                        const Version& version) {
   if (!core::is_element(key) || core::is_ttl_record(key)) return false;
   const auto split = core::split_element(key);
-  const auto head_at = [&](core::BytesView place) {
-    const auto found = versions.find(core::Bytes{place});
+  const auto head_at = [&](core::BytesView record_key) {
+    const auto found = versions.find(core::Bytes{record_key});
     return found == versions.end() ? core::RecordHead{} : found->second.head;
   };
   const auto has_ended = [&](const core::Stamp& id, core::BytesView value, core::BytesView ttl) {
@@ -351,9 +351,9 @@ void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc forme
   for (const auto member : roster) {
     if (accomplices_.contains(member)) continue;
     const auto holders = holders_of(member);
-    for (const auto& [place, version] : demands) {
+    for (const auto& [demanded, version] : demands) {
       const auto& head = version.head;
-      const auto& [key, is_of_copy] = place;
+      const auto& [key, is_of_copy] = demanded;
       const auto is_held_by = [&](const Node* node) {
         const auto held = node->durable.find(key);
         return (held != node->durable.end() && held->second.rank >= Rank{head}) ||
@@ -504,9 +504,10 @@ void Holdings::forget_purged(core::NodeId id) {
 }
 
 Excuse Holdings::why_forgotten(const core::Bytes& key, const core::Stamp& after) const {
-  for (const auto& [place, version] : forgotten_) {
-    const bool concerns = place.starts_with(key) || place == core::key_for_users(key);
-    if (core::is_ttl_record(place) && core::key_for_users(place) == core::key_for_users(key))
+  for (const auto& [record_key, version] : forgotten_) {
+    const bool concerns = record_key.starts_with(key) || record_key == core::key_for_users(key);
+    if (core::is_ttl_record(record_key) &&
+        core::key_for_users(record_key) == core::key_for_users(key))
       return version.second;
     if (concerns && version.first.made() > after) return version.second;
   }

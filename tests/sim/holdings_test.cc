@@ -371,9 +371,9 @@ TEST_CASE_FIXTURE(Pair,
                   "only an unseen write reopens an expired generation, and only for new ones") {
   const core::NodeId absent{12};
   const auto generation = at(1, {});
-  const auto store = [&](core::NodeId node, const core::Bytes& place, core::Record record) {
+  const auto store = [&](core::NodeId node, const core::Bytes& record_key, core::Record record) {
     ports::Batch batch;
-    batch.records.add_write(place, std::nullopt, std::move(record));
+    batch.records.add_write(record_key, std::nullopt, std::move(record));
     write(node, batch);
   };
   const auto store_field = [&](const char* name, const core::Stamp& stamp) {

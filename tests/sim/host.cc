@@ -52,7 +52,7 @@ core::Bytes secret_of_link(std::uint64_t seed, std::size_t one, std::size_t othe
 
 membership::Address Host::address() const {
   if (!is_connected_) return ":1";
-  return options_.is_behind_nat ? "at-home:1" : place_;
+  return options_.is_behind_nat ? "at-home:1" : location_;
 }
 
 Host::Host(HostOptions options, const Knobs& knobs, Timeline& timeline, Surroundings& surroundings,
@@ -64,7 +64,7 @@ Host::Host(HostOptions options, const Knobs& knobs, Timeline& timeline, Surround
       prng_{prng.fork("workers")},
       disk_{prng.fork("disk")},
       skew_ms_{options_.skew_ms},
-      place_{first_address_of(options_.index)},
+      location_{first_address_of(options_.index)},
       keys_{prng.fork("keys")},
       digest_key_{"none before the first start"},
       id_{keys_.first_id()} {
@@ -269,7 +269,7 @@ bool Host::join(Host& member, std::uint64_t token) {
   // As app::SecurePeers decides, on both sides.
   if (keys_.is_changing() || member.keys_.is_changing()) return false;
   auto [key, welcome] = keys_.join(member.keys_, member.node().roster(), token, wall());
-  const auto& address = member.place();
+  const auto& address = member.location();
   if (is_up()) {
     deliver(node::Welcomed{reply_to({}, 0), identity::id_of_key(key), key,
                            std::move(welcome.voucher), std::move(welcome.roster), address,

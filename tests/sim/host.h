@@ -117,10 +117,10 @@ class Host {
   // What it knows of its own address.
   membership::Address address() const;
   // Where others see it: its address, or that of its router.
-  const membership::Address& place() const { return place_; }
-  void move(membership::Address place) {
-    has_moved_ |= has_lived() && place != place_;
-    place_ = std::move(place);
+  const membership::Address& location() const { return location_; }
+  void move(membership::Address to) {
+    has_moved_ |= has_lived() && to != location_;
+    location_ = std::move(to);
   }
   bool has_moved() const { return has_moved_; }
   // Without an address it tells only its port.
@@ -318,7 +318,7 @@ class Host {
   core::Instant drifts_since_;
   bool is_slow_ = false;
   std::uint64_t lives_ = 0;  // Number of starts.
-  membership::Address place_;
+  membership::Address location_;
   bool has_moved_ = false;
   bool is_connected_ = true;
   std::optional<std::uint64_t> disk_size_;

@@ -47,7 +47,7 @@ std::uint64_t stored_end_of(const Stored& stored, const core::Bytes& base,
   return found == stored.records.end() ? 0 : found->second.head.expiry_ms;
 }
 
-// Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
+// Empty: nothing is wrong. A field that has expired is counted for as long as it has its entry in
 // the order, with or without its record.
 std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMetadata& entry) {
   const auto by_score = crdt::begin_of_index(base, entry.indexes.epoch, Kind::scored);

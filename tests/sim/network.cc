@@ -297,13 +297,13 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, st
   }
   if (!lane.queue.empty()) ready = std::max(ready, lane.queue.back().ready);
   lane.bytes += size;
-  auto place = lane.queue.end();
+  auto position = lane.queue.end();
   if (priority == Priority::urgent && is_thin(from, to)) {
-    place = std::ranges::find_if(lane.queue, [](const Waiting& one) {
+    position = std::ranges::find_if(lane.queue, [](const Waiting& one) {
       return one.priority != Priority::urgent && one.sent < one.size;
     });
   }
-  lane.queue.insert(place, {ready, std::move(bytes), size, priority});
+  lane.queue.insert(position, {ready, std::move(bytes), size, priority});
   move(from, to);
 }
 

@@ -99,7 +99,7 @@ struct Shop {
   void apply_rescue_list() {
     fleet.deliver(shop, node::LocalRescue{.reply_to = fleet.reply_to(shop),
                                           .act = node::LocalRescue::Act::apply,
-                                          .range = ports::rescue_places(core::all_keys()),
+                                          .range = ports::rescue_range(core::all_keys()),
                                           .scope = node::LocalRescue::Scope::unsent});
     fleet.run_for(5s);
     wait_until_in_sync();

@@ -254,7 +254,8 @@ void Operator::invite_missing() {
       logbook_.tell(std::format("host {} is told where {} is now", from.index(), to.index()));
       cluster_.at(from.index())
           .deliver(node::LocalMeet{
-              cluster_.at(from.index()).reply_to(operator_id, cluster_.next_ticket()), to.place()});
+              cluster_.at(from.index()).reply_to(operator_id, cluster_.next_ticket()),
+              to.location()});
       continue;
     }
     is_done = false;

@@ -27,11 +27,11 @@ std::uint64_t end_of(std::uint64_t expiry_ms) { return expiry_ms == 0 ? no_end :
 // A key with the versions that were made up to a cut.
 struct Reader {
   core::BytesView key;
-  const Places& places;
+  const Chains& chains;
   core::Hlc up_to;
 
-  const Version* last(core::BytesView place) const {
-    for (const auto* one : at_or_empty(places, place) | std::views::reverse) {
+  const Version* last(core::BytesView record_key) const {
+    for (const auto* one : at_or_empty(chains, record_key) | std::views::reverse) {
       if (one->head.made().hlc <= up_to) return one;
     }
     return nullptr;
@@ -49,29 +49,29 @@ struct Reader {
     return ttl ? end_of(ttl->head.expiry_ms) : no_end;
   }
 
-  std::optional<Part> write(core::BytesView place, const Version& one) const {
+  std::optional<Part> write(core::BytesView record_key, const Version& one) const {
     if (one.head.tombstone || one.head.stamp < floor()) return std::nullopt;
     const auto* whole = &one;  // An amendment may have come without the value.
-    for (const auto* other : at_or_empty(places, place)) {
+    for (const auto* other : at_or_empty(chains, record_key)) {
       if (other->head.stamp == one.head.stamp && other->amount != 0) whole = other;
     }
     const auto end_ms = end_of(one.head.expiry_ms);
-    if (place == key) return Part{item_at(key), whole->amount, end_ms};
-    return Part{item_at(place), whole->amount, end_in(key, whole->generation), end_ms};
+    if (record_key == key) return Part{item_at(key), whole->amount, end_ms};
+    return Part{item_at(record_key), whole->amount, end_in(key, whole->generation), end_ms};
   }
 
   std::optional<Part> increments(const Version& share) const {
     Writes added = 0;  // After a disk was put back, no version may contain all others.
     Writes taken = 0;
-    for (const auto* one : at_or_empty(places, share.place)) {
+    for (const auto* one : at_or_empty(chains, share.record_key)) {
       if (one->head.stamp != share.head.stamp || one->head.made().hlc > up_to) continue;
       added |= one->amount;
       taken |= one->taken;
     }
     if ((added & ~taken) == 0) return std::nullopt;
-    const auto split = core::split_element(share.place);
+    const auto split = core::split_element(share.record_key);
     return Part{
-        item_at(share.place), added & ~taken, end_in(key, split.generation().id),
+        item_at(share.record_key), added & ~taken, end_in(key, split.generation().id),
         split.kind == core::Kind::field ? end_in(split.element, split.first_generation()) : no_end};
   }
 };
@@ -116,21 +116,22 @@ KeyView view_under_rule(const std::vector<const Version*>& versions, core::Hlc u
 
 }
 
-Item item_at(core::BytesView place) {
-  if (!core::is_element(place)) return {};
-  const auto split = core::split_element(place);
+Item item_at(core::BytesView record_key) {
+  if (!core::is_element(record_key)) return {};
+  const auto split = core::split_element(record_key);
   return {crdt::type_of(split.kind), core::unescape(split.escaped)};
 }
 
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms) {
-  if (!places.empty() && is_ruled(core::Bytes{key}))
-    return view_under_rule(places.at(key), up_to, now_ms);
-  const Reader reader{key, places, up_to};
+KeyView view_at(core::BytesView key, const Chains& chains, core::Hlc up_to, std::uint64_t now_ms) {
+  if (!chains.empty() && is_ruled(core::Bytes{key}))
+    return view_under_rule(chains.at(key), up_to, now_ms);
+  const Reader reader{key, chains, up_to};
   std::vector<Part> parts;
-  for (const auto place : places | std::views::keys) {
-    const auto* const last = reader.last(place);
-    if (last == nullptr || core::is_ttl_record(place)) continue;
-    const auto part = core::is_share(place) ? reader.increments(*last) : reader.write(place, *last);
+  for (const auto record_key : chains | std::views::keys) {
+    const auto* const last = reader.last(record_key);
+    if (last == nullptr || core::is_ttl_record(record_key)) continue;
+    const auto part =
+        core::is_share(record_key) ? reader.increments(*last) : reader.write(record_key, *last);
     if (part) parts.push_back(*part);
   }
   return view_of_parts(std::move(parts), now_ms);
@@ -153,13 +154,13 @@ std::string view_text(core::BytesView key, const KeyView& view) {
   return std::format("{} {:x}", KeyView{view.type, {}, view.end_ms}.text(), view.all() >> 48);
 }
 
-std::string versions_text(const Places& places) {
+std::string versions_text(const Chains& chains) {
   std::string text;
-  for (const auto* one : places | std::views::values | std::views::join) {
+  for (const auto* one : chains | std::views::values | std::views::join) {
     const auto& head = one->head;
-    const KeyView view{item_at(one->place).type, {{{}, one->amount}}, end_of(head.expiry_ms)};
-    text += std::format("\n  {} of {}: {}", text_of_key(one->place), rank_text(Rank{head}),
-                        head.tombstone ? "deleted" : view_text(one->place, view));
+    const KeyView view{item_at(one->record_key).type, {{{}, one->amount}}, end_of(head.expiry_ms)};
+    text += std::format("\n  {} of {}: {}", text_of_key(one->record_key), rank_text(Rank{head}),
+                        head.tombstone ? "deleted" : view_text(one->record_key, view));
     if (one->taken != 0) text += ", taken: " + KeyView{view.type, {{{}, one->taken}}}.text();
     if (one->generation != core::Stamp{}) text += " in " + stamp_text(one->generation);
     for (const auto& seen : one->context) text += ", after " + stamp_text(seen);

@@ -9,7 +9,7 @@
 
 namespace starling::sim {
 
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms);
+KeyView view_at(core::BytesView key, const Chains& chains, core::Hlc up_to, std::uint64_t now_ms);
 
 // What a node says about one key at a cut.
 struct KeyAnswer {
@@ -20,10 +20,10 @@ struct KeyAnswer {
   void add(const history::PastKey& part);
 };
 
-// The string or element to which the record at this place belongs.
-Item item_at(core::BytesView place);
+// The string or element to which the record under this key belongs.
+Item item_at(core::BytesView record_key);
 std::string view_text(core::BytesView key, const KeyView& view);
 // A line for each version.
-std::string versions_text(const Places& places);
+std::string versions_text(const Chains& chains);
 
 }

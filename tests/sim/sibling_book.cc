@@ -72,8 +72,8 @@ void SiblingBook::on_start(std::size_t host, const Contents& contents) {
   const auto before = std::exchange(held_[host], {});
   for (const auto& [key, record] : contents) held_[host][key] = record.head.stamp;
   // A copy that was never synced could not save a write whose other disk was lost.
-  for (const auto& [place, stamp] : before)
-    on_copy_lost({core::Bytes{core::key_for_users(place)}, stamp});
+  for (const auto& [record_key, stamp] : before)
+    on_copy_lost({core::Bytes{core::key_for_users(record_key)}, stamp});
 }
 
 void SiblingBook::on_received(std::size_t host, std::span<const ports::KeyedRecord> records) {
@@ -103,13 +103,13 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
       writers_[write] = host;
       if (core::is_ruled(change.after)) marks_[write] = change.after.context.front().hlc;
       auto& seen = seen_[write];
-      const auto see = [&](const std::map<core::Bytes, core::Stamp>& places) {
-        for (auto at = places.lower_bound(core::encode_sibling(key, {}));
-             at != places.end() && is_sibling(at->first) && core::key_for_users(at->first) == key;
+      const auto see = [&](const std::map<core::Bytes, core::Stamp>& stamps) {
+        for (auto at = stamps.lower_bound(core::encode_sibling(key, {}));
+             at != stamps.end() && is_sibling(at->first) && core::key_for_users(at->first) == key;
              ++at) {
           seen.insert(at->second);
         }
-        if (const auto newest = places.find(key); newest != places.end()) {
+        if (const auto newest = stamps.find(key); newest != stamps.end()) {
           seen.insert(newest->second);
         }
       };
@@ -179,9 +179,9 @@ void SiblingBook::on_copy_lost(const Write& write) {
 
 void SiblingBook::on_disk_lost(std::size_t host, std::set<Write> set_aside) {
   lost_.merge(set_aside);
-  for (const auto& [place, stamp] : std::exchange(held_[host], {})) {
-    if (is_ruled(place))
-      on_copy_lost(*on_lost_disks_.emplace(core::key_for_users(place), stamp).first);
+  for (const auto& [record_key, stamp] : std::exchange(held_[host], {})) {
+    if (is_ruled(record_key))
+      on_copy_lost(*on_lost_disks_.emplace(core::key_for_users(record_key), stamp).first);
   }
 }
 

@@ -58,7 +58,7 @@ class SiblingBook {
   bool holds(std::size_t host, const Write& write) const;
   void on_copy_lost(const Write& write);
 
-  // By host, then by place: the record's own key or that of a sibling.
+  // By host, then by record key: the record's own key or that of a sibling.
   std::map<std::size_t, std::map<core::Bytes, core::Stamp>> held_;
   std::map<std::size_t, std::set<Write>> received_;
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.

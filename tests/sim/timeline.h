@@ -36,11 +36,11 @@ class Timeline {
   }
   void run_until(core::Instant end) {
     while (!queue_.empty() && std::get<0>(queue_.top()) <= end) {
-      const auto [when, number, place] = queue_.top();
+      const auto [when, number, index] = queue_.top();
       queue_.pop();
       time_ = when;
-      free_.push_back(place);
-      std::exchange(actions_[place], {})();
+      free_.push_back(index);
+      std::exchange(actions_[index], {})();
     }
     time_ = end;
   }
@@ -50,7 +50,7 @@ class Timeline {
   using Entry = std::tuple<core::Instant, std::uint64_t, std::size_t>;  // Last: in `actions_`.
   std::priority_queue<Entry, std::vector<Entry>, std::greater<>> queue_;
   std::vector<Action> actions_;
-  std::vector<std::size_t> free_;  // Places in `actions_`.
+  std::vector<std::size_t> free_;  // Indexes into `actions_`.
   std::uint64_t arranged_ = 0;
 };
 

@@ -19,7 +19,7 @@ std::string end_text(std::uint64_t end_ms) {
   return end_ms == no_end ? "" : std::format(" until {}", end_ms);
 }
 
-core::Bytes place_of(const Command& command) {
+core::Bytes record_key_of(const Command& command) {
   const auto& [type, name] = command.item;
   if (type == Type::string && command.act != Act::add) return command.key;
   return crdt::element_key(command.key, crdt::kind_of(type), name);
@@ -30,15 +30,16 @@ crdt::Share share_in(core::BytesView key, const core::Record& record) {
 }
 
 // A host that has stored `change` has no more need of `record`.
-bool supersedes(const testing::Write& change, core::BytesView place, const core::Record& record) {
+bool supersedes(const testing::Write& change, core::BytesView record_key,
+                const core::Record& record) {
   const auto& head = change.after.head;
-  if (change.key != place) {
+  if (change.key != record_key) {
     return !core::is_element(change.key) && record.head.stamp < head.stamp &&
-           core::split_element(place).suffix.empty();
+           core::split_element(record_key).suffix.empty();
   }
-  if (!core::is_share(place) || head.stamp != record.head.stamp) return head >= record.head;
-  const auto ours = share_in(place, change.after);
-  const auto theirs = share_in(place, record);
+  if (!core::is_share(record_key) || head.stamp != record.head.stamp) return head >= record.head;
+  const auto ours = share_in(record_key, change.after);
+  const auto theirs = share_in(record_key, record);
   return ours.added.includes(theirs.added) && ours.taken.includes(theirs.taken);
 }
 
@@ -92,7 +93,7 @@ void TypeBook::begin(std::size_t host, const std::vector<Command>& commands) {
   ++calls_begun_;
   for (const auto& command : commands) {
     auto& entries = keys_[command.key].entries;
-    entries.push_back({command, {}, entries.size(), calls_begun_, host, place_of(command)});
+    entries.push_back({command, {}, entries.size(), calls_begun_, host, record_key_of(command)});
     call.push_back(&entries.back());
   }
 }
@@ -117,7 +118,7 @@ void TypeBook::dropped(std::size_t host) {
     auto& key = keys_.at(command->key);
     const auto is_missing = [&](const Entry& write) {
       return write.act == Act::put && write.item == command->item &&
-             (key.is_corrupt || write.stamp > key.stamps[host][command->place]);
+             (key.is_corrupt || write.stamp > key.stamps[host][command->record_key]);
     };
     return command->act == Act::expire && std::ranges::any_of(key.entries, is_missing);
   });
@@ -130,7 +131,7 @@ void TypeBook::note_knowledge(Key& key, Entry& command) {
   if (command.item != Item{}) {
     command.read = values.contains(command.item.name) ? values.at(command.item.name) : 0;
   }
-  command.known = key.stamps[host][command.place];
+  command.known = key.stamps[host][command.record_key];
   command.is_behind = has_accidents_ && behind_[host];
   command.is_returning = command.is_behind && returned_[host];
   command.held = key.stored[host];
@@ -150,7 +151,7 @@ void TypeBook::note_knowledge(Key& key, Entry& command) {
         !values.contains(other.item.name))
       continue;
     if (other.call == command.call) just_written[other.item.name] = other.amount;
-    if (other.stamp >= key.stamps[host][other.place])
+    if (other.stamp >= key.stamps[host][other.record_key])
       members[other.item.name] |= other.amount & command.heard_of;
   }
   just_written.merge(members);
@@ -215,15 +216,16 @@ void TypeBook::on_read(std::size_t host, const core::Bytes& key, const KeyView& 
 
 // ---- hosts --------------------------------------------------------------------------------------
 
-bool TypeBook::is_in(const Entry& entry, core::BytesView place, const core::Record& record) {
+bool TypeBook::is_in(const Entry& entry, core::BytesView record_key, const core::Record& record) {
   if (entry.act == Act::expire) {
     return std::ranges::any_of(entry.ttl_pieces, [&](const Piece* piece) {
-      return piece->record.head.made() == record.head.made() && piece->place == place;
+      return piece->record.head.made() == record.head.made() && piece->record_key == record_key;
     });
   }
-  if (entry.act != Act::add) return entry.stamp == record.head.stamp && entry.place == place;
-  return place.starts_with(entry.place) && core::is_share(place) &&
-         (increments_in(place, record) & entry.amount) != 0;
+  if (entry.act != Act::add)
+    return entry.stamp == record.head.stamp && entry.record_key == record_key;
+  return record_key.starts_with(entry.record_key) && core::is_share(record_key) &&
+         (increments_in(record_key, record) & entry.amount) != 0;
 }
 
 void TypeBook::on_start(std::size_t host, const Contents& contents) {
@@ -232,21 +234,21 @@ void TypeBook::on_start(std::size_t host, const Contents& contents) {
     key.staying.erase(host);
   }
   // The disk may be a copy of that of another host.
-  for (const auto& [place, record] : contents) {
-    const auto found = keys_.find(core::key_for_users(place));
+  for (const auto& [record_key, record] : contents) {
+    const auto found = keys_.find(core::key_for_users(record_key));
     if (found == keys_.end()) continue;
-    found->second.stamps[host][place] = record.head.stamp;
-    on_received(host, std::array{ports::KeyedRecord{place, record}});
+    found->second.stamps[host][record_key] = record.head.stamp;
+    on_received(host, std::array{ports::KeyedRecord{record_key, record}});
   }
   for (auto& [name, key] : keys_) check_staying(host, key);
 }
 
 void TypeBook::on_received(std::size_t host, std::span<const ports::KeyedRecord> records) {
-  for (const auto& [place, record] : records) {
-    const auto found = keys_.find(core::key_for_users(place));
+  for (const auto& [record_key, record] : records) {
+    const auto found = keys_.find(core::key_for_users(record_key));
     if (found == keys_.end()) continue;
     for (auto& entry : found->second.entries) {
-      if (!is_in(entry, place, record)) continue;
+      if (!is_in(entry, record_key, record)) continue;
       found->second.received[host] |= entry.amount;
       entry.received_by.set(host);
     }
@@ -257,20 +259,21 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
                         core::Hlc now) {
   latest_ms_ = std::max(latest_ms_, now.ms());
   std::set<core::Bytes> changed;
-  for (const auto& [place, head] : changes.removals) {
-    const auto found = keys_.find(core::key_for_users(place));
+  for (const auto& [record_key, head] : changes.removals) {
+    const auto found = keys_.find(core::key_for_users(record_key));
     if (found == keys_.end()) continue;
     changed.insert(found->first);
-    found->second.stamps[host].erase(place);
-    auto& removed = found->second.removed[host][place];
+    found->second.stamps[host].erase(record_key);
+    auto& removed = found->second.removed[host][record_key];
     removed = std::max(removed, head.stamp);
     for (auto& piece : found->second.pieces) {
-      if (has_accidents_ && behind_[host] && piece.place == place) piece.batches.erase(host);
+      if (has_accidents_ && behind_[host] && piece.record_key == record_key)
+        piece.batches.erase(host);
     }
     const bool is_dropped = behind_[host] && head.stamp > found->second.stamps[host][found->first];
-    if (is_dropped && found->second.staying[host].erase(place) > 0) {
-      violations_.push_back(
-          {Invariant::replacement_leaves_no_gap, text_of_key(place), Exemption::gap_after_join});
+    if (is_dropped && found->second.staying[host].erase(record_key) > 0) {
+      violations_.push_back({Invariant::replacement_leaves_no_gap, text_of_key(record_key),
+                             Exemption::gap_after_join});
     }
     for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
   }
@@ -289,9 +292,9 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     changed.emplace(core::key_for_users(change.key));
     on_record(host, batch, change);
   }
-  for (const auto& [place, record, mark] : changes.rescues) {
-    on_set_aside(host, place, record);
-    if (mark == ports::Mark::unsent) note_listed_ttl(place, record.head);
+  for (const auto& [record_key, record, mark] : changes.rescues) {
+    on_set_aside(host, record_key, record);
+    if (mark == ports::Mark::unsent) note_listed_ttl(record_key, record.head);
   }
   for (const auto& conflict : changes.conflicts) {
     on_conflict(conflict);
@@ -305,38 +308,40 @@ void TypeBook::check_staying(std::size_t host, Key& key) {
   auto& stamps = key.stamps[host];
   for (const auto& write : key.entries) {
     if (!write.stays) continue;
-    if (stamps[write.place] > stamps[write.key]) {
-      key.staying[host].insert(write.place);
-    } else if (key.staying[host].erase(write.place) > 0) {
-      violations_.push_back({Invariant::replacement_leaves_no_gap,
-                             std::format("host {} misses {} after {}", host,
-                                         text_of_key(write.place), stamp_text(stamps[write.key])),
-                             {},
-                             write.place});
+    if (stamps[write.record_key] > stamps[write.key]) {
+      key.staying[host].insert(write.record_key);
+    } else if (key.staying[host].erase(write.record_key) > 0) {
+      violations_.push_back(
+          {Invariant::replacement_leaves_no_gap,
+           std::format("host {} misses {} after {}", host, text_of_key(write.record_key),
+                       stamp_text(stamps[write.key])),
+           {},
+           write.record_key});
     }
   }
 }
 
-void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
+void TypeBook::on_set_aside(std::size_t host, const core::Bytes& record_key,
                             const core::Record& record) {
-  const auto found = keys_.find(core::key_for_users(place));
+  const auto found = keys_.find(core::key_for_users(record_key));
   if (found == keys_.end()) return;
   for (auto& entry : found->second.entries) {
     // The record also stands for what it had replaced on this host before any member got that.
-    const bool is_there = entry.is_replacement()
-                              ? entry.place == place
-                              : std::ranges::contains(entry.ttl_pieces, place, &Piece::place);
+    const bool is_there =
+        entry.is_replacement()
+            ? entry.record_key == record_key
+            : std::ranges::contains(entry.ttl_pieces, record_key, &Piece::record_key);
     const bool is_only_outside =
         entry.stored_by[host] && (entry.stored_by & ~returned_ & ~host_bit(host)).none();
     const bool was_replaced = is_there && is_only_outside && entry.stamp < record.head.made();
-    entry.is_set_aside |= was_replaced || is_in(entry, place, record);
+    entry.is_set_aside |= was_replaced || is_in(entry, record_key, record);
   }
 }
 
 // The first increment copies the TTL of its value into a record with the stamp of that value.
-void TypeBook::note_listed_ttl(const core::Bytes& place, const core::RecordHead& head) {
-  const auto found = keys_.find(core::key_for_users(place));
-  if (found == keys_.end() || !core::is_ttl_record(place)) return;
+void TypeBook::note_listed_ttl(const core::Bytes& record_key, const core::RecordHead& head) {
+  const auto found = keys_.find(core::key_for_users(record_key));
+  if (found == keys_.end() || !core::is_ttl_record(record_key)) return;
   for (auto& entry : found->second.entries)
     entry.is_ttl_listed |= entry.act == Act::put && entry.stamp == head.stamp;
 }
@@ -348,7 +353,7 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::W
   bool is_own = change.is_ours;
   for (auto* entry : calls_[host]) {
     if (!entry->has_run || entry->key != name) continue;
-    entry->has_met_batch |= change.key == name || change.key.starts_with(entry->place);
+    entry->has_met_batch |= change.key == name || change.key.starts_with(entry->record_key);
     // A version of a peer may have joined the share in the same batch.
     is_own |= entry->act == Act::add && is_in(*entry, change.key, change.after);
   }
@@ -360,7 +365,7 @@ void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::W
     }
   }
   for (auto& piece : key.pieces) {
-    if (supersedes(change, piece.place, piece.record)) piece.batches.try_emplace(host, batch);
+    if (supersedes(change, piece.record_key, piece.record)) piece.batches.try_emplace(host, batch);
   }
   for (auto& entry : key.entries) {
     if (entry.stored_by[host] || !is_in(entry, change.key, change.after)) continue;
@@ -392,25 +397,27 @@ bool TypeBook::note_dropped_value(Key& key, const testing::Write& change) {
 
 // The call of this entry has written the piece.
 void TypeBook::on_own_record(Entry& entry, const Piece& piece) {
-  const auto& place = piece.place;
+  const auto& record_key = piece.record_key;
   const auto& head = piece.record.head;
   // Removing the last element of a key with two types deletes the key. So does the DEL of an absent
   // key that its call goes on to write.
-  if (entry.act == Act::erase && place == entry.key && head.tombstone && !entry.stamp) {
+  if (entry.act == Act::erase && record_key == entry.key && head.tombstone && !entry.stamp) {
     entry.item = {};
-    entry.place = entry.key;
+    entry.record_key = entry.key;
     entry.has_run = true;
   }
   if (!entry.has_run) return;
   if (entry.act == Act::expire) {
-    const auto begin =
-        entry.item == Item{} ? core::begin_of_elements(entry.key, core::Kind::ttl) : entry.place;
-    if (place == entry.place ? head.tombstone : !place.starts_with(begin) || core::is_share(place))
+    const auto begin = entry.item == Item{} ? core::begin_of_elements(entry.key, core::Kind::ttl)
+                                            : entry.record_key;
+    if (record_key == entry.record_key
+            ? head.tombstone
+            : !record_key.starts_with(begin) || core::is_share(record_key))
       return;
     entry.ttl_pieces.push_back(&piece);
   } else if (entry.act == Act::add
-                 ? !is_in(entry, place, piece.record)
-                 : place != entry.place || head.tombstone != (entry.act == Act::erase)) {
+                 ? !is_in(entry, record_key, piece.record)
+                 : record_key != entry.record_key || head.tombstone != (entry.act == Act::erase)) {
     return;
   }
   entry.has_met_batch = true;
@@ -462,20 +469,20 @@ void TypeBook::note_if_withdrawn(const ports::Kept& conflict, const ports::Batch
   }
 }
 
-void TypeBook::on_rot(std::size_t host, core::BytesView place, const core::Record& record) {
-  const auto found = keys_.find(core::key_for_users(place));
+void TypeBook::on_rot(std::size_t host, core::BytesView record_key, const core::Record& record) {
+  const auto found = keys_.find(core::key_for_users(record_key));
   if (found == keys_.end()) return;
   found->second.is_corrupt = true;
   for (auto& entry : found->second.entries) {
-    if (!is_in(entry, place, record)) continue;
+    if (!is_in(entry, record_key, record)) continue;
     entry.stored_by.reset(host);
     entry.kept_by.reset(host);
     std::erase_if(unsynced_[host], [&](const auto& one) { return one.second == &entry; });
   }
 }
 
-bool TypeBook::has_stray_write(core::BytesView place) const {
-  const auto found = keys_.find(core::key_for_users(place));
+bool TypeBook::has_stray_write(core::BytesView record_key) const {
+  const auto found = keys_.find(core::key_for_users(record_key));
   return found != keys_.end() && std::ranges::any_of(found->second.entries, &Entry::is_stray);
 }
 
@@ -517,7 +524,7 @@ void TypeBook::on_synced(std::size_t host, std::uint64_t batches) {
 void TypeBook::on_down(std::size_t host, std::uint64_t batches_left) {
   for (auto* entry : std::exchange(calls_[host], {})) entry->has_run &= entry->has_met_batch;
   for (auto& [name, key] : keys_) {
-    for (auto& [place, record, batches] : key.pieces) {
+    for (auto& [record_key, record, batches] : key.pieces) {
       if (!batches.contains(host) || batches.at(host) <= batches_left) continue;
       batches.erase(host);
       key.whole_view.reset();

@@ -112,11 +112,11 @@ class TypeBook {
   // `batch` is the number that store::Disk gives it. `now`: the node time of the host.
   void on_batch(std::size_t host, std::uint64_t batch, const ports::Batch& changes, core::Hlc now);
   // The host has put this record on its rescue list.
-  void on_set_aside(std::size_t host, const core::Bytes& place, const core::Record& record);
+  void on_set_aside(std::size_t host, const core::Bytes& record_key, const core::Record& record);
   void on_synced(std::size_t host, std::uint64_t batches);
   void on_down(std::size_t host, std::uint64_t batches_left);
   // The host does not hold this record until it stores a good copy.
-  void on_rot(std::size_t host, core::BytesView place, const core::Record& record);
+  void on_rot(std::size_t host, core::BytesView record_key, const core::Record& record);
   void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);
@@ -146,7 +146,7 @@ class TypeBook {
   const Violations& violations() const { return violations_; }
 
   // A host has added to the key of this record while it was outside or behind.
-  bool has_stray_write(core::BytesView place) const;
+  bool has_stray_write(core::BytesView record_key) const;
   // The commands of the key, one in each line.
   std::string story_of(const core::Bytes& key) const;
 
@@ -161,7 +161,7 @@ class TypeBook {
 
   // A record that a call has written.
   struct Piece {
-    core::Bytes place;
+    core::Bytes record_key;
     core::Record record;
     std::map<std::size_t, std::uint64_t> batches{};  // In which hosts got it or a successor.
   };
@@ -169,7 +169,7 @@ class TypeBook {
     std::size_t number = 0;  // Among the entries of its key.
     std::uint64_t call = 0;
     std::size_t host = 0;
-    core::Bytes place{};                 // The key of its record; of its element, for an increment.
+    core::Bytes record_key{};            // The key of its record; of its element, for an increment.
     bool is_durable = false;             // Its client was told so.
     bool has_met_batch = false;          // Its host has stored its record, or one that beats it.
     bool is_set_aside = false;           // On a rescue list.
@@ -177,7 +177,7 @@ class TypeBook {
     Writes read = 0;                     // What it has replaced.
     Writes visible = 0;                  // The writes that its host certainly read in the key.
     Writes maybe_visible = 0;            // A member of a set does not tell which write it is.
-    core::Stamp known{};                 // What its host had stored at its place.
+    core::Stamp known{};                 // What its host had stored under its key.
     Writes held = 0;                     // Writes that its host had stored by then.
     Writes heard_of = 0;                 // Or received.
     Hosts stored_by{};
@@ -210,7 +210,7 @@ class TypeBook {
     std::list<Piece> pieces;
     std::map<std::size_t, Writes> stored;  // By host.
     std::map<std::size_t, Writes> received;
-    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> stamps;   // By host and place.
+    std::map<std::size_t, std::map<core::Bytes, core::Stamp>> stamps;   // By host and record key.
     std::map<std::size_t, std::map<core::Bytes, core::Stamp>> removed;  // Likewise: the newest.
     std::map<std::size_t, std::set<core::Bytes>> staying;  // Such members that a host has had.
     // The last read on a host that had all commands, and its time.
@@ -235,7 +235,7 @@ class TypeBook {
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
   void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
-  void note_listed_ttl(const core::Bytes& place, const core::RecordHead& head);
+  void note_listed_ttl(const core::Bytes& record_key, const core::RecordHead& head);
   bool note_dropped_value(Key& key, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
@@ -244,7 +244,7 @@ class TypeBook {
   void note_knowledge(Key& key, Entry& command);
   bool has_all_commands(std::size_t host, const Key& key) const;
   static std::string text_of(const Entry& write);
-  static bool is_in(const Entry& entry, core::BytesView place, const core::Record& record);
+  static bool is_in(const Entry& entry, core::BytesView record_key, const core::Record& record);
 
   std::map<core::Bytes, Key, std::less<>> keys_;
   std::map<std::size_t, std::vector<Entry*>> calls_;  // By host.

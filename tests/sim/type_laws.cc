@@ -443,7 +443,7 @@ class TypeBook::Judge {
   bool may_be_withdrawn(const Entry& write) const {
     return std::ranges::any_of(key_.withdrawals, [&](const ports::KeyedRecord& one) {
       if (is_in(write, one.key, one.record)) return true;
-      const auto& value = write.item == Item{} ? write.key : write.place;
+      const auto& value = write.item == Item{} ? write.key : write.record_key;
       return write.act == Act::add && write.item.type <= Type::hash && one.key == value &&
              write.maybe_visible != 0;
     });
@@ -509,7 +509,7 @@ void TypeBook::check_effect(const Key& key, const Entry& command) {
   violations_.push_back({Invariant::command_acts_as_in_redis,
                          std::format("{} turns {} into {}", text_of(command), command.before.text(),
                                      command.after.text()),
-                         excuse, command.place});
+                         excuse, command.record_key});
 }
 
 // Only commands and the ends of TTLs change a key: no step of the horizon, and no restart.
@@ -573,7 +573,7 @@ Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
                                                   : Invariant::order_of_stamps,
                             std::format("{} {}", text_of(write), what),
                             {},
-                            write.place,
+                            write.record_key,
                             write.made,
                             judge.end_of(write),
                             symptom});
@@ -597,7 +597,7 @@ Violations TypeBook::check_values(const core::Bytes& name, const KeyView& view,
           {Invariant::order_of_stamps,
            std::format("{} {}, and counts", text_of(*write), judge.must_not_count(*write)),
            {},
-           write->place,
+           write->record_key,
            write->made,
            judge.end_of(*write),
            Symptom::still_counts});
@@ -638,7 +638,7 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
       violations.push_back({Invariant::no_loser_in_silence,
                             text_of(write) + " was made after the end of its TTL",
                             {},
-                            write.place,
+                            write.record_key,
                             write.made,
                             judge.end_of(write)});
     }
@@ -649,7 +649,7 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
           {Invariant::no_loser_in_silence,
            text_of(write) + " lost to a delete of its key" + (counts ? ", and counts" : ""),
            {},
-           write.place,
+           write.record_key,
            *write.stamp,
            judge.end_of(write),
            counts ? Symptom::still_counts : Symptom::other});
@@ -657,7 +657,7 @@ Violations TypeBook::check_losers(const core::Bytes& name, const KeyView& view,
       violations.push_back({Invariant::no_loser_in_silence,
                             text_of(write) + " is hidden by another type",
                             {},
-                            write.place,
+                            write.record_key,
                             *write.stamp});
     }
   }

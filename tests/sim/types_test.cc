@@ -373,7 +373,7 @@ TEST_CASE(
 
 TEST_CASE("the key metadata and the order of scores must be what the records say") {
   const auto member = crdt::element_key(base, Kind::scored, "m");
-  const auto place = [](double score, std::uint64_t epoch = 0) {
+  const auto index_key = [](double score, std::uint64_t epoch = 0) {
     return crdt::index_key(crdt::begin_of_index(base, epoch, Kind::scored),
                            crdt::rank_of_score(score), "m");
   };
@@ -385,7 +385,7 @@ TEST_CASE("the key metadata and the order of scores must be what the records say
   entry.counts.generations = {{.generation = generation, .lasting = 1}};
   entry.of(Type::zset).count = 1;
   Stored stored{{{member, {{.stamp = stamp_of(5)}, scored(2)}}},
-                {{place(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};
+                {{index_key(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};
   REQUIRE(check_metadata(0, stored).empty());
   REQUIRE(check_swept(0, stored).empty());
   CHECK(first_of(check_gone(0, stored, base)) == Invariant::ended_key_leaves_nothing);
@@ -394,7 +394,7 @@ TEST_CASE("the key metadata and the order of scores must be what the records say
     stored.records[crdt::element_key(base, Kind::member, "m")].head.stamp = stamp_of(6);
   }
   SUBCASE("a wrong score") { stored.records[member].value = scored(3); }
-  SUBCASE("an old order") { stored.derived[place(2, 7)]; }
+  SUBCASE("an old order") { stored.derived[index_key(2, 7)]; }
   SUBCASE("a deleted member") {
     stored.records[base].head = {.stamp = stamp_of(6), .tombstone = true};
   }

@@ -16,9 +16,9 @@ constexpr auto all_versions = std::views::values | std::views::join;
 class UndoBounds {
  public:
   UndoBounds(const UndoneKey& undone, const UndoneKey::Host& host) : undone_{undone}, host_{host} {
-    for (const auto& [place, versions] : host.received) {
-      if (core::is_ttl_record(place)) continue;
-      core::is_share(place) ? add_share(place) : add_writes(place);
+    for (const auto& [record_key, versions] : host.received) {
+      if (core::is_ttl_record(record_key)) continue;
+      core::is_share(record_key) ? add_share(record_key) : add_writes(record_key);
     }
   }
 
@@ -31,15 +31,15 @@ class UndoBounds {
  private:
   enum class Fate : std::uint8_t { expired, either, lives };
 
-  std::span<const Version* const> at(core::BytesView place) const {
-    return at_or_empty(host_.received, place);
+  std::span<const Version* const> at(core::BytesView record_key) const {
+    return at_or_empty(host_.received, record_key);
   }
 
   // The last write or delete of an element or its key that is not selected.
   core::Stamp last_write(core::BytesView element, bool must_be_shown) const {
     core::Stamp last;
-    for (const auto place : {element, undone_.key}) {
-      for (const auto* one : at(place)) {
+    for (const auto record_key : {element, undone_.key}) {
+      for (const auto* one : at(record_key)) {
         const auto& head = one->head;
         if (selection_.has(head.stamp) || (head.tombstone && selection_.has(head.amended)))
           continue;
@@ -52,12 +52,12 @@ class UndoBounds {
 
   // Data live by the last TTL that is not selected. If their key was created after `since`, the
   // very last one may apply instead, or the last one before it was created again.
-  Fate fate_by(core::BytesView place, const core::Stamp& generation, bool is_value) const {
+  Fate fate_by(core::BytesView record_key, const core::Stamp& generation, bool is_value) const {
     bool is_new = !is_value && generation.hlc > since_;
     bool was_created = false;
     bool by_staying = true;
     bool by_last = true;
-    for (const auto* one : at(place)) {
+    for (const auto* one : at(record_key)) {
       const auto& head = one->head;
       if (is_value && head.stamp != generation) continue;
       if (head.kind == core::ChangeKind::creation && is_new && !by_last) return Fate::either;
@@ -88,31 +88,31 @@ class UndoBounds {
     return is_value ? by_value : by_record;
   }
 
-  void add(core::BytesView place, Fate fate, Writes may, Writes must) {
-    (fate == Fate::expired ? expired : allowed)[item_at(place)] |= may;
-    if (fate == Fate::lives) needed[item_at(place)] |= must;
+  void add(core::BytesView record_key, Fate fate, Writes may, Writes must) {
+    (fate == Fate::expired ? expired : allowed)[item_at(record_key)] |= may;
+    if (fate == Fate::lives) needed[item_at(record_key)] |= must;
   }
 
-  void add_writes(core::BytesView place) {
-    const auto last_shown = last_write(place, true);
-    const auto last = last_write(place, false);
-    for (const auto* one : at(place)) {
+  void add_writes(core::BytesView record_key) {
+    const auto last_shown = last_write(record_key, true);
+    const auto last = last_write(record_key, false);
+    for (const auto* one : at(record_key)) {
       const auto& stamp = one->head.stamp;
       if (one->head.tombstone || selection_.has(stamp) || stamp < last_shown) continue;
-      auto fate = fate_of(place, stamp, true);
-      if (place != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
+      auto fate = fate_of(record_key, stamp, true);
+      if (record_key != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
       const auto is_placeholder = [&](const Version* other) {
-        return crdt::is_placeholder_for(place, other->head, one->head);
+        return crdt::is_placeholder_for(record_key, other->head, one->head);
       };
-      if (one == at(place).back() && std::ranges::any_of(at(place), is_placeholder))
-        dropped[item_at(place)] |= one->amount;
-      add(place, fate, one->amount, stamp == last && last == last_shown ? one->amount : 0);
+      if (one == at(record_key).back() && std::ranges::any_of(at(record_key), is_placeholder))
+        dropped[item_at(record_key)] |= one->amount;
+      add(record_key, fate, one->amount, stamp == last && last == last_shown ? one->amount : 0);
     }
   }
 
   // An increment counts unless it is selected, or the last write that stays has replaced it.
-  void add_share(core::BytesView place) {
-    const auto split = core::split_element(place);
+  void add_share(core::BytesView record_key) {
+    const auto split = core::split_element(record_key);
     const auto element = split.kind == core::Kind::number ? undone_.key : split.element;
     const auto start = std::max(since_, last_write(element, true).hlc);
     const auto written = last_write(element, false).hlc;
@@ -124,7 +124,7 @@ class UndoBounds {
     bool has_wrong_take = std::ranges::any_of(at(element), is_mistake) ||
                           std::ranges::any_of(at(undone_.key), is_mistake);
     Writes by_since = 0, read_by_since = 0, by_until = 0, read_by_until = 0;
-    for (const auto* one : at(place)) {
+    for (const auto* one : at(record_key)) {
       const auto gain = one->amount & ~one->taken;
       all |= one->amount;
       read |= gain;
@@ -134,7 +134,7 @@ class UndoBounds {
       }
       taken |= one->taken;
       // A take that arrives without changing the stamps is that of an unknown, earlier command.
-      for (const auto* twin : at(place)) {
+      for (const auto* twin : at(record_key)) {
         if (twin->head.made() == one->head.made()) withdrawn |= gain & twin->taken;
       }
       if (one->head.made().hlc <= start) replaced |= one->taken;
@@ -148,13 +148,13 @@ class UndoBounds {
     // Increments that have lost to another type are reset without a write.
     must &= ~(has_wrong_take ? withdrawn : taken);
     // A write after `since` replaces older increments that it has taken, or has found expired.
-    if (written > since_ && at(place).front()->head.stamp.hlc <= written) {
+    if (written > since_ && at(record_key).front()->head.stamp.hlc <= written) {
       const auto has_ended = [&](const Version* one) {
-        return core::is_ttl_record(one->place) && one->head.is_expired(written.ms());
+        return core::is_ttl_record(one->record_key) && one->head.is_expired(written.ms());
       };
       must &= std::ranges::any_of(host_.received | all_versions, has_ended) ? 0 : ~taken;
     }
-    add(place, fate, all & ~replaced & ~(is_selected ? read_by_until & ~by_since : 0), must);
+    add(record_key, fate, all & ~replaced & ~(is_selected ? read_by_until & ~by_since : 0), must);
   }
 
   const UndoneKey& undone_;
@@ -232,9 +232,9 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
       const auto shows_it = [&](const Version* other) {
         return other->added_at == one->added_at && other->head.made().hlc <= since;
       };
-      has_others |= core::is_share(one->place) && one->added_at <= since &&
+      has_others |= core::is_share(one->record_key) && one->added_at <= since &&
                     std::ranges::none_of(host.received | all_versions, shows_it);
-      if (one->amount != 0) types.insert(item_at(one->place).type);
+      if (one->amount != 0) types.insert(item_at(one->record_key).type);
       if (one->head.expiry_ms != 0) ends.insert(one->head.expiry_ms);
     }
   }

@@ -14,7 +14,7 @@ namespace starling::sim {
 struct UndoneKey {
   // An undoing host, before it began.
   struct Host {
-    Places received;
+    Chains received;
     std::set<core::Stamp> shown{};  // The changes that its records or its history still name.
   };
 

@@ -20,7 +20,7 @@ Writes amount_of(core::BytesView key, crdt::Type type, core::BytesView text, dou
 }
 
 Version::Version(core::BytesView key, const core::Record& record)
-    : core::Record{record.head, {}, false, record.context}, place{key} {
+    : core::Record{record.head, {}, false, record.context}, record_key{key} {
   if (!is_typed(key)) amount = head.value_hash;
   if (!is_typed(key) || record.value.empty()) return;
   if (!core::is_element(key)) {
@@ -44,9 +44,9 @@ Version::Version(core::BytesView key, const core::Record& record)
 
 // A sibling is a write of its key like any other.
 void Versions::add(const Version& version) {
-  const auto base = core::key_for_users(version.place);
+  const auto base = core::key_for_users(version.record_key);
   if (core::space_of(base) >= core::databases) return;
-  auto& known = keys[base][core::is_element(version.place) ? version.place : base];
+  auto& known = keys[base][core::is_element(version.record_key) ? version.record_key : base];
   const auto next = std::ranges::lower_bound(known, version.head, {}, &Version::head);
   if (next == known.end() || (*next)->head != version.head) {
     known.insert(next, &version);
@@ -56,20 +56,20 @@ void Versions::add(const Version& version) {
   }
 }
 
-std::vector<VersionLog::Entry>& VersionLog::entries_of(core::BytesView place) {
-  return entries_[core::Bytes{core::key_for_users(place)}];
+std::vector<VersionLog::Entry>& VersionLog::entries_of(core::BytesView record_key) {
+  return entries_[core::Bytes{core::key_for_users(record_key)}];
 }
 
-VersionLog::Entry& VersionLog::add(core::BytesView place, const core::Record& record) {
-  return entries_of(place).emplace_back(Version{place, record}, begins_.size(), last_timestamp,
-                                        batch_);
+VersionLog::Entry& VersionLog::add(core::BytesView record_key, const core::Record& record) {
+  return entries_of(record_key)
+      .emplace_back(Version{record_key, record}, begins_.size(), last_timestamp, batch_);
 }
 
 // Only conflict rules need to know this.
-void VersionLog::leave(core::BytesView place, core::Hlc at) {
-  if (!is_ruled(core::Bytes{place})) return;
-  for (auto& one : entries_of(place)) {
-    if (one.version.place != place || one.version.left_at != last_timestamp) continue;
+void VersionLog::leave(core::BytesView record_key, core::Hlc at) {
+  if (!is_ruled(core::Bytes{record_key})) return;
+  for (auto& one : entries_of(record_key)) {
+    if (one.version.record_key != record_key || one.version.left_at != last_timestamp) continue;
     one.version.left_at = at;
     one.left_in = batch_;
   }
@@ -79,15 +79,15 @@ void VersionLog::leave(core::BytesView place, core::Hlc at) {
 void VersionLog::forget(const ports::Change& change, core::Hlc at) {
   for (auto& one : entries_of(change.key)) {
     const auto& version = one.version;
-    const auto& place = version.place;
-    const bool is_ended = core::is_element(place)
+    const auto& record_key = version.record_key;
+    const bool is_ended = core::is_element(record_key)
                               ? change.before && version.head.stamp < change.before->stamp &&
-                                    !core::is_share(place) && !core::is_ttl_record(place)
+                                    !core::is_share(record_key) && !core::is_ttl_record(record_key)
                               : version.left_at <= at;
     // A later element may have arrived dead, and has never been stored.
     const bool is_later = change.before && version.head.stamp > change.before->stamp;
     if (one.gone_at > at && !is_later &&
-        (place == change.key || (is_ended && !core::is_element(change.key)))) {
+        (record_key == change.key || (is_ended && !core::is_element(change.key)))) {
       one.gone_at = at;
       one.gone_in = batch_;
     }
@@ -109,30 +109,31 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
     }
   }
   for (const auto& change : changes.records.all()) {
-    const core::Bytes place{change.key};
+    const core::Bytes record_key{change.key};
     if (change.is_derived()) continue;
     const bool is_lost = change.is_before_corrupt && change.before != change.after;
     const bool is_purge = !is_lost && change.kind == removal &&
                           core::purgeable_from(*change.before).value_or(last_timestamp) <= purged_;
     if (change.kind == removal && !is_lost && !is_purge &&
-        core::space_of(place) == core::siblings) {
+        core::space_of(record_key) == core::siblings) {
       // The write that has replaced it follows in the batch.
       const auto replaces_it = [&](const ports::Change& one) {
         return &one > &change && !one.is_derived() && one.kind != removal &&
-               core::key_for_users(one.key) == core::key_for_users(place);
+               core::key_for_users(one.key) == core::key_for_users(record_key);
       };
       const auto next = std::ranges::find_if(changes.records.all(), replaces_it);
-      leave(place, next == changes.records.all().end() ? core::Hlc{} : next->after.stamp.hlc);
+      leave(record_key, next == changes.records.all().end() ? core::Hlc{} : next->after.stamp.hlc);
     } else if (is_lost || (change.kind == removal && !change.after.stamp.origin)) {
-      forget(change,
-             is_purge || dated.contains(place) ? std::max(purged_, removed_at_[place]) : now);
+      forget(change, is_purge || dated.contains(record_key)
+                         ? std::max(purged_, removed_at_[record_key])
+                         : now);
     }
     if (change.kind == write || change.kind == withdrawn) {
-      leave(place, change.after.made().hlc);
-      add(place, change.record());
-    } else if (change.kind == loser && !is_typed(place) && !is_ruled(place) &&
+      leave(record_key, change.after.made().hlc);
+      add(record_key, change.record());
+    } else if (change.kind == loser && !is_typed(record_key) && !is_ruled(record_key) &&
                change.after.made().hlc > purged_) {
-      add(place, {change.after});  // Its head is enough, so this shows a missing row.
+      add(record_key, {change.after});  // Its head is enough, so this shows a missing row.
     }
   }
 }

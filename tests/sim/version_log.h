@@ -18,7 +18,7 @@ inline constexpr core::Hlc last_timestamp{~std::uint64_t{0}};
 struct Version : core::Record {
   Version(core::BytesView key, const core::Record& record);
 
-  core::Bytes place;
+  core::Bytes record_key;
   Writes amount = 0;  // See amount_of(). Of a share: its sum.
   Writes taken = 0;
   core::Hlc added_at{};
@@ -36,12 +36,12 @@ const Map::mapped_type& at_or_empty(const Map& map, core::BytesView key) {
 }
 
 // These refer to the logs, and are valid until a host writes again.
-using Places = std::map<core::BytesView, std::vector<const Version*>>;  // Each in merge order.
+using Chains = std::map<core::BytesView, std::vector<const Version*>>;  // Each in merge order.
 struct Versions {
-  std::map<core::BytesView, Places> keys;  // By base record.
+  std::map<core::BytesView, Chains> keys;  // By base record.
 
   void add(const Version& version);
-  const Places& of(core::BytesView key) const { return at_or_empty(keys, key); }
+  const Chains& of(core::BytesView key) const { return at_or_empty(keys, key); }
 };
 
 class VersionLog {
@@ -76,14 +76,14 @@ class VersionLog {
     core::Hlc at;
   };
 
-  std::vector<Entry>& entries_of(core::BytesView place);
-  Entry& add(core::BytesView place, const core::Record& record);
-  void leave(core::BytesView place, core::Hlc at);
+  std::vector<Entry>& entries_of(core::BytesView record_key);
+  Entry& add(core::BytesView record_key, const core::Record& record);
+  void leave(core::BytesView record_key, core::Hlc at);
   void forget(const ports::Change& change, core::Hlc at);
 
   std::map<core::Bytes, std::vector<Entry>> entries_;  // By base record.
   std::vector<Begin> begins_;
-  // By place: the node's own timestamp for when it last removed a record without a successor.
+  // By record key: the node's own timestamp for when it last removed a record without a successor.
   std::map<core::Bytes, core::Hlc> removed_at_;
   std::uint64_t batch_ = 0;
   core::Hlc purged_;

@@ -133,9 +133,11 @@ class VotePlay {
 
   void spoil_record(VotingHost& host) {
     const auto& [key, value] = written_[prng_.below(written_.size())];
-    const auto& place = prng_.chance(1, 2) ? key : written_[prng_.below(written_.size())].first;
+    const auto& record_key =
+        prng_.chance(1, 2) ? key : written_[prng_.below(written_.size())].first;
     if (prng_.chance(1, 4)) host.records.clear();
-    host.records[place] = prng_.chance(1, 2) ? value : value.substr(0, prng_.below(value.size()));
+    host.records[record_key] =
+        prng_.chance(1, 2) ? value : value.substr(0, prng_.below(value.size()));
   }
 
   // ---- the promises

@@ -60,8 +60,8 @@ anchors::Source source_of(const Witnesses::Look& look, const ports::Store& table
 std::vector<Violation> Witnesses::look_at(const Look& look) {
   const auto received = look.log.received();
   std::set<core::Cut> hours;  // The last ones that have changed something.
-  for (const auto& [key, places] : received.keys) {
-    for (const auto* one : places | std::views::values | std::views::join) {
+  for (const auto& [key, chains] : received.keys) {
+    for (const auto* one : chains | std::views::values | std::views::join) {
       const auto second =
           (core::cut_of(one->head.made().hlc).second / short_hour_seconds + 1) * short_hour_seconds;
       if (second + 2 <= core::cut_of(look.node.now).second) hours.insert({second});
@@ -89,10 +89,10 @@ void Witnesses::compare(const Look& look, const Versions& received, core::Cut ho
                              {take, [](std::size_t) { return true; }})
            .value())
     return;
-  for (const auto& [key, places] : received.keys) {
+  for (const auto& [key, chains] : received.keys) {
     if (!range.contains(key)) continue;
     const auto& own = found[core::Bytes{key}];
-    const auto lasting = view_at(key, places, core::end_of(hour), no_end - 1);
+    const auto lasting = view_at(key, chains, core::end_of(hour), no_end - 1);
     const auto [first, is_new] =
         items_.try_emplace({core::Bytes{key}, lasting.type, lasting.values}, look.host, own);
     keys_compared += !is_new;

@@ -125,7 +125,7 @@ class World final : private Receiver, private Surroundings {
   void ask_for_past(std::size_t host);
   void judge_cut(std::size_t host, const node::ListPast::Question& question,
                  const ports::Snapshot& store, const Versions& versions);
-  void tell_versions(std::size_t host, core::BytesView key, const Places& places);
+  void tell_versions(std::size_t host, core::BytesView key, const Chains& chains);
   static core::Cut some_cut(const Versions& versions, const history::Ledger& ledger,
                             core::Prng& prng);
   // world_steady.cc

@@ -111,8 +111,8 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
   logbook_.tally().add(Basis::past_keys, answers.size());
   for (const auto& [key, answer] : answers) {
     const auto& [view, is_uncertain, is_whole] = answer;
-    const auto& places = versions.of(key);
-    const auto wanted = view_at(key, places, up_to, up_to.ms());
+    const auto& chains = versions.of(key);
+    const auto wanted = view_at(key, chains, up_to, up_to.ms());
     if (is_whole && view == wanted) continue;
     // The values beside a missing one must be right, unless that one decides the type.
     const bool is_part = std::ranges::includes(wanted.values, view.values) ||
@@ -128,13 +128,13 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
                       up_to.ms(), view_text(key, view), view_text(key, wanted)),
           excuse}});
-    if (!excuse) tell_versions(host, key, places);
+    if (!excuse) tell_versions(host, key, chains);
   }
 }
 
-void World::tell_versions(std::size_t host, core::BytesView key, const Places& places) {
+void World::tell_versions(std::size_t host, core::BytesView key, const Chains& chains) {
   if (!logbook_.has_story()) return;
-  auto text = "versions:" + versions_text(places);
+  auto text = "versions:" + versions_text(chains);
   for (const auto& row : cluster_.at(host).rows_of(key)) {
     text += std::format("\n  row: {} of {}, ending {} at {} by {}", text_of_key(row.key),
                         rank_text(Rank{row.record.head}), std::to_underlying(row.ending),

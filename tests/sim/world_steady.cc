@@ -81,13 +81,13 @@ void World::check_lag(std::size_t& first_write) {
     const auto status = host->status();
     if (!status) continue;
     const auto old = core::Hlc::from_ms(status->hlc.ms() - static_cast<std::uint64_t>(lag.count()));
-    for (auto place = first_write; place < clients_.history().writes().size(); ++place) {
-      const auto& write = clients_.history().writes()[place];
-      if (write.fate == Fate::open) first_open = std::min(first_open, place);
+    for (auto index = first_write; index < clients_.history().writes().size(); ++index) {
+      const auto& write = clients_.history().writes()[index];
+      if (write.fate == Fate::open) first_open = std::min(first_open, index);
       if (!write.rank ||
           auditor_.holdings().holds(cluster_.book_of(host->index()), write.intent.key, *write.rank))
         continue;
-      first_open = std::min(first_open, place);
+      first_open = std::min(first_open, index);
       const auto made = write.rank->made();
       const auto writer = std::ranges::find(status->members, made.origin, &node::MemberStatus::id);
       const bool is_proven =

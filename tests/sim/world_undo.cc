@@ -36,8 +36,8 @@ std::map<core::Bytes, KeyView> views_in(const ports::Listing& held, std::uint64_
   Versions versions;
   for (const auto& one : held.records) versions.add(records.emplace_back(one.key, one.record));
   std::map<core::Bytes, KeyView> views;
-  for (const auto& [key, places] : versions.keys)
-    views.emplace(key, view_at(key, places, core::end_of(history::Ledger::never), now_ms));
+  for (const auto& [key, chains] : versions.keys)
+    views.emplace(key, view_at(key, chains, core::end_of(history::Ledger::never), now_ms));
   return views;
 }
 
@@ -89,8 +89,8 @@ void World::prepare_undo(Undo& undo) {
   for (const auto host : past_of_ | std::views::keys) {
     undo.received[host] = (undo.logs[host] = cluster_.at(host).versions())
                               .received(core::end_of(undo.query.selection.since));
-    const auto show = [&](core::BytesView place, const core::RecordHead& head) {
-      undo.shown[host][core::Bytes{core::key_for_users(place)}].insert(head.made());
+    const auto show = [&](core::BytesView record_key, const core::RecordHead& head) {
+      undo.shown[host][core::Bytes{core::key_for_users(record_key)}].insert(head.made());
     };
     for (const auto& one : undo.held.records) show(one.key, one.record.head);
     for (const auto& row : cluster_.at(host).rows_of(undo.query.range.begin)) {

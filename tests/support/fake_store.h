@@ -31,11 +31,11 @@ class FakeStore final : public ports::StoreView {
                                      std::size_t entries_max) const;
   void rescue(core::BytesView key, const core::Record& record,
               ports::Mark mark = ports::Mark::unsent) {
-    rescued.insert_or_assign(ports::rescue_place(key, record.head, mark), record);
+    rescued.insert_or_assign(ports::rescue_key(key, record.head, mark), record);
   }
 
   std::map<core::Bytes, core::Record> records;
-  std::map<core::Bytes, core::Record> rescued;  // By place.
+  std::map<core::Bytes, core::Record> rescued;  // By list key.
   std::vector<ports::Kept> conflicts;           // In order of writing.
   RowMap rows;
   std::map<ports::Meta, core::Bytes> meta;
@@ -61,8 +61,10 @@ class FakeSnapshot final : public ports::Snapshot {
     return store_.list_purgeable(after, up_to, entries_max);
   }
   core::Result<void> walk(ports::Table table, core::BytesView from, Visit visit) const override {
-    for (const auto& [place, value] : store_.tables) {
-      if (place.first == table && place.second >= from && !visit(place.second, value)) break;
+    for (const auto& [stored_key, value] : store_.tables) {
+      if (stored_key.first == table && stored_key.second >= from &&
+          !visit(stored_key.second, value))
+        break;
     }
     return {};
   }

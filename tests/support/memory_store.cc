@@ -218,8 +218,8 @@ bool Disk::corrupt(core::BytesView key) {
   const auto stored = decode_stored(rotten);
   // A flipped bit in the value is detected by its hash. Without an inline value, damage the format
   // version.
-  const auto place = stored && !stored->value.empty() ? rotten.size() - 1 : 0;
-  rotten[place] = static_cast<char>(rotten[place] ^ 0x10);
+  const auto offset = stored && !stored->value.empty() ? rotten.size() - 1 : 0;
+  rotten[offset] = static_cast<char>(rotten[offset] ^ 0x10);
   records.put(key, std::move(rotten));
   return true;
 }
@@ -288,7 +288,7 @@ void Disk::apply(const ports::Batch& batch) {
   }
   for (const auto& key : batch.rescues_dropped) next.rescued.erase(key);
   for (const auto& [key, record, mark] : batch.rescues) {
-    next.rescued.put(ports::rescue_place(key, record.head, mark), core::encode_record(record));
+    next.rescued.put(ports::rescue_key(key, record.head, mark), core::encode_record(record));
   }
   for (const auto& conflict : batch.conflicts_dropped) next.conflicts.erase(conflict_key(conflict));
   for (const auto& conflict : batch.conflicts) {
@@ -296,8 +296,8 @@ void Disk::apply(const ports::Batch& batch) {
   }
   for (const auto& [meta, value] : batch.meta) next.meta.put(name_of(meta), value);
   for (const auto& [table, key, value] : batch.tables) {
-    const auto place = static_cast<char>(table) + key;
-    value ? next.tables.put(place, *value) : next.tables.erase(place);
+    const auto stored_key = static_cast<char>(table) + key;
+    value ? next.tables.put(stored_key, *value) : next.tables.erase(stored_key);
   }
   if (drops_history(batch)) {
     next.rows = {};
@@ -364,8 +364,8 @@ core::Result<std::optional<core::Bytes>> MemoryStore::read_meta(ports::Meta key)
 core::Result<ports::RescueCount> MemoryStore::count_rescued() const {
   const std::scoped_lock lock{disk_.mutex_};
   ports::RescueCount count;
-  disk_.versions_.back().rescued.walk({}, [&](const auto& place, const auto&) {
-    count.add(place);
+  disk_.versions_.back().rescued.walk({}, [&](const auto& stored_key, const auto&) {
+    count.add(stored_key);
     return true;
   });
   return count;

@@ -84,7 +84,7 @@ core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports:
 }
 
 // Notes which keys have siblings or elements.
-core::Result<void> recall_places(const ports::Store& store, replica::Persisted& persisted) {
+core::Result<void> recall_addresses(const ports::Store& store, replica::Persisted& persisted) {
   STARLING_TRY(visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
                          [&](auto key, auto) { persisted.siblings.add(key); }));
   return visit_all(store, core::metadata_of(core::all_databases()), ports::Want::values,
@@ -137,11 +137,11 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
   persisted.max_ttl_seconds = core::decode_by_space(facts.bytes(ports::Meta::max_ttl));
   persisted.purgeable = facts.take(store.count_purgeable(persisted.horizon, passed_keys_max));
-  STARLING_TRY(recall_places(store, persisted));
+  STARLING_TRY(recall_addresses(store, persisted));
   persisted.incarnation = facts.number(ports::Meta::incarnation);
   persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
   persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');
-  persisted.places_met = facts.bytes(ports::Meta::places_met);
+  persisted.last_addresses = facts.bytes(ports::Meta::last_addresses);
   persisted.split_call = facts.bytes(ports::Meta::split_call);
   persisted.role = facts.number(ports::Meta::role);
   persisted.absences = facts.bytes(ports::Meta::absences);

@@ -17,7 +17,7 @@ using CopiedFacts = std::map<Meta, core::Bytes>;
 
 constexpr auto copy_name = "/identity.copy";
 // The file has the SHA-256 of its rest, then these in order.
-constexpr std::array copied_names{Meta::identity, Meta::roster, Meta::places_met};
+constexpr std::array copied_names{Meta::identity, Meta::roster, Meta::last_addresses};
 
 node::StoredIdentity identity_in(const CopiedFacts& facts) {
   return node::StoredIdentity::decode(facts.at(Meta::identity)).value_or(node::StoredIdentity{});

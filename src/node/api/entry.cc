@@ -66,7 +66,7 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
                        core::little_endian(entry.discard_dead_at.value));
   for (const auto& [id, member] : roster.contacts()) {
     if (entry.inviter_key.empty() || member.key != entry.inviter_key) continue;
-    facts.emplace_back(ports::Meta::places_met,
+    facts.emplace_back(ports::Meta::last_addresses,
                        encode_meta_lines({core::to_text(id) + " " + entry.inviter_address}));
   }
   return facts;

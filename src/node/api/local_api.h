@@ -419,7 +419,7 @@ struct LocalRescue {
   enum class Scope : std::uint8_t { all, unsent };
   ReplyTo reply_to;
   Act act = Act::list;
-  core::Range range;                   // Of places: ports/rescue_list.h.
+  core::Range range;                   // Of list keys: ports/rescue_list.h.
   std::size_t records_max = SIZE_MAX;  // Never more than limits::rescue_chunk_records.
   Scope scope = Scope::all;
 };

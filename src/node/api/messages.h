@@ -151,7 +151,7 @@ struct Survey {
 };
 // This member holds durably all that the requester held `age` cuts before that of the survey.
 struct MemberFrontier {
-  std::uint32_t place = 0;
+  std::uint32_t roster_index = 0;
   std::uint32_t age = 0;
   friend bool operator==(const MemberFrontier&, const MemberFrontier&) = default;
 };

@@ -39,14 +39,15 @@ std::set<std::string> decode_meta_lines(core::BytesView bytes) {
   return lines;
 }
 
-std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes) {
-  std::vector<std::pair<core::NodeId, membership::Address>> places;
+std::vector<std::pair<core::NodeId, membership::Address>> decode_last_addresses(
+    core::BytesView bytes) {
+  std::vector<std::pair<core::NodeId, membership::Address>> addresses;
   for (const auto& line : decode_meta_lines(bytes)) {
     const auto space = std::min(line.find(' '), line.size() - 1);
-    places.emplace_back(core::NodeId{core::from_hex(line.substr(0, space)).value_or(0)},
-                        line.substr(space + 1));
+    addresses.emplace_back(core::NodeId{core::from_hex(line.substr(0, space)).value_or(0)},
+                           line.substr(space + 1));
   }
-  return places;
+  return addresses;
 }
 
 }

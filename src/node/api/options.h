@@ -76,8 +76,8 @@ struct Persisted : replica::Persisted {
   std::uint64_t incarnation = 0;
   std::optional<core::Bytes> roster;  // None: this node never had a roster.
   bool frozen = false;
-  core::Bytes places_met;  // "ID ADDRESS", one line for each member: where it was met last.
-  std::uint64_t role = 0;  // These two as in ports::Meta.
+  core::Bytes last_addresses;  // "ID ADDRESS", one line for each member: where it was met last.
+  std::uint64_t role = 0;      // These two as in ports::Meta.
   core::Bytes dialled{};
   core::Bytes absences{};    // See membership/absences.h.
   core::Bytes upgraded{};    // See ports::Meta.
@@ -100,7 +100,8 @@ std::set<std::string> decode_meta_lines(core::BytesView bytes);
 // Encodes arbitrary byte strings with length prefixes. Malformed input decodes to an empty list.
 core::Bytes encode_meta_list(const std::vector<core::Bytes>& items);
 std::vector<core::Bytes> decode_meta_list(core::BytesView bytes);
-// Reads Meta::places_met, which has a line "ID ADDRESS" for each member.
-std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes);
+// Reads Meta::last_addresses, which has a line "ID ADDRESS" for each member.
+std::vector<std::pair<core::NodeId, membership::Address>> decode_last_addresses(
+    core::BytesView bytes);
 
 }

@@ -104,7 +104,7 @@ const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
 
 std::vector<const core::Record*> CallAccess::concurrent_writes(core::BytesView key, Want want) {
   std::vector<const core::Record*> writes;
-  for (const auto& [place, stored] : transaction_.siblings_of(key, want)) {
+  for (const auto& [sibling_key, stored] : transaction_.siblings_of(key, want)) {
     writes.push_back(&stored->record);
   }
   const auto* const base = writes.empty() ? nullptr : base_of(key, want);
@@ -233,13 +233,13 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
     if (!transaction_.set_written_expiry(key, expiry_ms)) amend_string(key, expiry_ms);
   }
   // Amends every concurrent write, so that a delete that had seen them all removes them all.
-  for (const auto& [place, stored] : transaction_.siblings_of(key, Want::values)) {
+  for (const auto& [sibling_key, stored] : transaction_.siblings_of(key, Want::values)) {
     const auto& sibling = stored->record;
     if (!sibling.head.is_live(now_ms())) continue;
     if (crdt::Decimal::parse(sibling.value)) {
-      collection(key).amend_sibling(place, sibling.head.stamp, expiry_ms);
+      collection(key).amend_sibling(sibling_key, sibling.head.stamp, expiry_ms);
     } else {
-      transaction_.amend(place, expiry_ms);
+      transaction_.amend(sibling_key, expiry_ms);
     }
   }
   return true;

@@ -7,19 +7,19 @@ namespace starling::node {
 // ---- whom to dial, and where --------------------------------------------------------------------
 
 void Links::keep(core::NodeId id, const Address& told) {
-  auto& place = places_[id];
-  const auto before = dialled(place);
-  place.is_kept = true;
-  if (membership::has_host(told) && place.told != told) {
-    place.told = told;
-    if (!is_up(id)) place.route = told;
+  auto& contact = contacts_[id];
+  const auto before = dialled(contact);
+  contact.is_kept = true;
+  if (membership::has_host(told) && contact.told != told) {
+    contact.told = told;
+    if (!is_up(id)) contact.route = told;
   }
-  dial_instead(id, before, dialled(place));
+  dial_instead(id, before, dialled(contact));
 }
 
 void Links::give_up(core::NodeId id) {
-  const auto found = places_.find(id);
-  if (found == places_.end()) return;
+  const auto found = contacts_.find(id);
+  if (found == contacts_.end()) return;
   dial_instead(id, dialled(found->second), {});
   found->second.is_kept = false;
   drop_if_needless(id);
@@ -28,21 +28,21 @@ void Links::give_up(core::NodeId id) {
 void Links::forget(core::NodeId id) {
   if (!is_up(id)) expulsions_shown_.erase(id);
   give_up(id);
-  if (!is_up(id)) places_.erase(id);
+  if (!is_up(id)) contacts_.erase(id);
 }
 
 void Links::drop_if_needless(core::NodeId id) {
-  const auto found = places_.find(id);
-  if (found == places_.end() || found->second.is_kept || is_up(id)) return;
-  const auto& place = found->second;
-  if (place.met.empty() || place.met == place.told) places_.erase(found);
+  const auto found = contacts_.find(id);
+  if (found == contacts_.end() || found->second.is_kept || is_up(id)) return;
+  const auto& contact = found->second;
+  if (contact.met.empty() || contact.met == contact.told) contacts_.erase(found);
 }
 
 void Links::recall(core::NodeId id, const Address& met_at) {
-  auto& place = places_[id];
-  const auto before = dialled(place);
-  place.met = place.route = met_at;
-  dial_instead(id, before, dialled(place));
+  auto& contact = contacts_[id];
+  const auto before = dialled(contact);
+  contact.met = contact.route = met_at;
+  dial_instead(id, before, dialled(contact));
 }
 
 void Links::look_at(const Address& address) {
@@ -57,9 +57,9 @@ void Links::stop_looking(const Address& address) {
   if (!looked_at_.contains(address)) out_.immediately(Undial{address, {}});
 }
 
-std::set<Links::Address> Links::dialled(const Place& place) {
+std::set<Links::Address> Links::dialled(const Contact& contact) {
   std::set<Address> addresses;
-  if (place.is_kept) addresses = {place.told, place.met};
+  if (contact.is_kept) addresses = {contact.told, contact.met};
   addresses.erase(Address{});
   return addresses;
 }
@@ -76,20 +76,20 @@ void Links::dial_instead(core::NodeId id, const std::set<Address>& before,
 
 std::set<core::NodeId> Links::kept() const {
   std::set<core::NodeId> ids;
-  for (const auto& [id, place] : places_) {
-    if (place.is_kept) ids.insert(id);
+  for (const auto& [id, contact] : contacts_) {
+    if (contact.is_kept) ids.insert(id);
   }
   return ids;
 }
 
 Links::Address Links::met_at(core::NodeId id) const {
-  const auto found = places_.find(id);
-  return found == places_.end() ? Address{} : found->second.met;
+  const auto found = contacts_.find(id);
+  return found == contacts_.end() ? Address{} : found->second.met;
 }
 
 std::optional<Links::Address> Links::route_to(core::NodeId id) const {
-  const auto found = places_.find(id);
-  if (found == places_.end() || found->second.route.empty()) return std::nullopt;
+  const auto found = contacts_.find(id);
+  if (found == contacts_.end() || found->second.route.empty()) return std::nullopt;
   return found->second.route;
 }
 
@@ -105,8 +105,9 @@ void Links::on_up(const LinkUp& link) {
   const auto& there = link.met_at.empty() ? link.address : link.met_at;
   if (!membership::has_host(there)) return;
   recall(link.peer, there);
-  if (auto& place = places_.at(link.peer); !place.is_kept && membership::has_host(link.address)) {
-    place.told = link.address;
+  if (auto& contact = contacts_.at(link.peer);
+      !contact.is_kept && membership::has_host(link.address)) {
+    contact.told = link.address;
   }
 }
 
@@ -122,7 +123,7 @@ void Links::on_down(core::NodeId peer) {
 }
 
 void Links::on_datagram(core::NodeId peer, const Address& from) {
-  if (const auto found = places_.find(peer); found != places_.end()) found->second.route = from;
+  if (const auto found = contacts_.find(peer); found != contacts_.end()) found->second.route = from;
 }
 
 const LinkProtection* Links::protection_of(core::NodeId peer) const {

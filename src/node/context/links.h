@@ -43,7 +43,7 @@ class Links {
 
   std::set<core::NodeId> kept() const;
   // The nodes of which an address is remembered.
-  auto placed() const { return std::views::keys(places_); }
+  auto contact_ids() const { return std::views::keys(contacts_); }
   // Where the node was met last; empty if it never was, or that is not remembered.
   Address met_at(core::NodeId id) const;
   // The address for datagrams to the node: the announced one or the one where it was met, whichever
@@ -106,20 +106,20 @@ class Links {
     core::Duration least_round_trip{};
   };
   // The addresses of a node that is kept, has a link, or was met at an unannounced address.
-  struct Place {
+  struct Contact {
     bool is_kept = false;
     Address told;
     Address met;
     Address route;
   };
 
-  static std::set<Address> dialled(const Place& place);
+  static std::set<Address> dialled(const Contact& contact);
   void dial_instead(core::NodeId id, const std::set<Address>& before,
                     const std::set<Address>& after);
   void drop_if_needless(core::NodeId id);
 
   Outgoing& out_;
-  core::IdMap<Place> places_;
+  core::IdMap<Contact> contacts_;
   std::multiset<Address> looked_at_;
   core::IdMap<Up> up_;
   std::size_t expulsion_count_ = 0;

@@ -57,13 +57,13 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
       row.contact = Contact::unlinked;
       continue;
     }
-    const auto place = static_cast<std::size_t>(in_roster - roster.begin());
+    const auto index = static_cast<std::size_t>(in_roster - roster.begin());
     const auto version = std::ranges::find_if(
-        versions, [place](const KeyVersion& one) { return one.holders.contains(place); });
+        versions, [index](const KeyVersion& one) { return one.holders.contains(index); });
     if (version != versions.end()) {
       row.contact = Contact::answered;
       row.finding = version->finding;
-    } else if (found.different.contains(place)) {
+    } else if (found.different.contains(index)) {
       row.contact = Contact::omitted;
     } else {
       const auto* member = members_.members().find(row.id);
@@ -105,17 +105,17 @@ struct KeyReports::Tally {
 
   // The count and its hash leave out what reads as absent: nodes remove that at different times.
   void add(const diff::Excerpt& excerpt, const merkle::DigestKey& digest_key) {
-    const auto place = core::split_element(excerpt.key);
+    const auto parsed = core::split_element(excerpt.key);
     const auto& head = excerpt.record.head;
-    if (place.element != element) end_element();
-    element = place.element;
+    if (parsed.element != element) end_element();
+    element = parsed.element;
     const bool stays = reader.add(excerpt);
-    if (place.kind == core::Kind::ttl && head.is_expired(now_ms)) {
-      ended.insert(place.first_generation());
+    if (parsed.kind == core::Kind::ttl && head.is_expired(now_ms)) {
+      ended.insert(parsed.first_generation());
     }
     if (!stays || !head.is_live(now_ms) || excerpt.key == key) return;
-    if (!place.is_ttl) {
-      if (ended.contains(crdt::split_value(place, excerpt.record.value).generation.id)) return;
+    if (!parsed.is_ttl) {
+      if (ended.contains(crdt::split_value(parsed, excerpt.record.value).generation.id)) return;
       ++finding.elements;
     }
     finding.elements_hash += digest_key.item(excerpt.key, head).low;
@@ -127,10 +127,10 @@ struct KeyReports::Tally {
   }
 
   // Adds the key's record or a sibling. Keeps as much of the values as a comparison does.
-  void add_write(core::Bytes place, core::Record record) {
+  void add_write(core::Bytes record_key, core::Record record) {
     constexpr auto bytes_max = diff::limits::ruled_value_bytes_max;
     const std::size_t kept_bytes = writes_bytes <= 4 * bytes_max ? bytes_max : 0;
-    writes.push_back(diff::excerpt_of(std::move(place), std::move(record), kept_bytes));
+    writes.push_back(diff::excerpt_of(std::move(record_key), std::move(record), kept_bytes));
     writes_bytes += writes.back().record.value.size();
   }
 
@@ -215,10 +215,10 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
                              core::range_beginning(core::begin_of_elements(base, core::Kind::ttl))};
           }
         }
-        if (const auto places = storage_.records.siblings().of(key);
-            base == key && !places.empty()) {
+        if (const auto sibling_keys = storage_.records.siblings().of(key);
+            base == key && !sibling_keys.empty()) {
           if (stored.presence == ports::Presence::found) tally->add_write(key, stored.record);
-          tally->ranges.push_back(core::Range{places.front(), places.back() + '\0'});
+          tally->ranges.push_back(core::Range{sibling_keys.front(), sibling_keys.back() + '\0'});
         }
         if (tally->ranges.empty()) return then(tally->finish(storage_));
         // The listing must have all that clients have seen.

@@ -150,19 +150,19 @@ void Surveys::pass_on(const Survey& survey, core::NodeId except) {
 
 void Surveys::answer(const Survey& survey) {
   const auto& stability = shared_.replica.storage.stability;
-  // In another roster, this node does not know its place.
+  // In another roster, this node does not know its index.
   if (survey.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto roster = stability.membership_history().members();
-  const auto place = static_cast<std::uint32_t>(
+  const auto index = static_cast<std::uint32_t>(
       std::ranges::lower_bound(roster, shared_.options.id) - roster.begin());
   gossip::MemberSet self;
-  self.insert(place);
+  self.insert(index);
   SurveyReply ours{survey.requester, survey.number};
   switch (survey.topic) {
     case Topic::root:
-      return answer_root(survey, place);
+      return answer_root(survey, index);
     case Topic::metrics:
-      ours.metrics.emplace_back(callbacks_.measure()).place = place;
+      ours.metrics.emplace_back(callbacks_.measure()).roster_index = index;
       return on_reply(ours);
     case Topic::roll_call:
       if (auto vetoed = callbacks_.answer_roll_call(survey)) {
@@ -184,22 +184,22 @@ void Surveys::answer(const Survey& survey) {
   }
 }
 
-void Surveys::answer_root(const Survey& survey, std::uint32_t place) {
+void Surveys::answer_root(const Survey& survey, std::uint32_t index) {
   SurveyReply ours{survey.requester, survey.number};
   const auto is_equal = callbacks_.has_root(survey.heartbeat);
-  if (is_equal) (*is_equal ? ours.equal : ours.different).insert(place);
+  if (is_equal) (*is_equal ? ours.equal : ours.different).insert(index);
   if (!survey.wants_frontiers || (is_equal == true && neighbours_.is_large()))
     return on_reply(ours);
   if (is_equal == true) {
     // After a sync, this node holds durably all that the requester held at the cut.
-    ours.frontiers = {{place, 0}};
+    ours.frontiers = {{index, 0}};
     return shared_.out.after_synced([this, ours] { on_reply(ours); });
   }
   const auto cut = survey.heartbeat.cut;
   const auto frontier = shared_.replica.storage.stability.frontier_of(survey.requester);
   const auto age = cut.second - std::min(cut, frontier.value_or(core::Cut{})).second;
   if (std::in_range<std::uint32_t>(age))
-    ours.frontiers = {{place, static_cast<std::uint32_t>(age)}};
+    ours.frontiers = {{index, static_cast<std::uint32_t>(age)}};
   on_reply(ours);
 }
 
@@ -235,14 +235,14 @@ void Surveys::add(Open& open, const SurveyReply& reply) const {
     found.versions.erase(oldest);
   }
   for (const auto& frontier : reply.frontiers) {
-    if (open.answered.contains(frontier.place)) continue;
-    open.answered.insert(frontier.place);
+    if (open.answered.contains(frontier.roster_index)) continue;
+    open.answered.insert(frontier.roster_index);
     found.frontiers.push_back(frontier);
     open.has_news = true;
   }
   for (const auto& metrics : reply.metrics) {
-    if (open.answered.contains(metrics.place)) continue;
-    open.answered.insert(metrics.place);
+    if (open.answered.contains(metrics.roster_index)) continue;
+    open.answered.insert(metrics.roster_index);
     found.metrics.push_back(metrics);
     open.has_news = true;
   }
@@ -277,8 +277,8 @@ void Surveys::send_replies() {
 
 bool Surveys::have_all_answered(const Open& own, const std::vector<core::NodeId>& roster) const {
   return std::ranges::all_of(std::views::enumerate(roster), [&](const auto& numbered) {
-    const auto& [place, id] = numbered;
-    if (own.answered.contains(static_cast<std::size_t>(place))) return true;
+    const auto& [index, id] = numbered;
+    if (own.answered.contains(static_cast<std::size_t>(index))) return true;
     // This node does not answer its own question for a root.
     if (id == shared_.options.id) return own.heartbeat.cut != core::Cut{};
     const auto* const member = members_.members().find(id);
@@ -304,20 +304,20 @@ void Surveys::note_roots(Open& own) {
   const auto& stability = shared_.replica.storage.stability;
   if (own.heartbeat.roster_hash != stability.roster_hash()) return;
   const auto members = stability.membership_history().members();
-  for (std::size_t place = 0; place < members.size(); ++place) {
-    if (own.found.equal.contains(place)) {
-      answered_[members[place]] = {own.heartbeat.cut};
-    } else if (own.found.different.contains(place)) {
-      auto& answered = answered_[members[place]];
+  for (std::size_t index = 0; index < members.size(); ++index) {
+    if (own.found.equal.contains(index)) {
+      answered_[members[index]] = {own.heartbeat.cut};
+    } else if (own.found.different.contains(index)) {
+      auto& answered = answered_[members[index]];
       if (instant() >= answered.differs_until) answered.differs_since = own.heartbeat.cut;
       answered.differs_until = wants_frontiers_until_ = instant() + difference_counts_for;
     }
   }
-  for (const auto& [place, age] : std::exchange(own.found.frontiers, {})) {
-    if (place >= members.size() || age >= own.heartbeat.cut.second) continue;
+  for (const auto& [index, age] : std::exchange(own.found.frontiers, {})) {
+    if (index >= members.size() || age >= own.heartbeat.cut.second) continue;
     const core::Cut cut{own.heartbeat.cut.second - age};
-    answered_[members[place]].covers_us = cut;
-    if (has_root_all_writes_) callbacks_.on_covered_by(members[place], cut);
+    answered_[members[index]].covers_us = cut;
+    if (has_root_all_writes_) callbacks_.on_covered_by(members[index], cut);
   }
 }
 

@@ -113,7 +113,7 @@ class Surveys {
   void open(core::NodeId parent, const Survey& survey);
   void pass_on(const Survey& survey, core::NodeId except);
   void answer(const Survey& survey);
-  void answer_root(const Survey& survey, std::uint32_t place);
+  void answer_root(const Survey& survey, std::uint32_t index);
   bool have_all_answered(const Open& own, const std::vector<core::NodeId>& roster) const;
   bool may_ask_for_root(core::Cut cut) const;
   void add(Open& open, const SurveyReply& reply) const;

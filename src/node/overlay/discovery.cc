@@ -15,21 +15,21 @@ void Discovery::hurry(core::Instant now) {
 
 void Discovery::on_beacon(const membership::Address& from, bool misses_member, std::size_t members,
                           core::Instant now) {
-  if (dialled_.size() >= places_max || dialled_.contains(from) || links_.is_up_at(from)) return;
+  if (dialled_.size() >= dials_max || dialled_.contains(from) || links_.is_up_at(from)) return;
   if (!misses_member && members > volunteers && prng_.below(members) >= volunteers) return;
-  dialled_.emplace(from, Place{.until = now + dialled_for, .is_voluntary = !misses_member});
+  dialled_.emplace(from, Candidate{.until = now + dialled_for, .is_voluntary = !misses_member});
   links_.look_at(from);
 }
 
 bool Discovery::is_volunteer_for(const membership::Address& address) const {
-  const auto place = dialled_.find(address);
-  return place != dialled_.end() && place->second.is_voluntary;
+  const auto candidate = dialled_.find(address);
+  return candidate != dialled_.end() && candidate->second.is_voluntary;
 }
 
 void Discovery::on_time(bool misses_member, core::Instant now) {
-  std::erase_if(dialled_, [&](const auto& place) {
-    if (now < place.second.until) return false;
-    links_.stop_looking(place.first);
+  std::erase_if(dialled_, [&](const auto& candidate) {
+    if (now < candidate.second.until) return false;
+    links_.stop_looking(candidate.first);
     return true;
   });
   if (!next_at_ || now < *next_at_) return;
@@ -42,8 +42,8 @@ void Discovery::on_time(bool misses_member, core::Instant now) {
 
 std::optional<core::Instant> Discovery::next_deadline() const {
   auto next = next_at_;
-  for (const auto& [address, place] : dialled_)
-    core::keep_earlier(next, std::optional{place.until});
+  for (const auto& [address, candidate] : dialled_)
+    core::keep_earlier(next, std::optional{candidate.until});
   return next;
 }
 

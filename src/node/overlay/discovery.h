@@ -25,7 +25,7 @@ class Discovery {
   // One beacon makes this node dial its address for this long. So a replayed beacon causes few
   // connections, and only to addresses where a member once was.
   static constexpr core::Duration dialled_for = std::chrono::seconds{30};
-  static constexpr std::size_t places_max = 16;
+  static constexpr std::size_t dials_max = 16;
   // The expected number for one beacon, if all members hear it. In a small cluster, all volunteer.
   static constexpr std::size_t volunteers = 9;
 
@@ -44,7 +44,7 @@ class Discovery {
   std::optional<core::Instant> next_deadline() const;
 
  private:
-  struct Place {
+  struct Candidate {
     core::Instant until;
     bool is_voluntary;
   };
@@ -54,7 +54,7 @@ class Discovery {
   core::Prng prng_;
   core::Duration pause_ = pause_least;
   std::optional<core::Instant> next_at_;  // The next beacon. None: no member was missed lately.
-  std::map<membership::Address, Place> dialled_;
+  std::map<membership::Address, Candidate> dialled_;
 };
 
 }

@@ -288,7 +288,7 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
     if (links_.is_up(id)) ++linked;
   }
   // The last link stays, also while every other member is skipped.
-  const auto places = std::max<std::size_t>(chosen_.size(), 1);
+  const auto slots = std::max<std::size_t>(chosen_.size(), 1);
   auto stand_ins = linked_;
   // Links that lead out come first, and among them those that stood in before.
   std::ranges::stable_sort(stand_ins, std::greater{}, [this](core::NodeId id) {
@@ -298,7 +298,7 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   for (const auto id : stand_ins) {
     if (acts_as_spoke_ && role_of(id) == Role::spoke && local++ < limits::spoke_links) {
       wanted.insert(id);
-    } else if (linked < places && wanted.insert(id).second) {
+    } else if (linked < slots && wanted.insert(id).second) {
       ++linked;
     }
   }

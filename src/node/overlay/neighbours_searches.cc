@@ -73,8 +73,8 @@ void Neighbours::look_for_hub() {
   const auto ids = roster_->ids();
   const auto second = static_cast<std::size_t>(shared_.clock.uptime() / std::chrono::seconds{1});
   const auto first = shared_.options.id.value % ids.size() + second * tries_per_second;
-  for (auto place = first; place < first + tries_per_second; ++place) {
-    const auto id = ids[place % ids.size()];
+  for (auto index = first; index < first + tries_per_second; ++index) {
+    const auto id = ids[index % ids.size()];
     if (id != shared_.options.id)
       must_update_ |= visited_.try_emplace(id, instant() + try_timeout).second;
   }

@@ -42,8 +42,8 @@ bool has_elements_after(const crdt::KeyMetadata& metadata, const core::Stamp& st
                              [&](const auto& of) { return of.count > 0 && of.newest > stamp; });
 }
 
-core::Bytes place_on_list(const ports::Kept& listed) {
-  return ports::rescue_place(listed.key, listed.record.head, listed.mark);
+core::Bytes list_key_of(const ports::Kept& listed) {
+  return ports::rescue_key(listed.key, listed.record.head, listed.mark);
 }
 
 // The version of a rescued share that the cluster has; empty if it has none.
@@ -127,27 +127,27 @@ void Rescue::begin(LocalRescue call) {
 void Rescue::select_records(Job& job) {
   auto& listing = job.listing;
   const bool joins = job.call.act != LocalRescue::Act::discard;
-  const auto is_left_out = [&job](core::BytesView place) {
+  const auto is_left_out = [&job](core::BytesView list_key) {
     return job.call.scope == LocalRescue::Scope::unsent &&
-           ports::mark_at(place) == ports::Mark::none;
+           ports::mark_at(list_key) == ports::Mark::none;
   };
   auto listed = std::exchange(listing.records, {});
   for (auto next = listed.begin(); next != listed.end();) {
     const bool is_first = next == listed.begin();
     auto one = std::move(*next++);
-    std::vector places{place_on_list(one)};
+    std::vector list_keys{list_key_of(one)};
     for (; joins && next != listed.end() && are_versions_of_one_share(one, *next); ++next) {
-      places.push_back(place_on_list(*next));
+      list_keys.push_back(list_key_of(*next));
       one.record = crdt::join_shares(core::split_element(one.key), next->record, one.record).record;
       if (next->mark == ports::Mark::unsent) one.mark = ports::Mark::unsent;
     }
     const bool may_have_more_versions =
         joins && next == listed.end() && !listing.rest.empty() && core::is_share(one.key);
     if (may_have_more_versions && !is_first) {
-      listing.rest = places.front();
-    } else if (!std::ranges::all_of(places, is_left_out)) {
+      listing.rest = list_keys.front();
+    } else if (!std::ranges::all_of(list_keys, is_left_out)) {
       listing.records.push_back(std::move(one));
-      job.places.push_back(std::move(places));
+      job.list_keys.push_back(std::move(list_keys));
     }
   }
   std::erase_if(listing.corrupt, is_left_out);
@@ -187,7 +187,7 @@ void Rescue::perform(Job job) {
           [this, job = std::move(job)]() mutable { perform(std::move(job)); });
     }
     if (entry->outcome == RescueOutcome::written || entry->outcome == RescueOutcome::discarded) {
-      for (const auto& place : job.places[entries.size()]) drop(place);
+      for (const auto& list_key : job.list_keys[entries.size()]) drop(list_key);
     }
     job.version = version();
     entries.push_back(*std::move(entry));
@@ -208,14 +208,14 @@ void Rescue::answer(Job job) {
   const auto& records = job.listing.records;
   const bool is_done = entries.size() == records.size();
   const auto& listed_end = job.listing.rest.empty() ? call.range.end : job.listing.rest;
-  rest = {is_done ? listed_end : job.places[entries.size()].front(), call.range.end};
-  for (const auto& place : job.listing.corrupt) {
-    if (place >= rest.begin) continue;
+  rest = {is_done ? listed_end : job.list_keys[entries.size()].front(), call.range.end};
+  for (const auto& list_key : job.listing.corrupt) {
+    if (list_key >= rest.begin) continue;
     const bool discards = call.act == LocalRescue::Act::discard && is_done;
-    if (discards) drop(place);
-    entries.push_back({.key = ports::key_at(place),
+    if (discards) drop(list_key);
+    entries.push_back({.key = ports::key_at(list_key),
                        .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt,
-                       .mark = ports::mark_at(place)});
+                       .mark = ports::mark_at(list_key)});
   }
   left = storage_.records.rescued();
   Effect reply = Reply{call.reply_to.answer, std::move(job.chunk)};
@@ -415,14 +415,14 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   return done == replica::Rewritten::done ? RescueOutcome::written : RescueOutcome::misfit;
 }
 
-void Rescue::drop(const core::Bytes& place) {
-  storage_.records.drop_rescued(place);
+void Rescue::drop(const core::Bytes& list_key) {
+  storage_.records.drop_rescued(list_key);
   ++dropped_;
   auto left = storage_.records.rescued();
   // The elements of a delete may have the other mark. But such entries may stay for ever, and must
   // not block later deletes.
   const bool needs_space = applied_deletes_.size() >= applied_deletes_max / 2;
-  if ((needs_space ? left.of(ports::mark_at(place)) : left.total()) > 0) return;
+  if ((needs_space ? left.of(ports::mark_at(list_key)) : left.total()) > 0) return;
   for (const auto& [last, applied] : std::exchange(applied_deletes_, {}))
     storage_.records.write_table(
         {ports::Table::audit, key_of_applied_delete(last, applied.former), std::nullopt});
@@ -456,7 +456,7 @@ void Rescue::evict(const KeptListing& listing) {
     if (listed.mark == ports::Mark::unsent) continue;
     // The versions of a share are applied together, and another one may be unsent.
     if (core::is_share(listed.key) && storage_.records.rescued().unsent > 0) continue;
-    drop(place_on_list(listed));
+    drop(list_key_of(listed));
     ++eviction_->records;
     eviction_->bytes += core::footprint(listed.key, listed.value_bytes);
   }
@@ -486,7 +486,7 @@ void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)
   };
   const ports::ListOptions options{ports::Want::heads, 1, core::limits::listing_bytes_max};
   shared_.read_kept(
-      {ports::KeptList::rescue, ports::rescue_places({key, key + '\0'}), options, std::move(look)});
+      {ports::KeptList::rescue, ports::rescue_range({key, key + '\0'}), options, std::move(look)});
 }
 
 void Rescue::on_client_gone(ClientId client) {

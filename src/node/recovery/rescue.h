@@ -58,7 +58,7 @@ class Rescue {
     std::uint64_t version;  // The version() of the list that this job has seen.
     ports::KeptListing listing{};
     // Where each listed record is stored. All versions of a share are merged into one record.
-    std::vector<std::vector<core::Bytes>> places{};
+    std::vector<std::vector<core::Bytes>> list_keys{};
     RescueChunk chunk{};                // Has an entry for each record that is done.
     replica::WorkingSet working_set{};  // For the next record.
     // If the next record is a partly applied delete, the element at which to resume.
@@ -68,7 +68,7 @@ class Rescue {
   // One pass over the list.
   struct Eviction {
     std::uint64_t set_aside_before = 0;   // It may miss the entries that are added later.
-    core::Range rest = core::all_keys();  // Of places.
+    core::Range rest = core::all_keys();  // Of list keys.
     std::uint64_t records = 0;
     std::uint64_t bytes = 0;
     bool is_listing = false;
@@ -93,7 +93,7 @@ class Rescue {
   bool follows_applied_delete(const core::Stamp& rescued, const core::Stamp& tombstone) const;
   RescueOutcome write_element(const ports::Kept& listed);
   core::Record uncounted_part_of(const ports::Kept& listed);
-  void drop(const core::Bytes& place);
+  void drop(const core::Bytes& list_key);
   void continue_eviction();
   void evict(const KeptListing& listing);
   void end_eviction();

@@ -297,9 +297,9 @@ std::optional<gossip::MemberSet> RollCalls::answer(const Survey& call) {
                        has_duration() ? forget_after_ / 4 : roll_backoff_max});
   const auto known = facts();
   gossip::MemberSet vetoed;
-  for (std::size_t place = 0; const auto id : joining_.roster().ids()) {
-    if (!accepts_removal(id, call.requester, known)) vetoed.insert(place);
-    ++place;
+  for (std::size_t index = 0; const auto id : joining_.roster().ids()) {
+    if (!accepts_removal(id, call.requester, known)) vetoed.insert(index);
+    ++index;
   }
   return vetoed;
 }
@@ -329,19 +329,19 @@ void RollCalls::conclude(const SurveyReply& answers) {
   // A silent member could be marking others meanwhile, until no unmarked member is left.
   const bool have_all_answered =
       std::ranges::all_of(std::views::iota(0UZ, roll.size()),
-                          [&](auto place) { return answers.equal.contains(place); });
+                          [&](auto index) { return answers.equal.contains(index); });
   const bool may_mark_present = have_all_answered || neighbours_.is_large();
-  for (std::size_t place = 0; place < roll.size(); ++place) {
-    auto& [id, standing, presence, blocks_purge] = roll[place];
-    if (!may_mark_present || answers.different.contains(place)) blocks_purge = false;
-    if (answers.equal.contains(place)) {
+  for (std::size_t index = 0; index < roll.size(); ++index) {
+    auto& [id, standing, presence, blocks_purge] = roll[index];
+    if (!may_mark_present || answers.different.contains(index)) blocks_purge = false;
+    if (answers.equal.contains(index)) {
       presence = Presence::present;
     } else if (id == self_) {
       return;  // This node has left.
     } else if (presence == Presence::present) {
       presence = Presence::away;
       if (suspects && !shared_.links.is_up(id)) silent_.push_back(id);
-    } else if (answers.different.contains(place)) {
+    } else if (answers.different.contains(index)) {
       presence = Presence::away;
     }
   }

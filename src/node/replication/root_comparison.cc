@@ -39,7 +39,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
   if (comparison != gossip::RootVerdict::differs || !may_repair) return;
   rumours_.on_differs(peer);
-  // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
+  // Under a conflict rule, a write moves earlier ones to or from their sibling keys, in all
   // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
   if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
   // Roots after the end of a round differ by the rumours that wait for the next one.

@@ -22,8 +22,8 @@ constexpr core::Duration ask_again_after = 2s;
 constexpr core::Duration ask_strangers_after = 30s;  // For nodes of a separate roster.
 constexpr core::Duration alarm_pause = 1min;
 constexpr core::Duration loss_pause = 10s;  // Each loss resets the frontiers of all members.
-// Many links come up at the same time; the places where members were met are written together.
-constexpr core::Duration save_places_after = 5s;
+// Many links come up at the same time; the addresses where members were met are written together.
+constexpr core::Duration save_addresses_after = 5s;
 // A joiner first tries its neighbours, or a thousand new hosts would all link to their inviter.
 constexpr core::Duration dial_inviter_after = 2s;
 
@@ -65,20 +65,20 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},
       upgrades_{shared, members, persisted},
       discovery_{out_, links_, prng.fork("discovery")},
-      places_met_{persisted.places_met} {}
+      last_addresses_{persisted.last_addresses} {}
 
 void Joining::start() {
   for (const auto& [id, member] : rosters_.committed().contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
-  for (const auto& [id, address] : decode_places_met(places_met_)) {
+  for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
     if (id == options_.id || !rosters_.committed().contains(id)) continue;
     links_.recall(id, address);
   }
   if (is_joiner() && is_large()) {
-    dial_places_at_ = clock_.instant() + dial_inviter_after;
+    dial_addresses_at_ = clock_.instant() + dial_inviter_after;
   } else {
-    dial_places_met();
+    dial_last_addresses();
   }
   discovery_.hurry(clock_.instant());
   commit();  // This node may be new, or have a new name or address.
@@ -88,7 +88,7 @@ void Joining::start() {
 
 void Joining::on_link_up(const LinkUp& link) {
   asked_.erase(link.peer);
-  if (!save_places_at_) save_places_at_ = clock_.instant() + save_places_after;
+  if (!save_addresses_at_) save_addresses_at_ = clock_.instant() + save_addresses_after;
   on_keys_proved(link.peer, link.keys);
   if (meeting_ && (meeting_->request.address == link.address ||
                    meeting_->request.address == links_.met_at(link.peer))) {
@@ -135,7 +135,7 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
   if (meeting_ && meeting_->request.address == answer.address && links_.is_up(answer.peer)) {
     // The link runs over another connection, which may be dead already.
     links_.recall(answer.peer, answer.address);
-    save_places_at_ = clock_.instant() + save_places_after;
+    save_addresses_at_ = clock_.instant() + save_addresses_after;
     meet_with(answer.peer);
   }
 }
@@ -162,15 +162,15 @@ bool Joining::misses_member() const {
   return std::ranges::any_of(rosters_.committed().contacts(), is_missing);
 }
 
-void Joining::dial_places_met() {
-  dial_places_at_.reset();
-  for (const auto& [id, address] : decode_places_met(places_met_)) {
+void Joining::dial_last_addresses() {
+  dial_addresses_at_.reset();
+  for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
     if (id != options_.id && roster().contains(id) && !links_.is_up(id)) neighbours_.recall(id);
   }
 }
 
 // That need not be where they say that they are. In a large cluster this node dials only a few.
-void Joining::recall_places_in(const membership::Roster& theirs) {
+void Joining::recall_addresses_in(const membership::Roster& theirs) {
   if (is_large() || theirs.size() > limits::small_cluster_members_max) return;
   for (const auto& [id, contact] : theirs.contacts()) {
     if (id == options_.id || is_forgotten(id) || contact.address.empty()) continue;
@@ -179,30 +179,31 @@ void Joining::recall_places_in(const membership::Roster& theirs) {
   }
 }
 
-core::Bytes Joining::places_met() const {
+core::Bytes Joining::last_addresses() const {
   std::set<std::string> lines;
-  for (const auto id : links_.placed()) {
-    if (const auto place = links_.met_at(id); !place.empty() && rosters_.committed().contains(id)) {
-      lines.insert(core::to_text(id) + " " + place);
+  for (const auto id : links_.contact_ids()) {
+    if (const auto address = links_.met_at(id);
+        !address.empty() && rosters_.committed().contains(id)) {
+      lines.insert(core::to_text(id) + " " + address);
     }
   }
   return encode_meta_lines(lines);
 }
 
-void Joining::save_places_met() {
-  save_places_at_.reset();
-  if (is_joiner()) return;  // After a restart, it still needs the place of its inviter.
-  auto places = places_met();
-  if (storage_.is_renewing() || places == places_met_) return;
-  places_met_ = places;
-  storage_.records.write_meta(ports::Meta::places_met, std::move(places));
+void Joining::save_last_addresses() {
+  save_addresses_at_.reset();
+  if (is_joiner()) return;  // After a restart, it still needs the address of its inviter.
+  auto addresses = last_addresses();
+  if (storage_.is_renewing() || addresses == last_addresses_) return;
+  last_addresses_ = addresses;
+  storage_.records.write_meta(ports::Meta::last_addresses, std::move(addresses));
 }
 
 membership::RosterContents Joining::roster_as_met(membership::PartSet parts) const {
   auto contents = rosters_.committed().contents(parts);
   for (auto& entry : contents.entries) {
-    if (auto place = links_.met_at(entry.interval.id); !place.empty()) {
-      entry.address = std::move(place);
+    if (auto address = links_.met_at(entry.interval.id); !address.empty()) {
+      entry.address = std::move(address);
     }
   }
   return contents;
@@ -451,8 +452,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   }
   if (met.relation == Relation::separate) log_separate(peer);
   if (met.relation == Relation::one) {
-    if (theirs.is_current) dial_places_at_.reset();
-    recall_places_in(roster);
+    if (theirs.is_current) dial_addresses_at_.reset();
+    recall_addresses_in(roster);
     // Our clock must reach the beginning of our membership: earlier stamps would not count.
     if (clock_.observe(met.membership_history.find(options_.id)->since)) {
       apart_.erase(peer);
@@ -468,7 +469,7 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
     if (identity_.phase == Phase::entered && is_united && roster.contains(options_.id)) {
       identity_.phase = Phase::member;
       save_identity();
-      save_places_at_ = clock_.instant() + save_places_after;
+      save_addresses_at_ = clock_.instant() + save_addresses_after;
       log_namesakes();
     }
   }
@@ -665,7 +666,7 @@ void Joining::commit() {
 void Joining::on_committed() {
   const auto now = clock_.instant();
   discovery_.hurry(now);
-  if (!save_places_at_) save_places_at_ = now + save_places_after;
+  if (!save_addresses_at_) save_addresses_at_ = now + save_addresses_after;
   // Heartbeats would take some seconds for each step from neighbour to neighbour.
   for (const auto peer : neighbours_.linked()) {
     const auto theirs = parts_of_peers_.find(peer);
@@ -798,22 +799,22 @@ void Joining::on_changed(const membership::Changed& change) {
 
 void Joining::on_time() {
   const auto now = clock_.instant();
-  if (dial_places_at_ && now >= *dial_places_at_) dial_places_met();
+  if (dial_addresses_at_ && now >= *dial_addresses_at_) dial_last_addresses();
   if (meeting_ && now >= meeting_->until)
     give_up_meeting("no node responded at " + meeting_->request.address);
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {
     discovery_.on_time(misses_member(), now);
   }
-  if (save_places_at_ && now >= *save_places_at_) save_places_met();
+  if (save_addresses_at_ && now >= *save_addresses_at_) save_last_addresses();
   const auto due_at = rosters_.commit_due_at();
   if (due_at && now >= *due_at && !storage_.is_renewing()) commit();
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {
-  auto next = dial_places_at_;
+  auto next = dial_addresses_at_;
   if (meeting_) core::keep_earlier(next, std::optional{meeting_->until});
   core::keep_earlier(next, discovery_.next_deadline());
-  core::keep_earlier(next, save_places_at_);
+  core::keep_earlier(next, save_addresses_at_);
   if (!storage_.is_renewing()) core::keep_earlier(next, rosters_.commit_due_at());
   if (storage_.has_lost()) core::keep_earlier(next, std::optional{next_loss_at_});
   return next;

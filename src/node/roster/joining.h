@@ -193,10 +193,10 @@ class Joining {
   // The roster with the addresses where members were met: announced ones may be unreachable.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
   // Notes where the peer has met the members that are new to this node.
-  void recall_places_in(const membership::Roster& theirs);
-  void dial_places_met();
-  core::Bytes places_met() const;
-  void save_places_met();
+  void recall_addresses_in(const membership::Roster& theirs);
+  void dial_last_addresses();
+  core::Bytes last_addresses() const;
+  void save_last_addresses();
 
   // Retires this node's id, and requests a restart when that is durable.
   void renew(const std::string& why);
@@ -228,9 +228,9 @@ class Joining {
   std::map<core::NodeId, core::Instant> asked_;
   std::map<core::NodeId, core::Instant> whole_roster_due_at_;  // For the next request.
   Discovery discovery_;
-  core::Bytes places_met_;  // Meta::places_met, as last written to the store.
-  std::optional<core::Instant> save_places_at_;
-  std::optional<core::Instant> dial_places_at_;
+  core::Bytes last_addresses_;  // Meta::last_addresses, as last written to the store.
+  std::optional<core::Instant> save_addresses_at_;
+  std::optional<core::Instant> dial_addresses_at_;
   std::set<core::NodeId> apart_;  // Nodes with a separate membership history.
   std::optional<core::Instant> logged_separate_at_;
   core::Instant next_loss_at_{};

@@ -54,7 +54,7 @@ void Joining::set_clock_back(core::Hlc bound) {
 }
 
 void Joining::rewind_clock(core::Hlc bound, std::string why) {
-  save_places_met();
+  save_last_addresses();
   if (!replica_.begin_renewing()) return;
   storage_.records.write_meta(ports::Meta::roster, rosters_.newest().encode());
   storage_.records.write_meta(ports::Meta::rewind_to, core::little_endian(bound.value));
@@ -62,7 +62,7 @@ void Joining::rewind_clock(core::Hlc bound, std::string why) {
 }
 
 bool Joining::retire_id() {
-  save_places_met();
+  save_last_addresses();
   if (!replica_.begin_renewing()) return false;
   identity_.phase = Phase::retired;
   save_identity();

@@ -70,7 +70,7 @@ void SyncReplication::count_write(Ack ack, std::size_t bytes) {
 
 bool SyncReplication::is_in_use() const { return std::ranges::any_of(lanes_, &Lane::was_asked); }
 
-// A member refuses a bare amendment unless it has the value in that place, and then confirms
+// A member refuses a bare amendment unless it has the value under that key, and then confirms
 // nothing until the next comparison.
 bool SyncReplication::needs_value(const ports::KeyedRecord& amendment) const {
   const auto& [key, record] = amendment;

@@ -57,8 +57,8 @@ class Pairing {
  private:
   enum class Mark : std::uint8_t { unpaired, equal, ours_ahead, theirs_ahead };
 
-  bool is_ambiguous(std::size_t place) const;
-  bool may_be_newer(const OurRecord& ours, std::size_t place) const;
+  bool is_ambiguous(std::size_t index) const;
+  bool may_be_newer(const OurRecord& ours, std::size_t index) const;
 
   std::vector<Item> theirs_;
   std::vector<Mark> marks_;                                      // Per item.

@@ -45,20 +45,20 @@ core::Result<Offers::Decided> Offers::on_reply(const OfferReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "an answer to an unknown offer");
   auto& offered = found->second.offered;
-  for (const auto* places : {&reply.leave, &reply.requested}) {
-    if (!places->empty() && places->back() >= offered.size()) {
+  for (const auto* indexes : {&reply.leave, &reply.requested}) {
+    if (!indexes->empty() && indexes->back() >= offered.size()) {
       return fail(Errc::malformed, "an index beyond the end of the offer");
     }
-    if (std::ranges::adjacent_find(*places, std::greater_equal{}) != places->end()) {
+    if (std::ranges::adjacent_find(*indexes, std::greater_equal{}) != indexes->end()) {
       return fail(Errc::malformed, "the indexes are out of order");
     }
   }
 
   // Every check has passed. From here on nothing can fail.
   Decided answer;
-  for (const auto place : reply.requested) answer.requested.push_back(offered[place].head.key);
-  for (const auto place : reply.leave) {
-    auto& [head, round, is_there] = offered[place];
+  for (const auto index : reply.requested) answer.requested.push_back(offered[index].head.key);
+  for (const auto index : reply.leave) {
+    auto& [head, round, is_there] = offered[index];
     if (is_there) answer.wanted.push_back(head.key);
     answer.leave.push_back(std::move(head));
   }

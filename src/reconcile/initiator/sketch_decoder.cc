@@ -14,10 +14,10 @@ namespace {
 bool is_empty(const SketchCell& cell) { return cell == SketchCell{}; }
 
 // Checks that the key belongs to that cell. Sums that agree by chance seldom pass this check.
-bool is_place_of(Mod61 key, std::uint32_t place) {
+bool maps_to(Mod61 key, std::uint32_t index) {
   SketchMapping mapping{key};
-  while (mapping.cell() < place) mapping.advance();
-  return mapping.cell() == place;
+  while (mapping.cell() < index) mapping.advance();
+  return mapping.cell() == index;
 }
 
 std::int64_t with_sign(Mod61 difference) {
@@ -58,9 +58,9 @@ std::vector<SketchDecoder::Difference> SketchDecoder::found() const {
 void SketchDecoder::peel(std::size_t keys_max) {
   const auto found_before = found_.size();
   while (!candidates_.empty() && !is_senseless_ && found_.size() - found_before < keys_max) {
-    const auto place = candidates_.back();
+    const auto index = candidates_.back();
     candidates_.pop_back();
-    auto single = single_in(place);
+    auto single = single_in(index);
     if (!single) continue;
     // Every key found empties a cell. More keys than cells can only come from an invalid sketch.
     is_senseless_ = found_.size() == cells_.size();
@@ -70,12 +70,12 @@ void SketchDecoder::peel(std::size_t keys_max) {
   }
 }
 
-std::optional<SketchDecoder::Single> SketchDecoder::single_in(std::uint32_t place) const {
-  const auto& cell = cells_[place];
+std::optional<SketchDecoder::Single> SketchDecoder::single_in(std::uint32_t index) const {
+  const auto& cell = cells_[index];
   if (cell.clocks == Mod61{}) return std::nullopt;
   if (cell.clocks * cell.by_square != cell.by_key * cell.by_key) return std::nullopt;
   const auto key = cell.by_key / cell.clocks;
-  if (!is_place_of(key, place)) return std::nullopt;
+  if (!maps_to(key, index)) return std::nullopt;
   return Single{key, cell, SketchMapping{key}};
 }
 

@@ -58,7 +58,7 @@ class SketchDecoder {
   };
 
   // The only key of a cell; none when the cell is empty or holds several.
-  std::optional<Single> single_in(std::uint32_t place) const;
+  std::optional<Single> single_in(std::uint32_t index) const;
   // Removes the key from its cells, starting at the current position of its mapping.
   void subtract_key(Single& single);
 

@@ -64,10 +64,10 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
   if (!range.is_empty()) listings_.add(std::move(range));
   decide_on_ttl_records();
   // Last, so that they show a delete which removes an element meanwhile.
-  for (const auto& [base, places] : removable_) {
+  for (const auto& [base, indexes] : removable_) {
     listings_.add({base, base + '\0'});
     // Siblings sort before elements.
-    if (!core::is_element(offer_.heads[places.front()].key))
+    if (!core::is_element(offer_.heads[indexes.front()].key))
       listings_.add(
           {core::encode_sibling(base, {}), core::encode_sibling(base, {~std::uint64_t{0}}) + '\0'});
   }
@@ -75,13 +75,13 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
 
 void OfferJob::decide_on_ttl_records() {
   if (terms_.history == nullptr) return;
-  for (const auto& [base, places] : removable_) {
-    const bool has_unseen = std::ranges::any_of(places, [this](std::size_t place) {
-      return decisions_[place] == Decision::send && !offer_.heads[place].head.tombstone;
+  for (const auto& [base, indexes] : removable_) {
+    const bool has_unseen = std::ranges::any_of(indexes, [this](std::size_t index) {
+      return decisions_[index] == Decision::send && !offer_.heads[index].head.tombstone;
     });
     const auto doubtful_before = doubtful_ttls_.size();
-    for (const auto place : places) {
-      const auto& [key, head] = offer_.heads[place];
+    for (const auto index : indexes) {
+      const auto& [key, head] = offer_.heads[index];
       if (!core::is_ttl_record(key) || head.tombstone) continue;
       // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
       // They may also come in another offer, or from above the horizon.
@@ -91,11 +91,11 @@ void OfferJob::decide_on_ttl_records() {
       const bool may_be_purged = generation.origin && terms_.are_all_upgraded;
       const bool is_running = !head.is_retired() && head.expiry_ms > terms_.horizon.ms();
       const bool is_needed = is_running && (may_have_unseen || may_be_purged);
-      if (is_needed && decisions_[place] == Decision::leave) decisions_[place] = Decision::send;
-      if (decisions_[place] != Decision::send) continue;
+      if (is_needed && decisions_[index] == Decision::leave) decisions_[index] = Decision::send;
+      if (decisions_[index] != Decision::send) continue;
       // The members cannot have changed the TTL of a generation that began while its host was away.
       if (!terms_.history->began_during_absence(generation.hlc, head.stamp.origin))
-        doubtful_ttls_.emplace(key, place);
+        doubtful_ttls_.emplace(key, index);
     }
     if (doubtful_ttls_.size() > doubtful_before)
       elements_.add(core::range_beginning(core::begin_of_elements(base)), ports::Want::values);
@@ -125,8 +125,8 @@ void OfferJob::handle_chunk(const ports::Listing& listing) {
     note_placeholder(key, record.head);
     if (index_.has_passed(key, record.head)) {
       // Another returning host may have just brought this very delete.
-      for (const auto place : offered_at(key)) {
-        if (offer_.heads[place].head == record.head) decisions_[place] = Decision::keep;
+      for (const auto index : offered_at(key)) {
+        if (offer_.heads[index].head == record.head) decisions_[index] = Decision::keep;
       }
       continue;
     }
@@ -134,16 +134,16 @@ void OfferJob::handle_chunk(const ports::Listing& listing) {
     if (core::is_element(key)) continue;
     const auto offered = removable_.find(core::key_for_users(key));
     if (offered == removable_.end() || terms_.may_decide_on(record.head)) continue;
-    for (const auto place : offered->second) {
-      if (will_remove(key, record, offer_.heads[place])) decisions_[place] = Decision::keep;
+    for (const auto index : offered->second) {
+      if (will_remove(key, record, offer_.heads[index])) decisions_[index] = Decision::keep;
     }
   }
   // A record that we hold but cannot read must not make the peer drop its copy. An older version
   // is no copy: we would refuse it in every repair. Without our stamp, any version may be an older
   // one, so it goes to the peer's rescue list.
   for (const auto& [key, ours, bytes] : listing.corrupt_heads) {
-    for (const auto place : offered_at(key)) {
-      if (offer_.heads[place].head >= ours.head) decisions_[place] = Decision::send;
+    for (const auto index : offered_at(key)) {
+      if (offer_.heads[index].head >= ours.head) decisions_[index] = Decision::send;
     }
   }
 }
@@ -156,18 +156,18 @@ std::ranges::iota_view<std::size_t, std::size_t> OfferJob::offered_at(core::Byte
 
 // Our tree has this record.
 void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
-  for (const auto place : offered_at(key)) {
-    const auto& theirs = offer_.heads[place].head;
+  for (const auto index : offered_at(key)) {
+    const auto& theirs = offer_.heads[index].head;
     if (ours >= theirs) {
-      decisions_[place] = Decision::keep;
+      decisions_[index] = Decision::keep;
       continue;
     }
     // Neither a dead record nor an amendment of our version can bring back a deleted value.
     const bool revives_nothing = index_.has_passed(key, theirs) || ours.stamp == theirs.stamp;
-    if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[place] = Decision::send;
-    if (decisions_[place] == Decision::leave &&
+    if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[index] = Decision::send;
+    if (decisions_[index] == Decision::leave &&
         terms_.is_unseen_successor(theirs.stamp, ours.stamp))
-      decisions_[place] = Decision::send;
+      decisions_[index] = Decision::send;
   }
 }
 
@@ -175,14 +175,14 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
 // (crdt::is_placeholder_for).
 void OfferJob::note_placeholder(core::BytesView key, const core::RecordHead& ours) {
   if (!ours.tombstone || !core::is_element(key)) return;
-  for (const auto place : offered_at(key)) {
-    const auto& theirs = offer_.heads[place].head;
+  for (const auto index : offered_at(key)) {
+    const auto& theirs = offer_.heads[index].head;
     if (theirs.tombstone || theirs.stamp != ours.stamp) continue;
     const auto base = core::key_for_users(key);
-    auto& places = dropped_[core::Bytes{base}];
-    if (places.empty())
+    auto& indexes = dropped_[core::Bytes{base}];
+    if (indexes.empty())
       ttl_records_.add(core::range_beginning(core::begin_of_elements(base, core::Kind::ttl)));
-    places.push_back(place);
+    indexes.push_back(index);
   }
 }
 
@@ -192,10 +192,10 @@ void OfferJob::on_ttl_record(core::BytesView key, const core::RecordHead& ours) 
   const bool is_running = ours.tombstone || ours.expiry_ms > terms_.horizon.ms();
   if (!is_running) return;
   const auto began = core::split_element(key).first_generation().hlc;
-  for (const auto place : dropped_[core::Bytes{core::key_for_users(key)}]) {
-    const auto& theirs = offer_.heads[place].head;
+  for (const auto index : dropped_[core::Bytes{core::key_for_users(key)}]) {
+    const auto& theirs = offer_.heads[index].head;
     if (began <= theirs.stamp.hlc && terms_.may_decide_on(theirs))
-      decisions_[place] = Decision::send;
+      decisions_[index] = Decision::send;
   }
 }
 
@@ -225,9 +225,9 @@ void OfferJob::on_element(core::BytesView key, const core::Record& ours) {
 
 OfferReply OfferJob::take_reply() {
   OfferReply reply{.session = offer_.session, .request = offer_.request};
-  for (std::uint32_t place = 0; place < decisions_.size(); ++place) {
-    if (decisions_[place] == Decision::leave) reply.leave.push_back(place);
-    if (decisions_[place] == Decision::send) reply.requested.push_back(place);
+  for (std::uint32_t index = 0; index < decisions_.size(); ++index) {
+    if (decisions_[index] == Decision::leave) reply.leave.push_back(index);
+    if (decisions_[index] == Decision::send) reply.requested.push_back(index);
   }
   return reply;
 }

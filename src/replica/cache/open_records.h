@@ -26,7 +26,7 @@ class OpenRecords {
   };
   struct Use {
     std::uint64_t batch = 0;  // The newest batch that changes the record.
-    std::uint32_t place = 0;  // Of its last write or removal, among the changes of that batch.
+    std::uint32_t index = 0;  // Of its last write or removal, among the changes of that batch.
     std::uint32_t pins = 0;
     std::uint32_t changes = 0;  // Those that the index has not taken.
     Caching caching = Caching::wanted;
@@ -45,7 +45,7 @@ class OpenRecords {
     static constexpr std::uint32_t unlisted = UINT32_MAX;
     static constexpr std::uint32_t sorted = UINT32_MAX - 1;
 
-    std::uint32_t listed_at_ = unlisted;  // Otherwise its place in `unsorted_`.
+    std::uint32_t listed_at_ = unlisted;  // Otherwise its index in `unsorted_`.
     std::unique_ptr<Entry> next_;
   };
   using Sorted = std::map<core::BytesView, const Entry*>;

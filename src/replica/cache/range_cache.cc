@@ -64,11 +64,11 @@ CachedRow::CachedRow(core::BytesView key, const core::Record& record)
 
 std::span<const CachedRow> RangeCache::Run::rows_in(core::BytesView begin,
                                                     core::BytesView end) const {
-  const auto place_of = [this](core::BytesView key) {
+  const auto position_of = [this](core::BytesView key) {
     return std::ranges::lower_bound(*rows, key, {}, &CachedRow::key);
   };
-  const std::span<const CachedRow> part{begin == range.begin ? rows->begin() : place_of(begin),
-                                        end == range.end ? rows->end() : place_of(end)};
+  const std::span<const CachedRow> part{begin == range.begin ? rows->begin() : position_of(begin),
+                                        end == range.end ? rows->end() : position_of(end)};
   for (const auto& row : part.first(std::min(part.size(), rows_prefetched_max))) {
     __builtin_prefetch(row.key().data());
   }
@@ -89,19 +89,19 @@ RangeCache::ByBegin::iterator RangeCache::run_of(core::BytesView key) {
   return at != runs_.begin() && key < (--at)->second->range.end ? last_ = at : runs_.end();
 }
 
-RangeCache::Run* RangeCache::find(core::BytesView place, core::Direction direction) {
+RangeCache::Run* RangeCache::find(core::BytesView key, core::Direction direction) {
   idle_calls_ = 0;
   auto at = runs_.end();
   if (direction == core::Direction::forwards) {
-    auto& hint = hint_for(place);
-    if (hint != nullptr && hint->range.begin == place) {
+    auto& hint = hint_for(key);
+    if (hint != nullptr && hint->range.begin == key) {
       hint->is_used = true;
       return hint;
     }
-    at = run_of(place);
-    if (at != runs_.end() && at->first == place) hint = at->second.get();
-  } else if (auto above = runs_.lower_bound(place); above != runs_.begin()) {
-    if (place <= (--above)->second->range.end) at = above;
+    at = run_of(key);
+    if (at != runs_.end() && at->first == key) hint = at->second.get();
+  } else if (auto above = runs_.lower_bound(key); above != runs_.begin()) {
+    if (key <= (--above)->second->range.end) at = above;
   }
   if (at == runs_.end()) return nullptr;
   at->second->is_used = true;
@@ -218,8 +218,8 @@ void RangeCache::join_with_next(ByBegin::iterator at) {
 }
 
 void RangeCache::join_short_runs() {
-  std::erase_if(joinable_, [this](const core::Bytes& place) {
-    for (auto at = joinable_at(run_of(place)); at != runs_.end(); at = joinable_at(run_of(place))) {
+  std::erase_if(joinable_, [this](const core::Bytes& key) {
+    for (auto at = joinable_at(run_of(key)); at != runs_.end(); at = joinable_at(run_of(key))) {
       // A waiting call relies on the runs that it holds.
       if (at->second.use_count() > 1 || std::next(at)->second.use_count() > 1) return false;
       join_with_next(at);
@@ -239,17 +239,18 @@ void RangeCache::on_change(core::BytesView key, bool was_there, const core::Reco
     return;
   }
   auto& rows = *run.rows;
-  const auto place = std::ranges::lower_bound(rows, key, {}, &CachedRow::key);
-  const bool is_cached = place != rows.end() && place->key() == key;
+  const auto position = std::ranges::lower_bound(rows, key, {}, &CachedRow::key);
+  const bool is_cached = position != rows.end() && position->key() == key;
   bytes_ -= run.bytes;
-  if (is_cached) run.bytes -= place->memory();
+  if (is_cached) run.bytes -= position->memory();
   if (after != nullptr) {
     CachedRow row{key, *after};
     run.bytes += row.memory();
     // Swapped, because assigning a short string would keep the memory of the old one.
-    is_cached ? std::swap(*place, row) : static_cast<void>(rows.insert(place, std::move(row)));
+    is_cached ? std::swap(*position, row)
+              : static_cast<void>(rows.insert(position, std::move(row)));
   } else if (is_cached) {
-    rows.erase(place);
+    rows.erase(position);
   }
   bytes_ += run.bytes;
   run.count = rows.size();

@@ -66,8 +66,8 @@ class RangeCache {
   RangeCache(const RangeCache&) = delete;
   RangeCache& operator=(const RangeCache&) = delete;
 
-  // The run with the next keys from `place` on in this direction; null: there is a gap.
-  Run* find(core::BytesView place, core::Direction direction);
+  // The run with the next keys from `key` on in this direction; null: there is a gap.
+  Run* find(core::BytesView key, core::Direction direction);
   struct Passed {
     const Run* last;
     std::uint64_t rows = 0;

@@ -9,8 +9,8 @@
 namespace starling::replica {
 namespace {
 
-// The table has one place for this many bytes of the budget: records are rarely smaller.
-constexpr std::size_t bytes_per_place = 128;
+// The table has one slot for this many bytes of the budget: records are rarely smaller.
+constexpr std::size_t bytes_per_slot = 128;
 // The allocator's average overhead for a block.
 constexpr std::size_t rounding_bytes = 12;
 // A record larger than 1/64 of the cache is not cached: it would evict too many others.
@@ -21,11 +21,11 @@ constexpr std::size_t evicted_bytes_per_step_max = 24 * 1024 * 1024;
 }
 
 RecentRecords::RecentRecords(std::size_t bytes_max)
-    : sets_(bytes_max / bytes_per_place / Set::places),
+    : sets_(bytes_max / bytes_per_slot / Set::slots),
       bytes_max_{bytes_max - sets_.size() * sizeof(Set)} {}
 
 // A cache that shrinks evicts many records at once. If it evicted one for each new one, the
-// allocator would put the new record into the place that has just become free. The cache would stay
+// allocator would put the new record into the slot that has just become free. The cache would stay
 // scattered over all the pages that it ever had, and none could be returned.
 //
 // The remaining records are scattered, too: a twentieth of them keeps nearly all pages in use. So a
@@ -36,7 +36,7 @@ void RecentRecords::limit(std::size_t bytes_max) {
   const bool starts_afresh = bytes_max_ == 0 || allowed < bytes_ / 4 * 3;
   bytes_max_ = starts_afresh ? 0 : allowed;
   const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_bytes_per_step_max);
-  evict_to_fit(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
+  evict_to_fit(std::max(excess, sets_.size() * Set::slots * bytes_per_slot / share_max));
   if (bytes_ == 0) bytes_max_ = allowed;
 }
 
@@ -61,21 +61,21 @@ core::BytesView RecentRecords::value_of(const Block& block, const Header& header
   return {block.get() + header.key_at() + header.key_bytes, header.value_bytes};
 }
 
-// Two keys of one set with the same tag take this place in turn.
+// Two keys of one set with the same tag take this slot in turn.
 std::size_t RecentRecords::Set::find(std::uint32_t tag) const {
   return static_cast<std::size_t>(std::ranges::find(tags, tag) - tags.begin());
 }
 
-// True in the second half of the taken places. A record in the first half stays where it is: it is
+// True in the second half of the taken slots. A record in the first half stays where it is: it is
 // safe from eviction, and moving it costs time.
-bool RecentRecords::Set::is_near_end(std::size_t place) const {
-  const auto twice = 2 * place + 1;
-  return place > 0 && (twice >= places || tags[twice] == 0);
+bool RecentRecords::Set::is_near_end(std::size_t slot) const {
+  const auto twice = 2 * slot + 1;
+  return slot > 0 && (twice >= slots || tags[twice] == 0);
 }
 
-void RecentRecords::Set::move_to_front(std::size_t place) {
-  const auto move = [place](auto& row) {
-    std::ranges::rotate(row.begin(), row.begin() + place, row.begin() + place + 1);
+void RecentRecords::Set::move_to_front(std::size_t slot) {
+  const auto move = [slot](auto& row) {
+    std::ranges::rotate(row.begin(), row.begin() + slot, row.begin() + slot + 1);
   };
   move(tags);
   move(bytes);
@@ -87,15 +87,15 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   if (sets_.empty()) return;
   const auto before = std::exchange(expected_[std::to_underlying(lane)], hash);
   const auto& present = set_of(before);
-  if (const auto place = present.find(tag_of(before)); place != Set::places) {
-    const auto* const block = present.blocks[place].get();
+  if (const auto slot = present.find(tag_of(before)); slot != Set::slots) {
+    const auto* const block = present.blocks[slot].get();
     for (const std::size_t line : {0, 64, 128}) __builtin_prefetch(block + line);
   }
   const auto& next = set_of(hash);
   __builtin_prefetch(&next.tags);
   __builtin_prefetch(&next.bytes);
   __builtin_prefetch(&next.blocks[0]);
-  __builtin_prefetch(&next.blocks[Set::places / 2]);
+  __builtin_prefetch(&next.blocks[Set::slots / 2]);
 }
 
 [[gnu::flatten]] bool RecentRecords::find(const HashedKey& hashed, ports::Want want,
@@ -105,14 +105,14 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   auto& set = set_of(hash);
   // Loads what will be needed while the tags are still on their way.
   __builtin_prefetch(&set.blocks[0]);
-  __builtin_prefetch(&set.blocks[Set::places / 2]);
-  auto place = set.find(tag_of(hash));
-  if (place == Set::places) return false;
-  if (set.is_near_end(place)) {
-    set.move_to_front(place);
-    place = 0;
+  __builtin_prefetch(&set.blocks[Set::slots / 2]);
+  auto slot = set.find(tag_of(hash));
+  if (slot == Set::slots) return false;
+  if (set.is_near_end(slot)) {
+    set.move_to_front(slot);
+    slot = 0;
   }
-  const auto& block = set.blocks[place];
+  const auto& block = set.blocks[slot];
   if (want == ports::Want::values) {
     __builtin_prefetch(block.get() + 64);
     __builtin_prefetch(block.get() + 128);
@@ -147,21 +147,21 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   const auto bytes = key_at + key.size() + record.value.size();
 
   auto& set = set_of(hash);
-  auto place = set.find(tag_of(hash));
-  if (place == Set::places) {
-    place = Set::places - 1;
-    clear(set, place);
-    set.move_to_front(place);
-    place = 0;
+  auto slot = set.find(tag_of(hash));
+  if (slot == Set::slots) {
+    slot = Set::slots - 1;
+    clear(set, slot);
+    set.move_to_front(slot);
+    slot = 0;
   }
-  auto& block = set.blocks[place];
-  if (set.bytes[place] != bytes + rounding_bytes) {
-    clear(set, place);
+  auto& block = set.blocks[slot];
+  if (set.bytes[slot] != bytes + rounding_bytes) {
+    clear(set, slot);
     block = std::make_unique_for_overwrite<char[]>(bytes);
-    set.bytes[place] = static_cast<std::uint32_t>(bytes + rounding_bytes);
-    bytes_ += set.bytes[place];
+    set.bytes[slot] = static_cast<std::uint32_t>(bytes + rounding_bytes);
+    bytes_ += set.bytes[slot];
   }
-  set.tags[place] = tag_of(hash);
+  set.tags[slot] = tag_of(hash);
   std::memcpy(block.get(), &header, sizeof header);
   if (header.has_head) std::memcpy(block.get() + sizeof header, &record.head, sizeof record.head);
   if (!record.context.empty()) {
@@ -170,13 +170,13 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   }
   std::ranges::copy(key, block.get() + key_at);
   std::ranges::copy(record.value, block.get() + key_at + key.size());
-  evict_to_fit(set.bytes[place]);
+  evict_to_fit(set.bytes[slot]);
 }
 
 bool RecentRecords::still_has(const HashedKey& key) {
   const auto& set = set_of(key.hash);
-  const auto place = set.find(tag_of(key.hash));
-  return place != Set::places && bytes_ <= bytes_max_ && set.bytes[place] <= bytes_max_ / share_max;
+  const auto slot = set.find(tag_of(key.hash));
+  return slot != Set::slots && bytes_ <= bytes_max_ && set.bytes[slot] <= bytes_max_ / share_max;
 }
 
 bool RecentRecords::has_capacity_for(const HashedKey& key) {
@@ -186,13 +186,13 @@ bool RecentRecords::has_capacity_for(const HashedKey& key) {
 void RecentRecords::forget(const HashedKey& key) {
   if (sets_.empty()) return;
   auto& set = set_of(key.hash);
-  if (const auto place = set.find(tag_of(key.hash)); place != Set::places) clear(set, place);
+  if (const auto slot = set.find(tag_of(key.hash)); slot != Set::slots) clear(set, slot);
 }
 
-void RecentRecords::clear(Set& set, std::size_t place) {
-  bytes_ -= std::exchange(set.bytes[place], 0);
-  set.tags[place] = 0;
-  set.blocks[place].reset();
+void RecentRecords::clear(Set& set, std::size_t slot) {
+  bytes_ -= std::exchange(set.bytes[slot], 0);
+  set.tags[slot] = 0;
+  set.blocks[slot].reset();
 }
 
 void RecentRecords::evict_to_fit(std::size_t bytes) {
@@ -201,9 +201,9 @@ void RecentRecords::evict_to_fit(std::size_t bytes) {
   while (bytes_ > enough) {
     hand_ = (hand_ + 1) % sets_.size();
     auto& set = sets_[hand_];
-    for (auto place = Set::places; place > 0; --place) {
-      if (set.tags[place - 1] == 0) continue;
-      clear(set, place - 1);
+    for (auto slot = Set::slots; slot > 0; --slot) {
+      if (set.tags[slot - 1] == 0) continue;
+      clear(set, slot - 1);
       break;
     }
   }

@@ -64,20 +64,20 @@ class RecentRecords {
     std::size_t key_at() const { return context_at() + context_entries * sizeof(core::Stamp); }
   };
   using Block = std::unique_ptr<char[]>;
-  // Records with the same place in the table, by last use. Most calls look at the tags only, which
+  // Records with the same index in the table, by last use. Most calls look at the tags only, which
   // are one cache line: each block would be another miss.
   struct alignas(64) Set {
-    static constexpr std::size_t places = 16;
+    static constexpr std::size_t slots = 16;
 
-    // A tag is the half of a key's hash that did not choose the set. Zero: the place is free.
-    std::array<std::uint32_t, places> tags{};
-    std::array<std::uint32_t, places> bytes{};  // Memory of each block.
-    std::array<Block, places> blocks;
+    // A tag is the half of a key's hash that did not choose the set. Zero: the slot is free.
+    std::array<std::uint32_t, slots> tags{};
+    std::array<std::uint32_t, slots> bytes{};  // Memory of each block.
+    std::array<Block, slots> blocks;
 
-    // The place of the tag, or `places`.
+    // The slot of the tag, or `slots`.
     std::size_t find(std::uint32_t tag) const;
-    bool is_near_end(std::size_t place) const;
-    void move_to_front(std::size_t place);
+    bool is_near_end(std::size_t slot) const;
+    void move_to_front(std::size_t slot);
   };
 
   static Header header_of(const Block& block);
@@ -89,7 +89,7 @@ class RecentRecords {
   static std::uint32_t tag_of(std::uint64_t hash) {
     return std::max(static_cast<std::uint32_t>(hash >> 32), std::uint32_t{1});
   }
-  void clear(Set& set, std::size_t place);
+  void clear(Set& set, std::size_t slot);
   // Evicts `bytes` of records if the cache is too large.
   void evict_to_fit(std::size_t bytes);
 

@@ -117,10 +117,10 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     for (const auto& listed : listing.records) again.emplace(listed.key, listed.record.value);
     CheckedCounts checked{.keys = keys_.size(), .rest = rest_};
     for (const auto& [base, key] : keys_) {
-      const auto place = core::metadata_key(base);
-      const auto now = again.find(place);
+      const auto metadata_key = core::metadata_key(base);
+      const auto now = again.find(metadata_key);
       const bool is_same = now == again.end() ? !key.stored : key.stored == now->second;
-      if (!is_same || !listing.covered.contains(place) || !key.is_wrong()) continue;
+      if (!is_same || !listing.covered.contains(metadata_key) || !key.is_wrong()) continue;
       ++checked.wrong;
       if (repairs_) storage_.request_recount(base, true);
     }

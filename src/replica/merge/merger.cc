@@ -117,10 +117,10 @@ bool is_obsolete(const ports::KeyedRecord& incoming, const RecordTable& records,
 }
 
 std::vector<const core::Record*> siblings_at(const RecordTable& records,
-                                             const std::vector<core::Bytes>& places) {
+                                             const std::vector<core::Bytes>& sibling_keys) {
   std::vector<const core::Record*> siblings;
-  for (const auto& place : places) {
-    const auto& stored = records.pinned(place);
+  for (const auto& sibling_key : sibling_keys) {
+    const auto& stored = records.pinned(sibling_key);
     if (stored.presence == ports::Presence::found) siblings.push_back(&stored.record);
   }
   return siblings;
@@ -257,16 +257,16 @@ void account_for_stored(Storage& storage, LocalWriter& writer, const core::Stamp
 // A peer withdraws a write that has lost to another type. If clients can still read that write
 // here, it goes into the journal. This is Collection::journal_withdrawn() for strings and siblings,
 // whose key may have no metadata. Call it before `incoming`, which has its value, is stored at
-// `place`.
-void journal_if_withdrawn(Storage& storage, const core::Bytes& place, const core::Record& incoming,
-                          core::Hlc now) {
-  if (!crdt::is_withdrawal(incoming.head) || core::is_element(place)) return;
+// `sibling_key`.
+void journal_if_withdrawn(Storage& storage, const core::Bytes& sibling_key,
+                          const core::Record& incoming, core::Hlc now) {
+  if (!crdt::is_withdrawal(incoming.head) || core::is_element(sibling_key)) return;
   auto& records = storage.records;
-  const auto& stored = records.pinned(place);
+  const auto& stored = records.pinned(sibling_key);
   const auto& head = stored.record.head;
   if (!amends(incoming.head, stored) || incoming.head <= head) return;
   if (!head.is_live(now.ms())) return;  // Clients lose nothing.
-  const auto base = core::key_for_users(place);
+  const auto base = core::key_for_users(sibling_key);
   const auto at = core::metadata_key(base);
   crdt::KeyMetadata metadata;
   if (records.is_pinned(at) && records.pinned(at).presence == ports::Presence::found)
@@ -985,10 +985,10 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   auto& records = storage_.records;
   ++siblings_made_;
   if (records.metadata_filter().may_have(key)) sweeper_.visit(key);  // Another type may hide it.
-  const auto place = core::encode_sibling(key, record.head.stamp.origin);
-  // A place that is not pinned is empty: see must_defer().
-  const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)
-                                            : records.pin(place, ports::ReadResult{});
+  const auto sibling_key = core::encode_sibling(key, record.head.stamp.origin);
+  // A key that is not pinned is empty: see must_defer().
+  const auto pin = records.is_pinned(sibling_key) ? records.pin(sibling_key, ports::Want::heads)
+                                                  : records.pin(sibling_key, ports::ReadResult{});
   const auto& stored = pin->stored();
   // An amendment may come without its value. If the value is not here, repair brings both.
   const bool has_value =
@@ -997,8 +997,8 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   if (record.is_bare && has_value) record.value = stored.record.value;
   record.is_bare = false;
   const auto made = record.head.made();
-  if (has_value) journal_if_withdrawn(storage_, place, record, clock_.hlc());
-  if (has_value && records.merge_in(place, std::move(record)) == MergeOutcome::taken)
+  if (has_value) journal_if_withdrawn(storage_, sibling_key, record, clock_.hlc());
+  if (has_value && records.merge_in(sibling_key, std::move(record)) == MergeOutcome::taken)
     account_for_stored(storage_, writer_, made);
   records.unpin(*pin);
 }

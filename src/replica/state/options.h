@@ -21,7 +21,7 @@
 #include "replica/limits.h"
 #include "replica/state/disk_watch.h"
 #include "replica/state/metadata_filter.h"
-#include "replica/state/sibling_places.h"
+#include "replica/state/sibling_filter.h"
 #include "stability/window.h"
 
 namespace starling::replica {
@@ -74,7 +74,7 @@ struct Persisted {
   std::vector<ports::SavedLeaf> leaves;
   core::BySpace live_records{};  // Those of database 0 follow from the tree.
   ports::PurgeCount purgeable;
-  SiblingPlaces siblings;
+  SiblingFilter siblings;
   core::Hlc acknowledged{};      // See Stability::acknowledged.
   core::NodeId former_origin{};  // The previous id of this store; zero: it had none.
   MetadataFilter metadata_filter{};

@@ -20,7 +20,7 @@ std::vector<core::Bytes> PendingReads::admit(std::vector<core::Bytes> keys, port
   std::vector<RecordTable::Pin> pins;
   pins.reserve(keys.size());
   for (const auto& key : keys) {
-    if (places_.contains(key)) continue;
+    if (queues_.contains(key)) continue;
     if (const auto pin = records_.pin(key, want)) pins.push_back(*pin);
   }
   const bool must_wait = pins.size() < keys.size();
@@ -37,11 +37,11 @@ std::vector<core::Bytes> PendingReads::enqueue(std::vector<core::Bytes> keys, po
   std::vector<core::Bytes> to_fetch;
   auto waiting = std::make_shared<Waiting>(std::move(keys), want, 0, bytes, std::move(operation));
   for (const auto& key : waiting->keys) {
-    auto [place, is_first] = places_.try_emplace(key);
-    place->second.queue.push_back(waiting);
+    auto [entry, is_first] = queues_.try_emplace(key);
+    entry->second.queue.push_back(waiting);
     if (is_first) {
-      place->second.is_fetched = place->second.is_held = records_.is_at_hand(key, want);
-      if (place->second.is_fetched) continue;
+      entry->second.is_fetched = entry->second.is_held = records_.is_at_hand(key, want);
+      if (entry->second.is_fetched) continue;
       to_fetch.push_back(key);
     }
     ++waiting->missing;  // The key must be fetched, or earlier operations use it first.
@@ -53,8 +53,8 @@ std::vector<core::Bytes> PendingReads::enqueue(std::vector<core::Bytes> keys, po
 
 std::vector<core::Bytes> PendingReads::on_fetched(const core::Bytes& key,
                                                   ports::ReadResult result) {
-  const auto found = places_.find(key);
-  if (found == places_.end() || found->second.is_fetched) return {};
+  const auto found = queues_.find(key);
+  if (found == queues_.end() || found->second.is_fetched) return {};
   found->second.is_fetched = true;
   records_.pin(key, std::move(result));
   if (std::exchange(found->second.is_held, true)) records_.unpin(key);
@@ -69,8 +69,8 @@ std::vector<core::Bytes> PendingReads::settle(std::vector<core::Bytes> keys) {
   while (!keys.empty()) {
     const auto key = std::move(keys.back());
     keys.pop_back();
-    const auto found = places_.find(key);
-    if (found == places_.end()) continue;
+    const auto found = queues_.find(key);
+    if (found == queues_.end()) continue;
     const auto waiting = found->second.queue.front();
     if (waiting->missing > 0) continue;
 
@@ -78,17 +78,17 @@ std::vector<core::Bytes> PendingReads::settle(std::vector<core::Bytes> keys) {
     --operations_;
     bytes_ -= waiting->bytes;
     for (const auto& used : waiting->keys) {
-      const auto place = places_.find(used);
-      STARLING_ASSERT(place != places_.end() && place->second.queue.front() == waiting);
-      place->second.queue.erase(place->second.queue.begin());
-      if (place->second.queue.empty()) {
+      const auto entry = queues_.find(used);
+      STARLING_ASSERT(entry != queues_.end() && entry->second.queue.front() == waiting);
+      entry->second.queue.erase(entry->second.queue.begin());
+      if (entry->second.queue.empty()) {
         records_.unpin(used);
-        places_.erase(place);
-      } else if (records_.is_at_hand(used, place->second.queue.front()->want)) {
-        --place->second.queue.front()->missing;
+        queues_.erase(entry);
+      } else if (records_.is_at_hand(used, entry->second.queue.front()->want)) {
+        --entry->second.queue.front()->missing;
         keys.push_back(used);
       } else {
-        place->second.is_fetched = false;
+        entry->second.is_fetched = false;
         to_fetch.push_back(used);
       }
     }
@@ -102,7 +102,7 @@ std::vector<std::vector<core::Bytes>> PendingReads::by_operation(
   std::map<const Waiting*, std::size_t> group_of;
   for (auto& key : keys) {
     const auto [group, is_new] =
-        group_of.try_emplace(places_.at(key).queue.front().get(), groups.size());
+        group_of.try_emplace(queues_.at(key).queue.front().get(), groups.size());
     if (is_new) groups.emplace_back();
     groups[group->second].push_back(std::move(key));
   }

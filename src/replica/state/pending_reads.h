@@ -29,7 +29,7 @@ class PendingReads {
   std::vector<core::Bytes> on_fetched(const core::Bytes& key, ports::ReadResult result);
 
   // An operation waits for this key, so the stored record must not be changed or removed.
-  bool is_waited_for(core::BytesView key) const { return places_.contains(key); }
+  bool is_waited_for(core::BytesView key) const { return queues_.contains(key); }
 
   // Divides results of on_fetched() by the operation that waits for them.
   std::vector<std::vector<core::Bytes>> by_operation(std::vector<core::Bytes> keys) const;
@@ -45,9 +45,9 @@ class PendingReads {
     std::size_t bytes;
     Operation operation;
   };
-  struct Place {
+  struct KeyQueue {
     bool is_fetched = false;
-    bool is_held = false;  // The record is pinned for this place.
+    bool is_held = false;  // The record is pinned for this queue.
     // Shared by the queues of all its keys. Usually just one, so a vector takes the least memory.
     std::vector<std::shared_ptr<Waiting>> queue;
   };
@@ -57,7 +57,7 @@ class PendingReads {
   std::vector<core::Bytes> settle(std::vector<core::Bytes> keys);
 
   RecordTable& records_;
-  std::map<core::Bytes, Place, std::less<>> places_;
+  std::map<core::Bytes, KeyQueue, std::less<>> queues_;
   std::size_t operations_ = 0;
   std::size_t bytes_ = 0;
 };

@@ -95,8 +95,8 @@ void RangeLoader::end_turn() {
 
 RangeCache::Run* RangeLoader::first_run_of(const RangeWanted& wanted) {
   const auto& [range, direction, needs_rows] = wanted;
-  const auto& place = direction == core::Direction::forwards ? range.begin : range.end;
-  return storage_.records.ranges().find(place, direction);
+  const auto& key = direction == core::Direction::forwards ? range.begin : range.end;
+  return storage_.records.ranges().find(key, direction);
 }
 
 void RangeLoader::start(Load started) {

@@ -90,23 +90,23 @@ bool RecordTable::is_denied(const HashedKey& key) const {
 
 bool RecordTable::read(core::BytesView key, ports::Want want, ports::ReadResult& result,
                        bool& is_unwritten) {
-  const auto place = hashed(key);
-  if (const auto* const entry = open_.find(place)) {
+  const auto hashed_key = hashed(key);
+  if (const auto* const entry = open_.find(hashed_key)) {
     const auto& stored = entry->stored;
     const bool is_known = stored.is_enough_for(want) && stored.presence != ports::Presence::corrupt;
     if (is_known) result = stored;
     is_unwritten |= entry->use.batch > written_;
     return is_known;
   }
-  if (recent_.find(place, want, result)) return true;
-  if (is_denied(place)) {
+  if (recent_.find(hashed_key, want, result)) return true;
+  if (is_denied(hashed_key)) {
     result.clear();
     return true;
   }
   result = store_.read(key, want);
   const bool is_known =
       result.presence == ports::Presence::found || result.presence == ports::Presence::absent;
-  if (is_known && result.bytes_left_out == 0) recent_.keep(place, result);
+  if (is_known && result.bytes_left_out == 0) recent_.keep(hashed_key, result);
   return is_known;
 }
 
@@ -142,9 +142,9 @@ bool RecordTable::load(Entry& entry, ports::Want want) {
 }
 
 std::optional<RecordTable::Pin> RecordTable::pin(core::BytesView key, ports::Want want) {
-  const auto place = hashed(key);
-  auto* const known = open_.find(place);
-  auto& entry = known != nullptr ? *known : open_.open(place);
+  const auto hashed_key = hashed(key);
+  auto* const known = open_.find(hashed_key);
+  auto& entry = known != nullptr ? *known : open_.open(hashed_key);
   // If only the head was read so far, the record has not changed since.
   if ((known == nullptr || !entry.stored.is_enough_for(want)) && !load(entry, want)) {
     if (known == nullptr) open_.close(entry);
@@ -156,9 +156,9 @@ std::optional<RecordTable::Pin> RecordTable::pin(core::BytesView key, ports::Wan
 
 RecordTable::Pin RecordTable::pin(core::BytesView key, ports::ReadResult fetched) {
   STARLING_ASSERT(fetched.presence != ports::Presence::not_in_memory);
-  const auto place = hashed(key);
-  auto* const known = open_.find(place);
-  auto& entry = known != nullptr ? *known : open_.open(place);
+  const auto hashed_key = hashed(key);
+  auto* const known = open_.find(hashed_key);
+  auto& entry = known != nullptr ? *known : open_.open(hashed_key);
   // An earlier read may have left out the value. A change made meanwhile has its value.
   if (known == nullptr || entry.stored.bytes_left_out > 0) {
     entry.stored = std::move(fetched);
@@ -261,7 +261,7 @@ void RecordTable::write_stub(Pin pin, core::Bytes value) {
   auto& entry = *pin.entry_;
   auto& [presence, record, bytes_left_out] = entry.stored;
   STARLING_ASSERT(presence == ports::Presence::found);
-  if (entry.use.batch == open_batch_) batch_.records.set_overwritten(entry.use.place);
+  if (entry.use.batch == open_batch_) batch_.records.set_overwritten(entry.use.index);
   const auto before_bytes = entry.stored.value_bytes();
   record.value.swap(value);
   bytes_left_out = 0;
@@ -379,7 +379,7 @@ std::optional<core::RecordHead> RecordTable::withdraw_writes(const Entry& entry)
 void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by) {
   const auto pin = pin_of(key);
   const auto head = pin.stored().record.head;
-  // An unreadable head has an unknown place in the purge index.
+  // An unreadable head has an unknown position in the purge index.
   if (pin.stored().presence == ports::Presence::absent || !head.stamp.origin) return;
   if (pin.stored().presence == ports::Presence::corrupt) on_corrupt(key, head);
   auto& entry = *pin.entry_;
@@ -402,15 +402,15 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
 
 void RecordTable::rescue(ports::Rescued entry) {
   batch_.bytes += entry.key.size() + entry.record.value.size() + core::record_header_bytes_max;
-  rescued_.add(ports::rescue_place(entry.key, entry.record.head, entry.mark));
+  rescued_.add(ports::rescue_key(entry.key, entry.record.head, entry.mark));
   ++set_aside_ever_;
   batch_.rescues.push_back(std::move(entry));
 }
 
-void RecordTable::drop_rescued(const core::Bytes& place) {
-  batch_.bytes += place.size();
-  batch_.rescues_dropped.push_back(place);
-  rescued_.remove(place);
+void RecordTable::drop_rescued(const core::Bytes& list_key) {
+  batch_.bytes += list_key.size();
+  batch_.rescues_dropped.push_back(list_key);
+  rescued_.remove(list_key);
 }
 
 void RecordTable::journal(ports::Kept conflict) {
@@ -436,7 +436,7 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   dead_.on_change(change);
   stored_writes_.on_change(change);
   use.batch = open_batch_;
-  use.place = static_cast<std::uint32_t>(changed_.size() - 1);
+  use.index = static_cast<std::uint32_t>(changed_.size() - 1);
   // New records of peers take only free capacity in the cache: a repair would evict all that
   // clients use.
   if (change.is_ours || use.caching != Caching::needless ||
@@ -455,8 +455,8 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
   client_watches_.on_write(key);
   if (!missing_.empty()) missing_.erase(key);
   if (entry.use.batch == open_batch_) {
-    STARLING_ASSERT(changed_[entry.use.place] == &entry);
-    batch_.records.set_overwritten(entry.use.place);
+    STARLING_ASSERT(changed_[entry.use.index] == &entry);
+    batch_.records.set_overwritten(entry.use.index);
   }
 
   auto& write = batch_.records.add_write(key, std::nullopt, after);
@@ -623,7 +623,7 @@ bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   return true;
 }
 
-// The processor has not seen these records, and their places in the cache, since the last turn.
+// The processor has not seen these records, and their slots in the cache, since the last turn.
 void RecordTable::prefetch_next_entries() {
   if (settled_ + 2 * entries_ahead >= changed_in_flight_.size()) return;
   const auto& later = *changed_in_flight_[settled_ + 2 * entries_ahead];

@@ -22,7 +22,7 @@
 #include "replica/state/dead_records.h"
 #include "replica/state/key_watches.h"
 #include "replica/state/options.h"
-#include "replica/state/sibling_places.h"
+#include "replica/state/sibling_filter.h"
 #include "replica/state/stored_writes.h"
 
 namespace starling::replica {
@@ -103,7 +103,7 @@ class RecordTable {
   bool is_any_on_its_way(const core::PurgeSpan& span) const;
   // The removals of this turn take every record in `span`: see ports::Batch.
   void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
-  const SiblingPlaces& siblings() const { return siblings_; }
+  const SiblingFilter& siblings() const { return siblings_; }
   const MetadataFilter& metadata_filter() const { return metadata_filter_; }
   DeadRecords& dead() { return dead_; }
   const DeadRecords& dead() const { return dead_; }
@@ -117,7 +117,7 @@ class RecordTable {
   void remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by = {});
   // The rescue list holds records that were set aside. It is local and never replicated.
   void rescue(ports::Rescued entry);
-  void drop_rescued(const core::Bytes& place);  // Of an entry that the store has listed.
+  void drop_rescued(const core::Bytes& list_key);  // Of an entry that the store has listed.
   // The conflict journal is local, too.
   void journal(ports::Kept conflict);
   void drop_journaled(const core::Bytes& key, const core::Stamp& stamp);  // It need not exist.
@@ -258,7 +258,7 @@ class RecordTable {
   history::Recorder recorder_;
   std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
   merkle::Watch watch_;
-  SiblingPlaces siblings_;          // With all changes so far.
+  SiblingFilter siblings_;          // With all changes so far.
   MetadataFilter metadata_filter_;  // Likewise.
   DeadRecords dead_;
   StoredWrites stored_writes_;

@@ -137,7 +137,7 @@ void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) d
 }
 
 void Storage::prefetch(core::BytesView base, crdt::Type type, core::BytesView name) {
-  // The place of a share depends on the key metadata.
+  // The key of a share depends on the key metadata.
   key_buffer_.clear();
   if (type != crdt::Type::string && name.size() <= core::limits::short_name_bytes_max)
     core::encode_element(base, crdt::kind_of(type), name, key_buffer_);

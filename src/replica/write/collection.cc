@@ -134,12 +134,12 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
                           crdt::name_index_key(key_, entry_.indexes.epoch, range.end)};
   ReadAhead ahead{.left = limits::dead_shares_max, .growth = 2};
   transaction_.each(names, Direction::forwards, skip, [&](const Row& row) {
-    const auto place = core::Bytes{prefix}.append(row.key.substr(index_bytes));
-    const auto reading = open_.read(place);
+    const auto record_key = core::Bytes{prefix}.append(row.key.substr(index_bytes));
+    const auto reading = open_.read(record_key);
     if (!reading.is_live) return visit_indexed({}, ahead, visit);
     core::Bytes name;
     core::Bytes text;
-    auto element = element_of(core::split_element(place, key_.size()), reading, name, text);
+    auto element = element_of(core::split_element(record_key, key_.size()), reading, name, text);
     element.name = name = core::Bytes{element.name};
     return visit_indexed(element, ahead, visit);
   });
@@ -156,11 +156,11 @@ bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& a
 
 core::Range Collection::range_of(const ScoreRange& range) const {
   const auto begin = open_.begin_of_index(Kind::scored);
-  const auto key_of = [&](const ScorePlace& place) {
-    const auto rank = crdt::rank_of_score(place.score);
-    if (!place.name) return crdt::index_key(begin, rank + (place.is_behind ? 1 : 0));
-    auto key = crdt::index_key(begin, rank, crdt::sub_key_of(*place.name));
-    return place.is_behind ? key + '\0' : key;
+  const auto key_of = [&](const ScoreBound& bound) {
+    const auto rank = crdt::rank_of_score(bound.score);
+    if (!bound.name) return crdt::index_key(begin, rank + (bound.is_behind ? 1 : 0));
+    auto key = crdt::index_key(begin, rank, crdt::sub_key_of(*bound.name));
+    return bound.is_behind ? key + '\0' : key;
   };
   return {key_of(range.begin), key_of(range.end)};
 }

@@ -54,15 +54,15 @@ struct Element {
   std::uint64_t expiry_ms = 0;  // The field's own expiry; 0: none.
 };
 
-// A place between the members of a sorted set, which are in order of score, then of name.
-struct ScorePlace {
+// A position between the members of a sorted set, which are in order of score, then of name.
+struct ScoreBound {
   double score;
   std::optional<core::BytesView> name{};  // None: all members with this score.
-  bool is_behind = false;                 // The place is after these members, else before.
+  bool is_behind = false;                 // The bound is after these members, else before.
 };
 struct ScoreRange {
-  ScorePlace begin;
-  ScorePlace end;
+  ScoreBound begin;
+  ScoreBound end;
 
   static ScoreRange all();
 };
@@ -150,7 +150,7 @@ class Collection {
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
   // seen it, or if it was lost to more than ordinary expiry (see journal_expired()).
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
-  // Whether the record at this place, which ended_by() finds dead, was written during an absence,
+  // Whether the record under this key, which ended_by() finds dead, was written during an absence,
   // and has expired by a TTL that the members may have changed since.
   bool may_have_longer_ttl(core::BytesView dead);
   // A peer has withdrawn this element or share after a type conflict. The winner may have ended
@@ -159,7 +159,7 @@ class Collection {
                          const core::RecordHead& withdrawal);
   // Drops the value of this element if its own expiry had passed by this time.
   void stub_if_expired(core::BytesView element, std::uint64_t expired_by_ms);
-  // Removes the record at this place from the node, for the delete of its key.
+  // Removes this record from the node, for the delete of its key.
   void remove_deleted(core::BytesView key);
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with
   // the same stamp. That still beats older versions, but loses to the element itself.
@@ -180,8 +180,8 @@ class Collection {
   void amend_field(core::BytesView name, std::uint64_t expiry_ms) {
     generations_.amend_field(name, expiry_ms);
   }
-  void amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms) {
-    generations_.amend_sibling(place, stamp, expiry_ms);
+  void amend_sibling(core::BytesView sibling_key, core::Stamp stamp, std::uint64_t expiry_ms) {
+    generations_.amend_sibling(sibling_key, stamp, expiry_ms);
   }
   FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost) {
     return generations_.former_ttl_of(key, lost);
@@ -190,11 +190,11 @@ class Collection {
   std::uint64_t field_expiry_of(const core::ElementKey& share) {
     return generations_.field_expiry_of(share);
   }
-  void restore_ttl(core::BytesView place, std::uint64_t end_ms) {
-    generations_.restore_ttl(place, end_ms);
+  void restore_ttl(core::BytesView ttl_key, std::uint64_t end_ms) {
+    generations_.restore_ttl(ttl_key, end_ms);
   }
-  bool has_data_under(core::BytesView ttl_place) { return generations_.has_data_under(ttl_place); }
-  bool has_gain_under(core::BytesView ttl_place) { return generations_.has_gain_under(ttl_place); }
+  bool has_data_under(core::BytesView ttl_key) { return generations_.has_data_under(ttl_key); }
+  bool has_gain_under(core::BytesView ttl_key) { return generations_.has_gain_under(ttl_key); }
   void keep_increments() { shares_.keep(); }
   void restore_take(const history::Take& taken) { shares_.restore_take(taken); }
 

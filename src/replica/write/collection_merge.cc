@@ -62,8 +62,8 @@ std::optional<core::Bytes> Collection::ended_by(const Row& row) {
   }
   // The increments of a field also end with the TTL of that field.
   if (!key.is_share || key.kind != Kind::field) return std::nullopt;
-  auto [end, place] = open_.field_end_of(key);
-  return end.is_final(passed) ? std::optional{std::move(place)} : std::nullopt;
+  auto [end, ttl_key] = open_.field_end_of(key);
+  return end.is_final(passed) ? std::optional{std::move(ttl_key)} : std::nullopt;
 }
 
 bool Collection::is_covered(const core::ElementKey& key, const core::RecordHead& head) const {

@@ -37,7 +37,7 @@ std::optional<core::RecordHead> Generations::longest_combined() {
   if (!entry_.may_have_siblings || open_.storage().conflict_rules().rule_for(key_) == nullptr)
     return std::nullopt;
   std::vector<const core::Record*> writes;
-  for (const auto& [place, stored] : transaction_.siblings_of(key_, ports::Want::heads))
+  for (const auto& [sibling_key, stored] : transaction_.siblings_of(key_, ports::Want::heads))
     writes.push_back(&stored->record);
   if (writes.empty()) return std::nullopt;
   const auto* const base = transaction_.read(key_, ports::Want::heads);
@@ -52,7 +52,7 @@ std::optional<core::RecordHead> Generations::longest_combined() {
 }
 
 bool Generations::is_of_sibling(const core::Stamp& generation) {
-  for (const auto& [place, stored] : transaction_.siblings_of(key_, ports::Want::heads)) {
+  for (const auto& [sibling_key, stored] : transaction_.siblings_of(key_, ports::Want::heads)) {
     if (stored->record.head.stamp == generation) return !stored->record.head.tombstone;
   }
   return false;
@@ -189,18 +189,18 @@ core::Bytes Generations::field_generation_to_write(core::BytesView field) {
     return core::encode_field_ttl(
         field, crdt::new_generation(open_.clock().hlc(), open_.horizon(), newest));
   }
-  auto place = core::encode_field_ttl(field, longest->generation.id);
+  auto ttl_key = core::encode_field_ttl(field, longest->generation.id);
   // As for a string: the increment may outlast the value, and must still expire.
   if (longest->generation.id == reading.written && longest->end_ms != 0) {
-    if (const auto value = open_.head_at(field)) copy_ttl(place, *value);
+    if (const auto value = open_.head_at(field)) copy_ttl(ttl_key, *value);
   }
-  return place;
+  return ttl_key;
 }
 
 // ---- changing TTLs ------------------------------------------------------------------------------
 
 // The generation is that of a string or field value which this node has yet to get. Its TTL cannot
-// be changed here: wherever the value is, its own TTL holds. `known`: the stamp at its place.
+// be changed here: wherever the value is, its own TTL holds. `known`: the stamp under its key.
 bool Generations::awaits_value(const core::Stamp& generation, const core::Stamp& known) const {
   if (!generation.origin) return false;   // It has no value.
   if (generation <= known) return false;  // The value is here, or has been replaced.
@@ -211,29 +211,29 @@ bool Generations::awaits_value(const core::Stamp& generation, const core::Stamp&
   return !stability.is_current() || generation.hlc > bound;
 }
 
-// New stamps for the TTL record at `place` must lie above this.
-core::Hlc Generations::last_change_of(core::BytesView place) {
-  return std::max(core::split_element(place).first_generation().hlc,
-                  open_.head_at(place).value_or(core::RecordHead{}).made().hlc);
+// New stamps for the TTL record at `ttl_key` must lie above this.
+core::Hlc Generations::last_change_of(core::BytesView ttl_key) {
+  return std::max(core::split_element(ttl_key).first_generation().hlc,
+                  open_.head_at(ttl_key).value_or(core::RecordHead{}).made().hlc);
 }
 
 // Repeats the TTL of a string or field in a TTL record, unless it has one. The record gets the
 // stamp of the value's last change, so the two merge in the same order and cannot expire at
 // different times.
-void Generations::copy_ttl(core::BytesView place, const core::RecordHead& value) {
-  if (!core::holds(Guard::increment_copies_ttl) || open_.head_at(place)) return;
+void Generations::copy_ttl(core::BytesView ttl_key, const core::RecordHead& value) {
+  if (!core::holds(Guard::increment_copies_ttl) || open_.head_at(ttl_key)) return;
   const auto now = transaction_.stamp_above(value.made().hlc);
-  transaction_.write_stamped(place, {crdt::ttl_record_of(value, now)});
+  transaction_.write_stamped(ttl_key, {crdt::ttl_record_of(value, now)});
   open_.note_ttl_record(value.stamp);
 }
 
-void Generations::write_ttl_record(core::BytesView place, std::uint64_t end_ms,
+void Generations::write_ttl_record(core::BytesView ttl_key, std::uint64_t end_ms,
                                    core::ChangeKind kind) {
   STARLING_ASSERT(kind == core::ChangeKind::write || kind == core::ChangeKind::creation);
   auto head = crdt::ttl_record(crdt::later_end(end_ms, now_ms_),
-                               transaction_.stamp_above(last_change_of(place)));
+                               transaction_.stamp_above(last_change_of(ttl_key)));
   head.kind = kind;
-  transaction_.write_stamped(place, {head});
+  transaction_.write_stamped(ttl_key, {head});
 }
 
 void Generations::write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
@@ -256,19 +256,19 @@ bool Generations::needs_ttl_record(core::BytesView key) {
 
 // Amends the string or field at `key`. If it `may_have_increments`, here or on another node, they
 // get the TTL in a record, because they can outlast the value.
-void Generations::amend_value(core::BytesView key, core::BytesView ttl_place,
-                              std::uint64_t expiry_ms, bool may_have_increments) {
+void Generations::amend_value(core::BytesView key, core::BytesView ttl_key, std::uint64_t expiry_ms,
+                              bool may_have_increments) {
   // Nobody has seen a value of this call without its TTL.
   if (!entry_.has_shares && transaction_.set_written_expiry(key, expiry_ms)) return;
   const bool needs_record = may_have_increments && core::holds(Guard::expire_of_number);
   // An existing record must follow the value in any case.
-  const bool has_record = needs_record || (entry_.has_ttl_records && open_.head_at(ttl_place));
+  const bool has_record = needs_record || (entry_.has_ttl_records && open_.head_at(ttl_key));
   const auto* const amended =
-      transaction_.amend(key, expiry_ms, has_record ? last_change_of(ttl_place) : core::Hlc{});
+      transaction_.amend(key, expiry_ms, has_record ? last_change_of(ttl_key) : core::Hlc{});
   if (amended == nullptr || !has_record) return;
   const auto head = amended->head;
   const auto now = transaction_.stamp_above(head.made().hlc);
-  transaction_.write_stamped(ttl_place, {crdt::ttl_record_of(head, now)});
+  transaction_.write_stamped(ttl_key, {crdt::ttl_record_of(head, now)});
   open_.note_ttl_record(head.stamp);
   entry_.has_element_shares |= core::is_element(key);
 }
@@ -297,9 +297,10 @@ void Generations::amend(std::uint64_t expiry_ms) {
   open_.follow_base_within_call();
 }
 
-void Generations::amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms) {
+void Generations::amend_sibling(core::BytesView sibling_key, core::Stamp stamp,
+                                std::uint64_t expiry_ms) {
   const auto before = open_.end_of(stamp);
-  amend_value(place, core::encode_key_ttl(key_, stamp), expiry_ms, true);
+  amend_value(sibling_key, core::encode_key_ttl(key_, stamp), expiry_ms, true);
   open_.follow_ttl(stamp, before);
   open_.follow_base_within_call();
 }
@@ -319,15 +320,15 @@ void Generations::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
     const bool is_number = !before.payload || crdt::Decimal::parse(*before.payload);
     for (const auto& part : parts) {
       const auto& id = part.field_generation;
-      const auto place = core::encode_field_ttl(key, id);
+      const auto ttl_key = core::encode_field_ttl(key, id);
       if (id == value.stamp && id > entry_.floor) {  // The value is here, and carries the TTL.
         const auto end_ms = crdt::earlier_end(expiry_ms, part.generation.deadline_ms);
-        amend_value(key, place, end_ms, is_number && needs_ttl_record(key));
+        amend_value(key, ttl_key, end_ms, is_number && needs_ttl_record(key));
       } else if (awaits_value(id, known)) {
         transaction_.refuse(Refusal::value_in_transit);
       } else {
         // These increments never had a value, or have outlasted it.
-        write_ttl_record(place, expiry_ms, core::ChangeKind::write);
+        write_ttl_record(ttl_key, expiry_ms, core::ChangeKind::write);
       }
     }
   });
@@ -363,8 +364,8 @@ void Generations::resume(const core::Generation& former) {
   resumed_ = may_be_set_aside({generation, end_ms}) ? begin_generation(end_ms) : generation;
 }
 
-void Generations::restore_ttl(core::BytesView place, std::uint64_t end_ms) {
-  const auto key = core::split_element(place);
+void Generations::restore_ttl(core::BytesView ttl_key, std::uint64_t end_ms) {
+  const auto key = core::split_element(ttl_key);
   const auto generation = restorable(key.first_generation(), open_.clock());
   if (key.kind == core::Kind::ttl) {
     write_ttl(generation, end_ms);
@@ -378,13 +379,13 @@ void Generations::restore_ttl(core::BytesView place, std::uint64_t end_ms) {
 }
 
 std::uint64_t Generations::field_expiry_of(const core::ElementKey& share) {
-  const auto place =
+  const auto ttl_key =
       core::encode_field_ttl(share.element, restorable(share.first_generation(), open_.clock()));
-  return open_.head_at(place).value_or(core::RecordHead{}).expiry_ms;
+  return open_.head_at(ttl_key).value_or(core::RecordHead{}).expiry_ms;
 }
 
-bool Generations::has_data_under(core::BytesView ttl_place) {
-  const auto key = core::split_element(ttl_place);
+bool Generations::has_data_under(core::BytesView ttl_key) {
+  const auto key = core::split_element(ttl_key);
   const auto id = key.first_generation();
   if (key.kind == core::Kind::ttl) {
     return std::ranges::any_of(entry_.counts.generations,
@@ -392,7 +393,7 @@ bool Generations::has_data_under(core::BytesView ttl_place) {
   }
   bool has_gain = false;
   open_.each_reading(
-      core::range_beginning(core::Bytes{ttl_place}), 0,
+      core::range_beginning(core::Bytes{ttl_key}), 0,
       [&](const crdt::Part&) { return has_gain = true; },
       [](const auto&, const auto&) { return true; });
   return has_gain;
@@ -400,9 +401,9 @@ bool Generations::has_data_under(core::BytesView ttl_place) {
 
 // ---- retired TTL records: see crdt::reinstated() ------------------------------------------------
 
-bool Generations::has_gain_under(core::BytesView ttl_place) {
+bool Generations::has_gain_under(core::BytesView ttl_key) {
   if (!entry_.has_shares) return false;
-  const auto ttl = core::split_element(ttl_place);
+  const auto ttl = core::split_element(ttl_key);
   const auto id = ttl.first_generation();
   const auto element = ttl.kind == core::Kind::ttl
                            ? core::encode_element(key_, core::Kind::number, {})
@@ -424,29 +425,29 @@ void Generations::retire_ttl_records(const core::Range& range) {
   if (!entry_.has_ttl_records || !open_.storage().are_all_upgraded) return;
   // Under a max_ttl they age without waiting for other members, so shares could miss them.
   if (open_.storage().max_ttl.find(key_) != nullptr) return;
-  std::vector<core::Bytes> places;
+  std::vector<core::Bytes> ttl_keys;
   std::size_t rows = 0;
   transaction_.each(range, core::Direction::backwards, 0, [&](const crdt::Row& row) {
     const auto key = core::split_element(row.key, key_.size());
     // Other generations are those of collections and plain counters, which may be used again.
     const bool is_of_value = key.is_ttl && key.first_generation().origin;
-    if (is_of_value && !row.is_retired && row.expiry_ms > now_ms_) places.emplace_back(row.key);
+    if (is_of_value && !row.is_retired && row.expiry_ms > now_ms_) ttl_keys.emplace_back(row.key);
     return ++rows < limits::retire_rows_max;
   });
-  for (const auto& place : places) {
-    const auto head = open_.head_at(place);
+  for (const auto& ttl_key : ttl_keys) {
+    const auto head = open_.head_at(ttl_key);
     // A record from the future cannot be amended, and must not make the call fail.
     if (!head || open_.clock().is_future(head->made().hlc)) continue;
-    if (has_gain_under(place)) continue;  // Those increments still need it.
-    amend_ttl_record(place, *head, core::ChangeKind::replacement);
+    if (has_gain_under(ttl_key)) continue;  // Those increments still need it.
+    amend_ttl_record(ttl_key, *head, core::ChangeKind::replacement);
   }
 }
 
-void Generations::amend_ttl_record(core::BytesView place, core::RecordHead head,
+void Generations::amend_ttl_record(core::BytesView ttl_key, core::RecordHead head,
                                    core::ChangeKind kind) {
   STARLING_ASSERT(kind == core::ChangeKind::replacement || kind == core::ChangeKind::ttl_copy);
   head.amend(kind, transaction_.stamp_above(head.made().hlc));
-  transaction_.write_stamped(place, {head});
+  transaction_.write_stamped(ttl_key, {head});
 }
 
 std::optional<ports::KeyedRecord> Generations::retired_ttl_of(const core::ElementKey& share) {
@@ -454,11 +455,11 @@ std::optional<ports::KeyedRecord> Generations::retired_ttl_of(const core::Elemen
   if (!entry_.has_ttl_records) return std::nullopt;
   // Only the TTL records of strings and field values are ever retired.
   if (!id.origin || share.kind == core::Kind::scored) return std::nullopt;
-  auto place = share.kind == core::Kind::number ? core::encode_key_ttl(key_, id)
-                                                : core::encode_field_ttl(share.element, id);
-  const auto head = open_.head_at(place);
+  auto ttl_key = share.kind == core::Kind::number ? core::encode_key_ttl(key_, id)
+                                                  : core::encode_field_ttl(share.element, id);
+  const auto head = open_.head_at(ttl_key);
   if (!head || !head->is_retired()) return std::nullopt;
-  return ports::KeyedRecord{std::move(place), {*head}};
+  return ports::KeyedRecord{std::move(ttl_key), {*head}};
 }
 
 }

@@ -44,17 +44,17 @@ class Generations {
   // Changes the TTL of the key, which exists. Refuses the run if the key has increments whose
   // value has not arrived. So does amend_field().
   void amend(std::uint64_t expiry_ms);
-  // Changes the TTL of the numeric sibling at `place` with this stamp, and of its increments.
-  void amend_sibling(core::BytesView place, core::Stamp stamp, std::uint64_t expiry_ms);
+  // Changes the TTL of the numeric sibling at `sibling_key` with this stamp, and of its increments.
+  void amend_sibling(core::BytesView sibling_key, core::Stamp stamp, std::uint64_t expiry_ms);
   // Changes only the TTL of a field that exists. 0: it has none.
   void amend_field(core::BytesView name, std::uint64_t expiry_ms);
-  void amend_value(core::BytesView key, core::BytesView ttl_place, std::uint64_t expiry_ms,
+  void amend_value(core::BytesView key, core::BytesView ttl_key, std::uint64_t expiry_ms,
                    bool may_have_increments);
   // Writes the TTL record of a generation of the key, and updates the metadata.
   void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
                  core::ChangeKind kind = core::ChangeKind::write);
   // Only writes the record. For a field's generation, call it within OpenKey::change_element().
-  void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
+  void write_ttl_record(core::BytesView ttl_key, std::uint64_t end_ms, core::ChangeKind kind);
 
   // ---- records that an operator restores --------------------------------------------------------
   // What has become of the TTLs under which a journaled element or share was written. `unknown`: it
@@ -65,20 +65,20 @@ class Generations {
   void resume(const core::Generation& former);
   // The end of the field's generation that this share names; 0: none.
   std::uint64_t field_expiry_of(const core::ElementKey& share);
-  // Writes the TTL record at `place`.
-  void restore_ttl(core::BytesView place, std::uint64_t end_ms);
-  // Whether the TTL record at this place concerns an element or a gain.
-  bool has_data_under(core::BytesView ttl_place);
+  // Writes the TTL record at `ttl_key`.
+  void restore_ttl(core::BytesView ttl_key, std::uint64_t end_ms);
+  // Whether the TTL record under this key concerns an element or a gain.
+  bool has_data_under(core::BytesView ttl_key);
 
   // ---- retired TTL records: see crdt::reinstated() ----------------------------------------------
   // Whether a share has a gain in the generation of this TTL record, even if that has ended.
-  bool has_gain_under(core::BytesView ttl_place);
+  bool has_gain_under(core::BytesView ttl_key);
   void retire_ttl_records(const core::Range& range);
   // The TTL record of the value to which this share adds, if that record is retired.
   std::optional<ports::KeyedRecord> retired_ttl_of(const core::ElementKey& share);
   // Writes a newer version with the same TTL. `kind`: replacement retires the record, and ttl_copy
   // reinstates it.
-  void amend_ttl_record(core::BytesView place, core::RecordHead head, core::ChangeKind kind);
+  void amend_ttl_record(core::BytesView ttl_key, core::RecordHead head, core::ChangeKind kind);
 
  private:
   std::uint64_t deadline_from(core::Hlc begin) const;
@@ -88,8 +88,8 @@ class Generations {
   core::Generation reuse_generation();
   core::Generation begin_generation(std::uint64_t end_ms);
   bool awaits_value(const core::Stamp& generation, const core::Stamp& known) const;
-  core::Hlc last_change_of(core::BytesView place);
-  void copy_ttl(core::BytesView place, const core::RecordHead& value);
+  core::Hlc last_change_of(core::BytesView ttl_key);
+  void copy_ttl(core::BytesView ttl_key, const core::RecordHead& value);
   bool needs_ttl_record(core::BytesView key);
 
   OpenKey& open_;

@@ -123,19 +123,19 @@ void KeySweep::clear_some_marked() {
   auto marks = marks_of(key_);
   const auto prefix_bytes = marks.begin.size();
   marks.begin = std::max(marks.begin, progress_.cleared_to);
-  core::Bytes place;
+  core::Bytes record_key;
   crdt::Mark mark;
   progress_.cleared_to = visit_part(transaction_, marks, [&](const crdt::Row& row) {
     if (mark.is_clearing) return;
-    place = row.key;
+    record_key = row.key;
     mark = crdt::Mark::decode(row.value);
   });
   if (!mark.is_clearing) {
     entry_.sweep.clears_marked = !progress_.cleared_to.empty();
     return;
   }
-  progress_.cleared_to = place;
-  const auto element = core::begin_of_elements(key_) + place.substr(prefix_bytes);
+  progress_.cleared_to = record_key;
+  const auto element = core::begin_of_elements(key_) + record_key.substr(prefix_bytes);
   const auto shares_before = [&](core::Hlc end) {
     return core::Range{core::encode_field_ttl(element, {mark.untaken_from, {}}),
                        core::encode_field_ttl(element, {end, {}})};
@@ -147,7 +147,7 @@ void KeySweep::clear_some_marked() {
   collection_.shares().reset(shares_before(end));
   mark.untaken_from = end;
   mark.is_clearing = end < mark.live_from;
-  transaction_.set_derived(place, mark.encode());
+  transaction_.set_derived(record_key, mark.encode());
 }
 
 void KeySweep::count_some() {
@@ -467,19 +467,20 @@ void KeySweep::withdraw_some() {
   if (from.starts_with(winner)) from = core::end_of_prefix(winner);
   progress_.has_withdrawn = from.empty();
 
-  for (const auto& place : hidden) {
-    const auto key = core::split_element(place);
+  for (const auto& record_key : hidden) {
+    const auto key = core::split_element(record_key);
     open_.change_element(key.element, no_generation, [&](const auto& before) {
-      if (key.is_share) return collection_.shares().take_all(place, Shares::TakenBy::withdrawal);
+      if (key.is_share)
+        return collection_.shares().take_all(record_key, Shares::TakenBy::withdrawal);
       if (!before.payload) return;  // It is not in memory, or corrupt.
       // It is made to expire, because a tombstone would replace newer writes that are in transit.
       const auto end_ms = crdt::end_if_withdrawn(before.written);
       if (key.kind == core::Kind::field) {
-        collection_.generations().amend_value(place, core::encode_field_ttl(place, before.written),
-                                              end_ms,
-                                              crdt::Decimal::parse(*before.payload).has_value());
+        collection_.generations().amend_value(
+            record_key, core::encode_field_ttl(record_key, before.written), end_ms,
+            crdt::Decimal::parse(*before.payload).has_value());
       } else {
-        transaction_.amend(place, end_ms);
+        transaction_.amend(record_key, end_ms);
       }
     });
   }
@@ -487,11 +488,11 @@ void KeySweep::withdraw_some() {
 
 // A sibling can be live although the base record is a tombstone.
 void KeySweep::withdraw_siblings() {
-  for (const auto& [place, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
+  for (const auto& [record_key, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
     const auto head = sibling->record.head;
     if (!head.is_live(now_ms_) || !can_withdraw(head.stamp)) continue;
     collection_.journal(key_, sibling->record, collection_.winner_for_journal());
-    transaction_.amend(place, crdt::end_if_withdrawn(head.stamp));
+    transaction_.amend(record_key, crdt::end_if_withdrawn(head.stamp));
   }
 }
 

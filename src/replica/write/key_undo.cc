@@ -65,8 +65,8 @@ bool KeyUndo::has_newer_type() const {
 }
 
 // Whether an EXPIRE or PERSIST has written this TTL record since the plan was made.
-bool KeyUndo::has_newer_ttl(core::BytesView place) {
-  const auto head = open_.head_at(place);
+bool KeyUndo::has_newer_ttl(core::BytesView ttl_key) {
+  const auto head = open_.head_at(ttl_key);
   return head && head->stamp > plan_.newest_seen && head->kind == core::ChangeKind::write;
 }
 
@@ -93,9 +93,10 @@ void KeyUndo::end_string() {
 void KeyUndo::restore_string(const history::Restore& restore, std::uint64_t expiry_ms) {
   if (restore.is_only_ttl) return collection_.amend(expiry_ms);
   for (const auto& one : restore.takes) collection_.shares().restore_take(one);
-  for (const auto& place : restore.ttl_records) {
-    if (!has_newer_ttl(place))
-      collection_.generations().write_ttl(core::split_element(place).first_generation(), expiry_ms);
+  for (const auto& ttl_key : restore.ttl_records) {
+    if (!has_newer_ttl(ttl_key))
+      collection_.generations().write_ttl(core::split_element(ttl_key).first_generation(),
+                                          expiry_ms);
   }
   auto base = restore.payload ? core::Record{{.expiry_ms = expiry_ms}, *restore.payload}
                               : core::Record{{.tombstone = true}};
@@ -116,9 +117,9 @@ void KeyUndo::restore_element(const history::Restore& restore, std::uint64_t exp
   if (entry_.sweep.is_removing()) collection_.journal_if_dead(restore.key);
   open_.change_element(restore.key, {}, [&](const crdt::Reading&) {
     for (const auto& one : restore.takes) collection_.shares().take_planned(one);
-    for (const auto& place : restore.ttl_records) {
-      if (!has_newer_ttl(place))
-        collection_.generations().write_ttl_record(place, expiry_ms, core::ChangeKind::write);
+    for (const auto& ttl_key : restore.ttl_records) {
+      if (!has_newer_ttl(ttl_key))
+        collection_.generations().write_ttl_record(ttl_key, expiry_ms, core::ChangeKind::write);
       entry_.has_ttl_records = true;
     }
     entry_.has_elements |= !record.head.tombstone;

@@ -27,7 +27,7 @@ class KeyUndo {
  private:
   bool stays(const core::Stamp& change, const core::Stamp& seen) const;
   bool has_newer_type() const;
-  bool has_newer_ttl(core::BytesView place);
+  bool has_newer_ttl(core::BytesView ttl_key);
   void end_string();
   void restore_string(const history::Restore& restore, std::uint64_t expiry_ms);
   void restore_element(const history::Restore& restore, std::uint64_t expiry_ms);

@@ -27,8 +27,8 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
   const auto begin = open_.begin_of_index(core::Kind::item);
   auto index = core::range_beginning(begin);
   if (!first.empty()) {
-    const auto place = core::concatenate(begin, first);
-    from == End::left ? index.begin = place : index.end = place + '\0';
+    const auto index_key = core::concatenate(begin, first);
+    from == End::left ? index.begin = index_key : index.end = index_key + '\0';
   }
   auto left = size() - skip;
   std::size_t visited = 0;
@@ -65,8 +65,8 @@ core::Bytes List::neighbour(core::BytesView position, End side) {
   const auto begin = open_.begin_of_index(core::Kind::item);
   auto range = core::range_beginning(begin);
   if (!position.empty()) {
-    const auto place = core::concatenate(begin, position);
-    side == End::left ? range.end = place : range.begin = place + '\0';
+    const auto index_key = core::concatenate(begin, position);
+    side == End::left ? range.end = index_key : range.begin = index_key + '\0';
   }
   const auto direction = side == End::left ? core::Direction::backwards : core::Direction::forwards;
   return open_.transaction().first_key(range, direction).erase(0, begin.size());

@@ -95,7 +95,7 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   if (!record.head.tombstone && (is_write || core::is_element(key))) {
     record.head.value_hash = merkle::value_hash(record.value);
   }
-  const auto places =
+  const auto sibling_keys =
       is_write && !core::is_element(key) ? records_.siblings().of(key) : std::vector<core::Bytes>{};
   if (is_write) {
     seen_.clear();
@@ -103,10 +103,11 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
       if (stored.presence == ports::Presence::found) seen_.push_back(&stored.record);
     };
     see(pin.stored());
-    for (const auto& place : places) see(records_.pinned(place));
+    for (const auto& sibling_key : sibling_keys) see(records_.pinned(sibling_key));
     record.context = context_of(pin, seen_, record.context);
   }
-  for (const auto& place : places) records_.remove_pinned(place, record.head.stamp);
+  for (const auto& sibling_key : sibling_keys)
+    records_.remove_pinned(sibling_key, record.head.stamp);
   if (stability_.member_count() > 1) note_unsent(pin, record);
   records_.write_local(pin, std::move(record));
 }

@@ -262,9 +262,9 @@ std::pair<End, core::Bytes> OpenKey::field_end_of(const core::ElementKey& share)
   if (value && value->stamp == generation && generation > entry_.floor) {
     return {End::of(*value), core::Bytes{share.element}};
   }
-  auto place = core::encode_field_ttl(share.element, generation);
-  const auto end = End::of(head_at(place).value_or(core::RecordHead{}));
-  return {end, std::move(place)};
+  auto ttl_key = core::encode_field_ttl(share.element, generation);
+  const auto end = End::of(head_at(ttl_key).value_or(core::RecordHead{}));
+  return {end, std::move(ttl_key)};
 }
 
 // The entry of the generation, which is made if need be. Null: it has ended.
@@ -328,8 +328,8 @@ void OpenKey::note_ttl_record(const core::Stamp& generation) {
 // ---- following a change of one element ----------------------------------------------------------
 
 // The element's key in the index of scores, expiries or positions; none if it is in none.
-std::optional<core::Bytes> OpenKey::place_in_index(const core::ElementKey& key,
-                                                   const Reading& reading) const {
+std::optional<core::Bytes> OpenKey::index_key_of(const core::ElementKey& key,
+                                                 const Reading& reading) const {
   if (key.kind == Kind::item && reading.is_counted) {
     return begin_of_index(Kind::item) + core::unescape(key.escaped);
   }
@@ -340,10 +340,10 @@ std::optional<core::Bytes> OpenKey::place_in_index(const core::ElementKey& key,
                          key.escaped.contains('\0') ? core::unescape(key.escaped) : key.escaped);
 }
 
-// The record of an expired field is purged without the entry, and its place in the index is reaped
-// without the record. So such a field is counted exactly while it has that place.
-bool OpenKey::has_place(core::BytesView place) {
-  const auto* const stored = transaction_.hold(place, ports::Want::values);
+// The record of an expired field is purged without the entry, and its index entry is reaped
+// without the record. So such a field is counted exactly while it has that index entry.
+bool OpenKey::has_index_entry(core::BytesView index_key) {
+  const auto* const stored = transaction_.hold(index_key, ports::Want::values);
   return stored != nullptr && stored->presence != ports::Presence::absent;
 }
 
@@ -365,13 +365,13 @@ void OpenKey::uncount(const core::ElementKey& key, const Reading& reading) {
   };
   lower(entry_.dead_weight, reading.dead_weight);
   if (!reading.is_counted) return;
-  if (const auto place = place_in_index(key, reading)) {
+  if (const auto index_key = index_key_of(key, reading)) {
     if (key.kind == Kind::field) {
-      if (!has_place(*place)) return lower(entry_.dead_weight, reading.weight);
+      if (!has_index_entry(*index_key)) return lower(entry_.dead_weight, reading.weight);
       lower_count(entry_.counts.expiring, 1);
       has_lost_last_expiry_ |= reading.expiry_ms == entry_.counts.last_expiry_ms;
     }
-    transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
+    transaction_.set_derived(*index_key, std::nullopt, Transaction::Known::present);
   }
   if (key.kind != Kind::number) lower(entry_.counts.weight, reading.weight);
   lower_count(entry_.of(crdt::type_of(key.kind)).count, 1);
@@ -393,18 +393,18 @@ void OpenKey::count(const core::ElementKey& key, const Reading& reading) {
   }
   auto& [counted, newest] = entry_.of(crdt::type_of(key.kind));
   newest = counted == 0 ? reading.newest : std::max(newest, reading.newest);
-  if (const auto place = place_in_index(key, reading)) {
+  if (const auto index_key = index_key_of(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
-      // Only a purged field leaves its place behind. Any other lookup might never succeed: with a
-      // relative TTL, each run of the call would ask the disk for another place.
-      if (reading.expiry_ms <= horizon().ms() && has_place(*place)) return;
+      // Only a purged field leaves its index entry behind. Any other lookup might never succeed:
+      // with a relative TTL, each run of the call would ask the disk for another key.
+      if (reading.expiry_ms <= horizon().ms() && has_index_entry(*index_key)) return;
       ++entry_.counts.expiring;
       has_lost_last_expiry_ &= reading.expiry_ms < entry_.counts.last_expiry_ms;
       entry_.counts.last_expiry_ms = std::max(entry_.counts.last_expiry_ms, reading.expiry_ms);
     }
     entry_.indexes.has_entries = true;
-    transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
+    transaction_.set_derived(*index_key, std::move(long_name), Transaction::Known::absent);
   }
   if (key.kind == Kind::item && !entry_.has_positions_ahead) {
     // From then on, List::push() cannot rely on a new stamp to sort last.

@@ -143,9 +143,9 @@ class OpenKey {
   std::uint64_t count_expired();
   crdt::LiveGeneration* admit(const core::Generation& generation);
   void note_stub(const core::Generation& generation);
-  std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
-                                            const crdt::Reading& reading) const;
-  bool has_place(core::BytesView place);
+  std::optional<core::Bytes> index_key_of(const core::ElementKey& key,
+                                          const crdt::Reading& reading) const;
+  bool has_index_entry(core::BytesView index_key);
   void uncount(const core::ElementKey& key, const crdt::Reading& reading);
 
   Storage& storage_;

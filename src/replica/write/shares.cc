@@ -63,8 +63,8 @@ bool Shares::can_continue(const Row& share) const {
 // key metadata, and receives its real key. Null: there is none, or a record is not in memory.
 const ports::ReadResult* Shares::hold_own(core::Bytes& key, const core::Generation& generation) {
   // Writing over a corrupt share would replace the good copies of peers.
-  const auto hold = [this](core::BytesView place) {
-    const auto* const stored = transaction_.hold(place, ports::Want::values);
+  const auto hold = [this](core::BytesView record_key) {
+    const auto* const stored = transaction_.hold(record_key, ports::Want::values);
     return stored != nullptr && stored->presence == ports::Presence::found ? stored : nullptr;
   };
   if (!entry_.has_shares) return nullptr;

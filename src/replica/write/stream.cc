@@ -54,7 +54,7 @@ Stream::Stream(Collection& collection)
       transaction_{open_.transaction()},
       state_{open_.entry().stream} {}
 
-core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
+core::Bytes Stream::index_key(StreamIndex index, core::BytesView rest) const {
   return crdt::begin_of_index(open_.key(), open_.entry().indexes.epoch, index).append(rest);
 }
 
@@ -63,7 +63,7 @@ core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
 void Stream::each(const IdRange& range, Direction direction, Visit visit) {
   if (state_.shown == 0 || range.first > state_.last_id) return;
   Collection::ReadAhead ahead;
-  transaction_.each(range.keys(place(StreamIndex::names)), direction, 0, [&](const Row& row) {
+  transaction_.each(range.keys(index_key(StreamIndex::names)), direction, 0, [&](const Row& row) {
     const auto found = collection_.find(Type::stream, row.value);
     return collection_.visit_indexed(found, ahead, [&](const Element& element) {
       return visit({StreamId::decode(row.key), element.name, element.value});
@@ -73,19 +73,19 @@ void Stream::each(const IdRange& range, Direction direction, Visit visit) {
 
 std::uint64_t Stream::count(const IdRange& range, std::uint64_t count_max) {
   if (state_.shown == 0) return 0;
-  return transaction_.each(range.keys(place(StreamIndex::names)), Direction::forwards, count_max,
-                           [](const Row&) { return false; });
+  return transaction_.each(range.keys(index_key(StreamIndex::names)), Direction::forwards,
+                           count_max, [](const Row&) { return false; });
 }
 
 StreamId Stream::first_id(Direction direction) {
   if (state_.shown == 0) return {};
   return StreamId::decode(
-      transaction_.first_key(IdRange{}.keys(place(StreamIndex::names)), direction));
+      transaction_.first_key(IdRange{}.keys(index_key(StreamIndex::names)), direction));
 }
 
 StreamId Stream::id_at(std::uint64_t skip) {
   auto id = StreamId::max();
-  transaction_.each(IdRange{}.keys(place(StreamIndex::names)), Direction::forwards, skip,
+  transaction_.each(IdRange{}.keys(index_key(StreamIndex::names)), Direction::forwards, skip,
                     [&](const Row& row) {
                       id = StreamId::decode(row.key);
                       return false;
@@ -106,7 +106,7 @@ Stream::Undelivered Stream::undelivered() {
   if (accepts_ids()) return {};
   const auto& storage = open_.storage();
   const auto own = [&](std::uint64_t timestamp) {
-    return place(StreamIndex::ids, crdt::entry_name({{timestamp}, storage.options.id}));
+    return index_key(StreamIndex::ids, crdt::entry_name({{timestamp}, storage.options.id}));
   };
   core::Range range{own(storage.stability.acknowledged().value + 1), own(~std::uint64_t{0})};
   core::Hlc oldest;
@@ -155,7 +155,7 @@ void Stream::restore(core::BytesView name, core::BytesView payload) {
 }
 
 bool Stream::erase(StreamId id) {
-  const auto name = transaction_.derived(place(StreamIndex::names, id.encode()));
+  const auto name = transaction_.derived(index_key(StreamIndex::names, id.encode()));
   return name && collection_.erase(Type::stream, *name);
 }
 
@@ -264,7 +264,7 @@ bool Stream::remove_ended_groups(core::FunctionRef<std::size_t(const core::Range
 
 core::Hlc Stream::last_shown(core::NodeId writer) {
   const auto stored =
-      transaction_.derived(place(StreamIndex::writers, core::little_endian(writer.value)));
+      transaction_.derived(index_key(StreamIndex::writers, core::little_endian(writer.value)));
   return {stored ? core::from_little_endian(*stored) : 0};
 }
 
@@ -295,24 +295,24 @@ void Stream::show(core::BytesView name, bool is_restored) {
 
 void Stream::index(core::BytesView name, StreamId id, bool is_restored) {
   constexpr auto absent = Transaction::Known::absent;
-  transaction_.set_derived(place(StreamIndex::names, id.encode()), core::Bytes{name}, absent);
-  transaction_.set_derived(place(StreamIndex::ids, name), id.encode(), absent);
+  transaction_.set_derived(index_key(StreamIndex::names, id.encode()), core::Bytes{name}, absent);
+  transaction_.set_derived(index_key(StreamIndex::ids, name), id.encode(), absent);
   ++state_.shown;
   const auto [timestamp, writer] = *crdt::entry_of_name(name);
   if (is_restored || timestamp <= last_shown(writer)) return;
-  transaction_.set_derived(place(StreamIndex::writers, core::little_endian(writer.value)),
+  transaction_.set_derived(index_key(StreamIndex::writers, core::little_endian(writer.value)),
                            core::little_endian(timestamp.value));
 }
 
 void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
-  transaction_.set_derived(place(StreamIndex::waiting, name), std::move(wait),
+  transaction_.set_derived(index_key(StreamIndex::waiting, name), std::move(wait),
                            Transaction::Known::absent);
   ++state_.waiting;
   open_.entry().sweep.may_release = true;
 }
 
 void Stream::remove_waiting(core::BytesView name) {
-  transaction_.set_derived(place(StreamIndex::waiting, name), std::nullopt,
+  transaction_.set_derived(index_key(StreamIndex::waiting, name), std::nullopt,
                            Transaction::Known::present);
   open_.lower_count(state_.waiting, 1);
 }
@@ -329,11 +329,11 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::
   if (!entry) return;
   auto wait = wait_of(*entry, after);
   const bool is_added_here = collection_.stream_run().id_to_give.has_value();
-  const auto id = was_live ? transaction_.derived(place(StreamIndex::ids, name)) : std::nullopt;
+  const auto id = was_live ? transaction_.derived(index_key(StreamIndex::ids, name)) : std::nullopt;
   if (id) {
     if (after.is_live) return;  // It was restored, but this node had not lost it.
-    transaction_.set_derived(place(StreamIndex::ids, name), std::nullopt);
-    transaction_.set_derived(place(StreamIndex::names, *id), std::nullopt,
+    transaction_.set_derived(index_key(StreamIndex::ids, name), std::nullopt);
+    transaction_.set_derived(index_key(StreamIndex::names, *id), std::nullopt,
                              Transaction::Known::present);
     open_.lower_count(state_.shown, 1);
     state_.max_deleted_id = std::max(state_.max_deleted_id, StreamId::decode(*id));
@@ -368,7 +368,7 @@ void Stream::on_counted(const core::ElementKey& key, const crdt::Reading& readin
 
 // Goes through the writers. Of each it shows the waiting entries up to the first that must wait on.
 void Stream::release_some(SweepProgress& progress) {
-  const auto begin = place(StreamIndex::waiting);
+  const auto begin = index_key(StreamIndex::waiting);
   auto& from = progress.released_to;
   if (from.empty()) {
     open_.entry().sweep.may_release = false;

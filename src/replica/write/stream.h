@@ -94,7 +94,7 @@ class Stream {
   void release_some(SweepProgress& progress);
   bool remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part);
 
-  core::Bytes place(crdt::StreamIndex index, core::BytesView rest = {}) const;
+  core::Bytes index_key(crdt::StreamIndex index, core::BytesView rest = {}) const;
   std::optional<ConsumerGroup> group_at(core::BytesView element);
   std::optional<ConsumerGroup> put_group(core::BytesView element, core::BytesView payload);
   core::Hlc last_shown(core::NodeId writer);

@@ -228,10 +228,10 @@ std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::sibli
   std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings;
   if (records_.siblings().is_empty() || core::is_element(key)) return siblings;
   if (const auto* slot = find(key); slot != nullptr && slot->how == How::written) return siblings;
-  for (auto& place : records_.siblings().of(key)) {
-    const auto* const stored = hold(place, want);
+  for (auto& sibling_key : records_.siblings().of(key)) {
+    const auto* const stored = hold(sibling_key, want);
     if (stored != nullptr && stored->presence == Presence::found) {
-      siblings.emplace_back(std::move(place), stored);
+      siblings.emplace_back(std::move(sibling_key), stored);
     }
   }
   return siblings;
@@ -264,8 +264,8 @@ void Transaction::add_used_keys(const core::Range& range, std::vector<core::Byte
 RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
   if (!spend(work_to_find(rest.begin))) return nullptr;
   auto& ranges = records_.ranges();
-  const auto place = direction == Direction::forwards ? rest.begin : rest.end;
-  auto* run = ranges.find(place, direction);
+  const auto start = direction == Direction::forwards ? rest.begin : rest.end;
+  auto* run = ranges.find(start, direction);
   if (run != nullptr && (run->rows || !needs_rows)) return run;
   // The following runs without rows go too. Otherwise a long walk would run again for each of them.
   for (auto left = std::max<std::uint64_t>(rows_used_ / core::limits::run_rows, 1);
@@ -279,7 +279,7 @@ RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool
     const auto runs = records_.list_now(gap, direction);
     listed_ += 8;
     for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
-    if (!runs.empty()) return ranges.find(place, direction);
+    if (!runs.empty()) return ranges.find(start, direction);
   }
   has_misses_ = true;
   misses_.add({std::move(gap), direction, needs_rows});
@@ -510,7 +510,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
 const core::Record* Transaction::write(core::BytesView key, core::Record&& record,
                                        core::Hlc floor) {
   if (!records_.siblings().is_empty()) {
-    for (const auto& [place, stored] : siblings_of(key, Want::heads)) {
+    for (const auto& [sibling_key, stored] : siblings_of(key, Want::heads)) {
       floor = std::max(floor, made_of(*stored));
     }
   }

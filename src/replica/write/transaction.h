@@ -105,7 +105,7 @@ class Transaction {
   // Keeps the record in memory until the run ends, and returns it as read() does. The pointer stays
   // valid, but shows no later change.
   const ports::ReadResult* hold(core::BytesView key, ports::Want want);
-  // The same for all places where the key may have siblings. None after write().
+  // The same for all keys under which it may have siblings. None after write().
   std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings_of(core::BytesView key,
                                                                             ports::Want want);
   // Visits elements, or entries of a score or expiry index, without tombstones. First skips `skip`

@@ -1,4 +1,4 @@
-// Commands on places, which are members of a sorted set (geohash.h).
+// Commands on points, which are members of a sorted set (geohash.h).
 
 #include <fmt/core.h>
 
@@ -20,35 +20,35 @@
 namespace starling::resp::commands {
 namespace {
 
-std::string with_places(double number, int places) {
+std::string with_decimals(double number, int places) {
   std::array<char, 330> text;  // The largest double has 309 digits.
   const auto written =
       std::to_chars(text.begin(), text.end(), number, std::chars_format::fixed, places);
   return {text.begin(), written.ptr};
 }
 
-void reply_distance(Reply& reply, double distance) { reply.bulk(with_places(distance, 4)); }
+void reply_distance(Reply& reply, double distance) { reply.bulk(with_decimals(distance, 4)); }
 
-void reply_place(Reply& reply, geo::Place place) {
+void reply_point(Reply& reply, geo::Point point) {
   reply.array(2);
-  reply.number(place.longitude);
-  reply.number(place.latitude);
+  reply.number(point.longitude);
+  reply.number(point.latitude);
 }
 
-geo::Place place_of_score(double score) { return geo::place_of(geo::hash_of_score(score)); }
+geo::Point point_of_score(double score) { return geo::point_of(geo::hash_of_score(score)); }
 
-std::optional<geo::Place> find_place(node::Collection& zset, core::BytesView name) {
+std::optional<geo::Point> find_point(node::Collection& zset, core::BytesView name) {
   const auto member = zset.find(Type::zset, name);
-  return member ? std::optional{place_of_score(member->score)} : std::nullopt;
+  return member ? std::optional{point_of_score(member->score)} : std::nullopt;
 }
 
-geo::Place read_place(ArgumentReader& in) {
-  const geo::Place place{.longitude = in.real(), .latitude = in.real()};
-  if (!place.is_on_map()) {
+geo::Point read_place(ArgumentReader& in) {
+  const geo::Point point{.longitude = in.real(), .latitude = in.real()};
+  if (!point.is_on_map()) {
     in.fail(fmt::format("ERR invalid longitude,latitude pair {},{}",
-                        with_places(place.longitude, 6), with_places(place.latitude, 6)));
+                        with_decimals(point.longitude, 6), with_decimals(point.latitude, 6)));
   }
-  return place;
+  return point;
 }
 
 // In metres.
@@ -75,11 +75,11 @@ struct GeoSearch {
   bool accepts_any = false;  // The first that are found, not the nearest.
   bool with_distance = false;
   bool with_hash = false;
-  bool with_place = false;
+  bool with_point = false;
   std::size_t target = 0;  // Index of the key for the result; 0: the result is the reply.
   bool stores_distance = false;
 
-  std::size_t details() const { return std::size_t{with_distance} + with_hash + with_place; }
+  std::size_t details() const { return std::size_t{with_distance} + with_hash + with_point; }
 };
 
 void read_coordinates(ArgumentReader& in, GeoSearch& search) {
@@ -88,9 +88,9 @@ void read_coordinates(ArgumentReader& in, GeoSearch& search) {
 }
 
 void read_member(ArgumentReader& in, GeoSearch& search) {
-  const auto place = find_place(*search.zset, in.next());
-  in.require(place || search.zset->state().size == 0, "ERR could not decode requested zset member");
-  search.area.centre = place.value_or(geo::Place{});
+  const auto point = find_point(*search.zset, in.next());
+  in.require(point || search.zset->state().size == 0, "ERR could not decode requested zset member");
+  search.area.centre = point.value_or(geo::Point{});
   search.centre = GeoSearch::Centre::member;
 }
 
@@ -110,7 +110,7 @@ void read_search_option(ArgumentReader& in, bool may_store, bool has_area, GeoSe
   using Centre = GeoSearch::Centre;
   if (in.accept_flag("withdist", search.with_distance)) return;
   if (in.accept_flag("withhash", search.with_hash)) return;
-  if (in.accept_flag("withcoord", search.with_place)) return;
+  if (in.accept_flag("withcoord", search.with_point)) return;
   if (in.accept_flag("any", search.accepts_any)) return;
   if (may_store && !has_area && in.accept_flag("storedist", search.stores_distance)) return;
   const bool has_size = search.unit != 0;
@@ -169,7 +169,7 @@ std::vector<Sighting> find_in_area(const GeoSearch& search, Gathered& found) {
   std::vector<Sighting> sightings;
   bool goes_on = true;
   const auto look_at = [&](const Element& member) {
-    const auto metres = search.area.distance_within(place_of_score(member.score));
+    const auto metres = search.area.distance_within(point_of_score(member.score));
     if (!metres) return true;
     sightings.push_back({*metres / search.unit, nullptr});
     goes_on = found.add(member) && !(search.accepts_any && sightings.size() == search.count);
@@ -197,7 +197,7 @@ void reply_sighting(Reply& reply, const GeoSearch& search, const Sighting& sight
   reply.bulk(sighting.member->name);
   if (search.with_distance) reply_distance(reply, sighting.distance);
   if (search.with_hash) reply.count(geo::hash_of_score(score));
-  if (search.with_place) reply_place(reply, place_of_score(score));
+  if (search.with_point) reply_point(reply, point_of_score(score));
 }
 
 void run_search(DataCall& call, const GeoSearch& search) {
@@ -243,12 +243,12 @@ void search_by_radius(DataCall& call, void (*read_centre)(ArgumentReader&, GeoSe
 }
 
 // Replies an array, with one item for each argument behind the key.
-void reply_each_place(DataCall& call, void (*reply_one)(Reply&, std::optional<geo::Place>)) {
+void reply_each_point(DataCall& call, void (*reply_one)(Reply&, std::optional<geo::Point>)) {
   auto* zset = call.open(1, Type::zset);
   if (zset == nullptr) return;
   call.reply.array(call.arguments() - 2);
   for (std::size_t at = 2; at < call.arguments() && !call.reply.is_cut(); ++at) {
-    reply_one(call.reply, find_place(*zset, call.argument(at)));
+    reply_one(call.reply, find_point(*zset, call.argument(at)));
   }
 }
 
@@ -267,22 +267,22 @@ void geoadd(DataCall& call) {
   if (!may_change(call, rest / 3)) return;
   std::vector<Element> members;
   while (in.has_more()) {
-    const auto place = read_place(in);
+    const auto point = read_place(in);
     if (in.has_failed()) return call.reply.error(in.error());
-    members.push_back({.name = in.next(), .score = static_cast<double>(geo::hash_of(place))});
+    members.push_back({.name = in.next(), .score = static_cast<double>(geo::hash_of(point))});
   }
   put_scored(call, rules, members);
 }
 
 void geopos(DataCall& call) {
-  reply_each_place(call, [](Reply& reply, std::optional<geo::Place> place) {
-    place ? reply_place(reply, *place) : reply.null_array();
+  reply_each_point(call, [](Reply& reply, std::optional<geo::Point> point) {
+    point ? reply_point(reply, *point) : reply.null_array();
   });
 }
 
 void geohash(DataCall& call) {
-  reply_each_place(call, [](Reply& reply, std::optional<geo::Place> place) {
-    place ? reply.bulk(geo::letters_of(*place)) : reply.null();
+  reply_each_point(call, [](Reply& reply, std::optional<geo::Point> point) {
+    point ? reply.bulk(geo::letters_of(*point)) : reply.null();
   });
 }
 
@@ -293,8 +293,8 @@ void geodist(DataCall& call) {
   if (in.has_failed()) return call.reply.error(in.error());
   auto* zset = call.open(1, Type::zset);
   if (zset == nullptr) return;
-  const auto from = find_place(*zset, call.argument(2));
-  const auto to = find_place(*zset, call.argument(3));
+  const auto from = find_point(*zset, call.argument(2));
+  const auto to = find_point(*zset, call.argument(3));
   from&& to ? reply_distance(call.reply, geo::distance(*from, *to) / unit) : call.reply.null();
 }
 

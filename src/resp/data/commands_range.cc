@@ -16,7 +16,7 @@ namespace starling::resp::commands {
 namespace {
 
 using core::Direction;
-using replica::ScorePlace;
+using replica::ScoreBound;
 using replica::ScoreRange;
 
 enum class By : std::uint8_t { rank, score, name };
@@ -47,24 +47,24 @@ Direction opposite_of(Direction direction) {
   return direction == Direction::forwards ? Direction::backwards : Direction::forwards;
 }
 
-// The place before the member that comes first in this direction, after `skip` others. It refers to
+// The bound before the member that comes first in this direction, after `skip` others. It refers to
 // `name`.
-std::optional<ScorePlace> place_of_member(node::Collection& zset, Direction direction,
+std::optional<ScoreBound> bound_of_member(node::Collection& zset, Direction direction,
                                           std::uint64_t skip, core::Bytes& name) {
-  std::optional<ScorePlace> place;
+  std::optional<ScoreBound> bound;
   zset.each_by_score(ScoreRange::all(), direction, skip, [&](const Element& member) {
     name = member.name;
-    place = {member.score, name};
+    bound = {member.score, name};
     return false;
   });
-  return place;
+  return bound;
 }
 
 void visit_selection(Selection selection, node::Collection::Visit visit) {
   if (selection.count == 0) return;
   core::Bytes name;
   if (selection.following && *selection.following < selection.skip) {  // The other end is nearer.
-    auto first = place_of_member(*selection.zset, opposite_of(selection.direction),
+    auto first = bound_of_member(*selection.zset, opposite_of(selection.direction),
                                  *selection.following, name);
     if (!first) return;
     first->is_behind = selection.direction == Direction::backwards;
@@ -79,46 +79,46 @@ void visit_selection(Selection selection, node::Collection::Visit visit) {
 // ---- bounds -------------------------------------------------------------------------------------
 
 // "1.5" includes this score, "(1.5" does not.
-std::optional<ScorePlace> parse_score_bound(core::BytesView text, bool is_end) {
+std::optional<ScoreBound> parse_score_bound(core::BytesView text, bool is_end) {
   const bool excludes = text.starts_with('(');
   const auto score = parse_double(text.substr(excludes ? 1 : 0));
   if (!score) return std::nullopt;
-  return ScorePlace{.score = *score, .is_behind = excludes != is_end};
+  return ScoreBound{.score = *score, .is_behind = excludes != is_end};
 }
 
 // "[a" includes this name, "(a" does not. "-" and "+" are before and behind all members. The score
-// of a place with a name is still to be set.
-std::optional<ScorePlace> parse_name_bound(core::BytesView text, bool is_end) {
+// of a bound with a name is still to be set.
+std::optional<ScoreBound> parse_name_bound(core::BytesView text, bool is_end) {
   if (text == "-") return ScoreRange::all().begin;
   if (text == "+") return ScoreRange::all().end;
   if (!text.starts_with('(') && !text.starts_with('[')) return std::nullopt;
-  return ScorePlace{0, text.substr(1), text.starts_with('(') != is_end};
+  return ScoreBound{0, text.substr(1), text.starts_with('(') != is_end};
 }
 
-bool is_before(const ScorePlace& a, const ScorePlace& b) {
+bool is_before(const ScoreBound& a, const ScoreBound& b) {
   if (a.score != b.score) return a.score < b.score;
   return a.name != b.name ? a.name < b.name : !a.is_behind && b.is_behind;
 }
 
-// Finds the score at which a place with a name lies. As in Redis, that requires that the members
+// Finds the score at which a bound with a name lies. As in Redis, that requires that the members
 // are in the order of their names, too. Mostly they all have one score.
-void give_score(node::Collection& zset, ScorePlace& place) {
-  if (!place.name) return;
+void give_score(node::Collection& zset, ScoreBound& bound) {
+  if (!bound.name) return;
   core::Bytes name;
-  const auto lowest = place_of_member(zset, Direction::forwards, 0, name);
-  const auto highest = place_of_member(zset, Direction::backwards, 0, name);
+  const auto lowest = bound_of_member(zset, Direction::forwards, 0, name);
+  const auto highest = bound_of_member(zset, Direction::backwards, 0, name);
   if (!lowest || !highest) return;
-  place.score = highest->score;
+  bound.score = highest->score;
   if (lowest->score == highest->score) return;
   for (std::uint64_t begin = 0, end = zset.state().size; begin < end;) {
     const auto middle = std::midpoint(begin, end);
-    const auto member = place_of_member(zset, Direction::forwards, middle, name);
+    const auto member = bound_of_member(zset, Direction::forwards, middle, name);
     if (!member) return;
-    if (name < *place.name) {
+    if (name < *bound.name) {
       begin = middle + 1;
     } else {
       end = middle;
-      place.score = member->score;
+      bound.score = member->score;
     }
   }
 }

@@ -297,7 +297,7 @@ std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cur
 
 // Adds the next page to `found`, and moves the range behind it. False: the command cannot go on.
 bool add_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes>& found) {
-  constexpr std::size_t count_least = 100;  // Each page takes a place among the cursors.
+  constexpr std::size_t count_least = 100;  // Each page takes a slot among the cursors.
   // The permissions come first. Otherwise the end of a page would tell whether a hidden key
   // matches.
   const auto may_match = [user = call.request.user](core::BytesView pattern, core::BytesView key) {

@@ -83,7 +83,7 @@ void reply_rank(DataCall& call, Direction direction) {
   auto before = ScoreRange::all();
   const bool is_reversed = direction == Direction::backwards;
   (is_reversed ? before.begin : before.end) =
-      replica::ScorePlace{*score, call.argument(2), is_reversed};
+      replica::ScoreBound{*score, call.argument(2), is_reversed};
   if (with_score) call.reply.array(2);
   call.reply.count(zset->count(before));
   if (with_score) call.reply.number(*score);

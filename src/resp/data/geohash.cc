@@ -47,8 +47,8 @@ double distance_of_latitudes(double a, double b) {
   return earth_radius * std::abs(b * radians_per_degree - a * radians_per_degree);
 }
 
-// By how many degrees the longitude of a place in the area can differ from that of its centre.
-// `latitude`: the largest that such a place has, north or south.
+// By how many degrees the longitude of a point in the area can differ from that of its centre.
+// `latitude`: the largest that such a point has, north or south.
 double longitude_reach(const Area& area, double latitude) {
   const auto half_angle = area.half_width / earth_radius / 2;
   if (half_angle >= std::numbers::pi / 2) return longitude_max;
@@ -58,27 +58,27 @@ double longitude_reach(const Area& area, double latitude) {
 
 }
 
-bool Place::is_on_map() const {
+bool Point::is_on_map() const {
   return std::abs(longitude) <= longitude_max && std::abs(latitude) <= latitude_max;
 }
 
-std::uint64_t hash_of(Place place) {
-  return interleave(cell_of(place.longitude, longitude_max), cell_of(place.latitude, latitude_max));
+std::uint64_t hash_of(Point point) {
+  return interleave(cell_of(point.longitude, longitude_max), cell_of(point.latitude, latitude_max));
 }
 
 std::uint64_t hash_of_score(double score) {
   return static_cast<std::uint64_t>(std::clamp(score, 0.0, 0x1p63));
 }
 
-Place place_of(std::uint64_t hash) {
+Point point_of(std::uint64_t hash) {
   return {middle_of(even_bits_of(hash >> 1), longitude_max),
           middle_of(even_bits_of(hash), latitude_max)};
 }
 
-std::string letters_of(Place place) {
+std::string letters_of(Point point) {
   constexpr std::string_view alphabet = "0123456789bcdefghjkmnpqrstuvwxyz";
   const auto hash =
-      interleave(cell_of(place.longitude, longitude_max), cell_of(place.latitude, 90));
+      interleave(cell_of(point.longitude, longitude_max), cell_of(point.latitude, 90));
   std::string letters;
   for (int shift = 2 * axis_bits - 5; shift >= 0; shift -= 5)
     letters += alphabet[hash >> shift & 31];
@@ -86,7 +86,7 @@ std::string letters_of(Place place) {
 }
 
 // The haversine formula.
-double distance(Place a, Place b) {
+double distance(Point a, Point b) {
   const auto across =
       std::sin((b.longitude * radians_per_degree - a.longitude * radians_per_degree) / 2);
   if (across == 0) return distance_of_latitudes(a.latitude, b.latitude);
@@ -97,12 +97,12 @@ double distance(Place a, Place b) {
   return 2 * earth_radius * std::asin(std::sqrt(std::min(square, 1.0)));
 }
 
-std::optional<double> Area::distance_within(Place place) const {
-  const auto metres = distance(centre, place);
+std::optional<double> Area::distance_within(Point point) const {
+  const auto metres = distance(centre, point);
   const bool is_inside =
       is_circle ? metres <= half_width
-                : distance_of_latitudes(centre.latitude, place.latitude) <= half_height &&
-                      distance(place, {centre.longitude, place.latitude}) <= half_width;
+                : distance_of_latitudes(centre.latitude, point.latitude) <= half_height &&
+                      distance(point, {centre.longitude, point.latitude}) <= half_width;
   return is_inside ? std::optional{metres} : std::nullopt;
 }
 

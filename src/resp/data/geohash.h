@@ -10,7 +10,7 @@
 
 namespace starling::resp::geo {
 
-struct Place {  // In degrees.
+struct Point {  // In degrees.
   double longitude = 0;
   double latitude = 0;
 
@@ -19,25 +19,25 @@ struct Place {  // In degrees.
 };
 
 // Requires is_on_map().
-std::uint64_t hash_of(Place place);
+std::uint64_t hash_of(Point point);
 // Accepts any score, because ZADD can store arbitrary values.
 std::uint64_t hash_of_score(double score);
 // The middle of the smallest cell.
-Place place_of(std::uint64_t hash);
+Point point_of(std::uint64_t hash);
 // The eleven letters of a standard geohash.
-std::string letters_of(Place place);
+std::string letters_of(Point point);
 // In metres, along the surface.
-double distance(Place a, Place b);
+double distance(Point a, Point b);
 
 // A circle or a box. Lengths are in metres.
 struct Area {
-  Place centre{};
+  Point centre{};
   double half_width = 0;  // For a circle, both are its radius.
   double half_height = 0;
   bool is_circle = true;
 
-  // The distance from the centre; none if the place is outside.
-  std::optional<double> distance_within(Place place) const;
+  // The distance from the centre; none if the point is outside.
+  std::optional<double> distance_within(Point point) const;
 };
 
 struct HashRange {
@@ -46,7 +46,7 @@ struct HashRange {
 
   friend auto operator<=>(const HashRange&, const HashRange&) = default;
 };
-// At most twenty ranges, which do not overlap and contain every place of the area. The first
+// At most twenty ranges, which do not overlap and contain every point of the area. The first
 // one contains its centre.
 std::vector<HashRange> cover(const Area& area);
 

@@ -189,7 +189,7 @@ struct Command {
   std::string_view since;
   std::string_view summary;
   Handler handler{};
-  std::size_t index = 0;               // Its place in command_table(), which sets it and the rest.
+  std::size_t index = 0;               // Its index in command_table(), which sets it and the rest.
   crdt::Type type = crdt::Type::none;  // With flag_elements: the type that its group works on.
   bool has_container = false;
 

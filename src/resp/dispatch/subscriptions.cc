@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view event_prefix = "__key";
 constexpr std::size_t subscription_overhead = 256;  // Per name, in both maps.
 
-std::size_t place(Subscriptions::Kind kind) { return static_cast<std::size_t>(kind); }
+std::size_t index_of(Subscriptions::Kind kind) { return static_cast<std::size_t>(kind); }
 
 struct KeyOfEvent {
   core::Space database;
@@ -36,9 +36,9 @@ std::optional<KeyOfEvent> key_of_event(core::BytesView channel, core::BytesView 
 
 bool Subscriptions::add(node::ClientId client, Kind kind, core::BytesView name) {
   auto& [names, bytes] = clients_[client];
-  if (!names[place(kind)].emplace(name).second) return false;
+  if (!names[index_of(kind)].emplace(name).second) return false;
   bytes += name.size() + subscription_overhead;
-  auto& audience = listeners_[place(kind)].try_emplace(core::Bytes{name}).first->second;
+  auto& audience = listeners_[index_of(kind)].try_emplace(core::Bytes{name}).first->second;
   if (!audience) audience = std::make_shared<Audience>(core::Bytes{name}, kind == Kind::pattern);
   audience->clients.emplace(client, published_);
   if (name.starts_with(event_prefix)) ++event_names_;
@@ -49,14 +49,14 @@ bool Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView nam
   const auto found = clients_.find(client);
   if (found == clients_.end()) return false;
   auto& [names, bytes] = found->second;
-  const auto at = names[place(kind)].find(name);
-  if (at == names[place(kind)].end()) return false;
-  const auto listeners = listeners_[place(kind)].find(name);
+  const auto at = names[index_of(kind)].find(name);
+  if (at == names[index_of(kind)].end()) return false;
+  const auto listeners = listeners_[index_of(kind)].find(name);
   listeners->second->clients.erase(client);
-  if (listeners->second->clients.empty()) listeners_[place(kind)].erase(listeners);
+  if (listeners->second->clients.empty()) listeners_[index_of(kind)].erase(listeners);
   if (name.starts_with(event_prefix)) --event_names_;
   bytes -= name.size() + subscription_overhead;
-  names[place(kind)].erase(at);  // Last: it may hold `name`.
+  names[index_of(kind)].erase(at);  // Last: it may hold `name`.
   if (std::ranges::all_of(names, &Names::empty)) clients_.erase(found);
   return true;
 }
@@ -79,7 +79,7 @@ bool Subscriptions::has_capacity(node::ClientId client, Kind kind) const {
 const Subscriptions::Names& Subscriptions::names_of(node::ClientId client, Kind kind) const {
   static const Names none;
   const auto found = clients_.find(client);
-  return found == clients_.end() ? none : found->second.names[place(kind)];
+  return found == clients_.end() ? none : found->second.names[index_of(kind)];
 }
 
 std::size_t Subscriptions::count(node::ClientId client, Kind kind) const {

@@ -85,9 +85,9 @@ void Tracking::on_read(node::ClientId client, core::BytesView name) {
   if (!clients_.contains(client)) return;  // Its command has waited.
   const auto [key, is_new] = table_.try_emplace(core::Bytes{name});
   auto& readers = key->second;
-  const auto place = std::ranges::lower_bound(readers, client);
-  if (place != readers.end() && *place == client) return;
-  readers.insert(place, client);
+  const auto position = std::ranges::lower_bound(readers, client);
+  if (position != readers.end() && *position == client) return;
+  readers.insert(position, client);
   table_bytes_ += reader_bytes + (is_new ? name.size() + tracked_name_bytes : 0);
   while (table_bytes_ > table_bytes_max_) {
     const auto evicted = table_.lower_bound(hand_);

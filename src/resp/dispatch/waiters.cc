@@ -9,7 +9,7 @@
 namespace starling::resp {
 namespace {
 
-constexpr std::size_t queue_place_bytes = 256;
+constexpr std::size_t queue_entry_bytes = 256;
 // The name is copied for each key. Readers of a group with a longer name are all woken.
 constexpr std::size_t queue_group_bytes_max = 128;
 // Ten years. A longer time could overflow an Instant.
@@ -42,7 +42,7 @@ void Waiters::add(Waiter& waiter) {
   is_listening_ = true;
   waiter.arrival = ++arrivals_;
   for (auto& name : queues_of(waiter)) {
-    waiter.held_bytes += queue_place_bytes + name.first.size() + name.second.size();
+    waiter.held_bytes += queue_entry_bytes + name.first.size() + name.second.size();
     queues_[std::move(name)].emplace(waiter.arrival, &waiter);
   }
 }

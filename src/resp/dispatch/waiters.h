@@ -34,7 +34,7 @@ struct Waiter {
   std::uint64_t arrival = 0;  // 0: it is not added.
   bool is_woken = false;      // Since its last run began.
   std::optional<core::Instant> deadline{};
-  std::size_t held_bytes = 0;  // By its places in the queues.
+  std::size_t held_bytes = 0;  // By its entries in the queues.
 };
 
 class Waiters {

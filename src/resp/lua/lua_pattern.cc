@@ -10,7 +10,7 @@ constexpr std::size_t captures_max = 32;
 // A set such as "[a-z_]" may be long, and is looked through for each byte of the text.
 constexpr std::size_t set_bytes_per_step = 8;
 constexpr std::size_t compared_bytes_per_step = 64;
-// Each item of a pattern may take a place on the stack.
+// Each item of a pattern may take a frame on the stack.
 constexpr std::size_t depth_max = 200;
 
 bool is_digit(char byte) { return byte >= '0' && byte <= '9'; }
@@ -76,8 +76,8 @@ std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::match_at(st
   return match_from(at, 0);
 }
 
-std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::match_from(Place at,
-                                                                                Place item) {
+std::expected<std::optional<LuaMatch>, std::string_view> LuaPattern::match_from(Offset at,
+                                                                                Offset item) {
   captures_.clear();
   const auto end = match(at, item);
   if (!error_.empty()) return std::unexpected(error_);
@@ -98,13 +98,13 @@ bool LuaPattern::spend(std::uint64_t count) {
   return true;
 }
 
-LuaPattern::Place LuaPattern::fail(std::string_view why) {
+LuaPattern::Offset LuaPattern::fail(std::string_view why) {
   if (error_.empty()) error_ = why;
   return none;
 }
 
 // Matches the items of the pattern from `item` on. Returns where the match ends.
-LuaPattern::Place LuaPattern::match(Place at, Place item) {
+LuaPattern::Offset LuaPattern::match(Offset at, Offset item) {
   if (depth_ == depth_max) return fail("pattern too complex");
   ++depth_;
   auto end = none;
@@ -169,8 +169,8 @@ LuaPattern::Place LuaPattern::match(Place at, Place item) {
   return end;
 }
 
-LuaPattern::Place LuaPattern::match_repeated(Place at, Place item, Place behind, bool is_greedy,
-                                             std::size_t least) {
+LuaPattern::Offset LuaPattern::match_repeated(Offset at, Offset item, Offset behind, bool is_greedy,
+                                              std::size_t least) {
   const auto matches = [&](std::size_t count) {
     return at + count < text_.size() && spend(1 + (behind - item) / set_bytes_per_step) &&
            is_one_of(static_cast<unsigned char>(text_[at + count]), item, behind);
@@ -192,8 +192,8 @@ LuaPattern::Place LuaPattern::match_repeated(Place at, Place item, Place behind,
   return none;
 }
 
-// "%bxy": from an x to the y that belongs to it. `item`: the place of x.
-LuaPattern::Place LuaPattern::match_balanced(Place at, Place item) {
+// "%bxy": from an x to the y that belongs to it. `item`: the offset of x.
+LuaPattern::Offset LuaPattern::match_balanced(Offset at, Offset item) {
   if (item + 1 >= pattern_.size()) return fail("unbalanced pattern");
   const char opens = pattern_[item];
   const char closes = pattern_[item + 1];
@@ -210,18 +210,18 @@ LuaPattern::Place LuaPattern::match_balanced(Place at, Place item) {
 }
 
 // "%f[set]": between a byte outside of the set and one inside.
-LuaPattern::Place LuaPattern::match_frontier(Place at, Place item) {
+LuaPattern::Offset LuaPattern::match_frontier(Offset at, Offset item) {
   const auto last = end_of_class(item) - 1;
-  const auto byte_at = [&](Place place) {
-    return place < text_.size() ? static_cast<unsigned char>(text_[place])
-                                : static_cast<unsigned char>(0);
+  const auto byte_at = [&](Offset offset) {
+    return offset < text_.size() ? static_cast<unsigned char>(text_[offset])
+                                 : static_cast<unsigned char>(0);
   };
   const auto before = at == 0 ? static_cast<unsigned char>(0) : byte_at(at - 1);
   return !is_in_set(before, item, last) && is_in_set(byte_at(at), item, last) ? at : none;
 }
 
-// "%1": the text of an earlier capture. `item`: the place of the digit.
-LuaPattern::Place LuaPattern::match_again(Place at, Place item) {
+// "%1": the text of an earlier capture. `item`: the offset of the digit.
+LuaPattern::Offset LuaPattern::match_again(Offset at, Offset item) {
   const auto index = static_cast<std::size_t>(pattern_[item] - '1');
   if (index >= captures_.size() || captures_[index].size == open_capture) {
     return fail("invalid capture index");
@@ -232,7 +232,7 @@ LuaPattern::Place LuaPattern::match_again(Place at, Place item) {
   return text_.substr(at, size) == text_.substr(begin, size) ? at + size : none;
 }
 
-LuaPattern::Place LuaPattern::begin_capture(Place at, Place item, bool is_position) {
+LuaPattern::Offset LuaPattern::begin_capture(Offset at, Offset item, bool is_position) {
   if (captures_.size() == captures_max) return fail("too many captures");
   const auto count = captures_.size();
   captures_.push_back({at, is_position ? 0 : open_capture, is_position});
@@ -241,7 +241,7 @@ LuaPattern::Place LuaPattern::begin_capture(Place at, Place item, bool is_positi
   return end;
 }
 
-LuaPattern::Place LuaPattern::end_capture(Place at, Place item) {
+LuaPattern::Offset LuaPattern::end_capture(Offset at, Offset item) {
   auto open = captures_.size();
   while (open > 0 && captures_[open - 1].size != open_capture) --open;
   if (open == 0) return fail("invalid pattern capture");
@@ -251,7 +251,7 @@ LuaPattern::Place LuaPattern::end_capture(Place at, Place item) {
   return end;
 }
 
-LuaPattern::Place LuaPattern::end_of_class(Place item) {
+LuaPattern::Offset LuaPattern::end_of_class(Offset item) {
   const char first = pattern_[item++];
   if (first == '%') {
     return item < pattern_.size() ? item + 1 : fail("malformed pattern (ends with '%')");
@@ -266,7 +266,7 @@ LuaPattern::Place LuaPattern::end_of_class(Place item) {
   return fail("malformed pattern (missing ']')");
 }
 
-bool LuaPattern::is_one_of(unsigned char byte, Place item, Place behind) const {
+bool LuaPattern::is_one_of(unsigned char byte, Offset item, Offset behind) const {
   switch (pattern_[item]) {
     case '.':
       return true;
@@ -279,8 +279,8 @@ bool LuaPattern::is_one_of(unsigned char byte, Place item, Place behind) const {
   }
 }
 
-// `item`: the place of '['; `last`: that of ']'.
-bool LuaPattern::is_in_set(unsigned char byte, Place item, Place last) const {
+// `item`: the offset of '['; `last`: that of ']'.
+bool LuaPattern::is_in_set(unsigned char byte, Offset item, Offset last) const {
   ++item;
   const bool is_inverted = pattern_[item] == '^';
   if (is_inverted) ++item;

@@ -16,7 +16,7 @@ namespace starling::resp {
 struct LuaCapture {
   std::size_t begin = 0;
   std::size_t size = 0;
-  bool is_position = false;  // "()": the capture is the place, not a text.
+  bool is_position = false;  // "()": the capture is the offset, not a text.
 };
 
 struct LuaMatch {
@@ -42,25 +42,25 @@ class LuaPattern {
   static bool is_plain(core::BytesView pattern);
 
  private:
-  // Places in `text_` and `pattern_`. `none`: no match.
-  using Place = std::size_t;
-  static constexpr Place none = static_cast<Place>(-1);
+  // Offsets in `text_` and `pattern_`. `none`: no match.
+  using Offset = std::size_t;
+  static constexpr Offset none = static_cast<Offset>(-1);
   static constexpr std::size_t open_capture = static_cast<std::size_t>(-1);
 
-  std::expected<std::optional<LuaMatch>, std::string_view> match_from(Place at, Place item);
-  Place match(Place at, Place item);
-  Place match_repeated(Place at, Place item, Place behind, bool is_greedy, std::size_t least);
-  Place match_balanced(Place at, Place item);
-  Place match_frontier(Place at, Place item);
-  Place match_again(Place at, Place item);
-  Place begin_capture(Place at, Place item, bool is_position);
-  Place end_capture(Place at, Place item);
+  std::expected<std::optional<LuaMatch>, std::string_view> match_from(Offset at, Offset item);
+  Offset match(Offset at, Offset item);
+  Offset match_repeated(Offset at, Offset item, Offset behind, bool is_greedy, std::size_t least);
+  Offset match_balanced(Offset at, Offset item);
+  Offset match_frontier(Offset at, Offset item);
+  Offset match_again(Offset at, Offset item);
+  Offset begin_capture(Offset at, Offset item, bool is_position);
+  Offset end_capture(Offset at, Offset item);
   // Where the single-character class that begins at `item` ends.
-  Place end_of_class(Place item);
-  bool is_one_of(unsigned char byte, Place item, Place behind) const;
-  bool is_in_set(unsigned char byte, Place item, Place last) const;
+  Offset end_of_class(Offset item);
+  bool is_one_of(unsigned char byte, Offset item, Offset behind) const;
+  bool is_in_set(unsigned char byte, Offset item, Offset last) const;
   bool spend(std::uint64_t count = 1);
-  Place fail(std::string_view why);
+  Offset fail(std::string_view why);
 
   core::BytesView text_;
   core::BytesView pattern_;

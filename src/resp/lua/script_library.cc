@@ -154,7 +154,7 @@ int search(lua_State* lua, bool is_find) {
 int string_find(lua_State* lua) { return search(lua, true); }
 int string_match(lua_State* lua) { return search(lua, false); }
 
-// The first match behind the place in the third upvalue.
+// The first match behind the offset in the third upvalue.
 int next_match(lua_State* lua) {
   const auto text = view_of(lua, lua_upvalueindex(1));
   const auto pattern = view_of(lua, lua_upvalueindex(2));
@@ -563,7 +563,7 @@ int bit_tohex(lua_State* lua) {
   return call_original(lua);
 }
 
-// The library believes the numbers in a format, and the place where it begins to read.
+// The library believes the numbers in a format, and the offset where it begins to read.
 void check_struct_format(lua_State* lua) {
   work_of(lua).spend(lua, view_of(lua, 1).size());
   std::size_t digits = 0;

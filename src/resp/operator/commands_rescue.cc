@@ -134,9 +134,9 @@ void read_keys(ArgumentReader& in, core::Space database, RescueOptions& options)
   options.names_keys = true;
   do {
     const auto key = core::encode_key(in.key(), database);
-    options.ranges.push_back(ports::rescue_places({key, key + '\0'}));
+    options.ranges.push_back(ports::rescue_range({key, key + '\0'}));
     options.ranges.push_back(
-        ports::rescue_places(core::range_beginning(core::begin_of_elements(key))));
+        ports::rescue_range(core::range_beginning(core::begin_of_elements(key))));
   } while (in.has_more());
 }
 

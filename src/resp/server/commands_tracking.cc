@@ -73,8 +73,10 @@ std::string prefixes_error(const TrackingOptions& options, const Arguments& word
   const auto shorter = std::ranges::adjacent_find(
       prefixes, [](const auto& one, const auto& next) { return next.starts_with(one); });
   if (shorter == prefixes.end()) return {};
-  const auto place_of = [&](const core::Bytes& prefix) { return std::ranges::find(words, prefix); };
-  const auto [first, other] = std::ranges::minmax(*shorter, *std::next(shorter), {}, place_of);
+  const auto position_of = [&](const core::Bytes& prefix) {
+    return std::ranges::find(words, prefix);
+  };
+  const auto [first, other] = std::ranges::minmax(*shorter, *std::next(shorter), {}, position_of);
   return fmt::format(
       "ERR Prefix '{}' overlaps with another prefix '{}'. Prefixes for a single client must not "
       "overlap.",

@@ -105,7 +105,7 @@ core::BytesView name_of(ports::Meta meta) {
       return "live_records";
     case ports::Meta::stamped_up_to:
       return "stamped_up_to";
-    case ports::Meta::places_met:
+    case ports::Meta::last_addresses:
       return "places_met";
     case ports::Meta::max_ttl:
       return "max_ttl";

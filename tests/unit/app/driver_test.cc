@@ -39,8 +39,8 @@ struct WatchedStore : store::MemoryStore {
   std::atomic<std::thread::id> writer;
 };
 
-struct Place {
-  ~Place() { loop.on_turn_end({}); }
+struct DriverRig {
+  ~DriverRig() { loop.on_turn_end({}); }
 
   store::Disk disk{core::Prng{1}};
   WatchedStore store{disk};
@@ -52,8 +52,8 @@ struct Place {
 // Writes one record of this size. The answer must leave before the node brings its index up to
 // date. Returns whether the thread of the event loop has written it.
 bool is_written_by_loop(std::size_t bytes) {
-  Place place;
-  auto& [disk, store, loop, workers, node] = place;
+  DriverRig rig;
+  auto& [disk, store, loop, workers, node] = rig;
   const auto key = core::encode_key("k");
   // An answer that shows the record may leave only when the node knows that the store has it.
   const auto can_read = [&] {
@@ -101,8 +101,8 @@ TEST_CASE("a large batch is written on another thread") {
 }
 
 TEST_CASE("a job that the disk does not finish grows old") {
-  Place place;
-  auto& [disk, store, loop, workers, node] = place;
+  DriverRig rig;
+  auto& [disk, store, loop, workers, node] = rig;
   Outlets outlets;
   outlets.notice = [](const auto&) {};
   outlets.answers_due = [](const auto&) {};

@@ -93,8 +93,8 @@ TEST_CASE("every old spelling selects its new command, and is hidden") {
 }
 
 TEST_CASE("backup still takes a directory, unless it looks like a subcommand") {
-  for (const std::string place : {"-", "/b", "monday", "./list", "backup", "restore-test"})
-    CHECK(meaning("backup --json " + place) == "backup create DIR=" + place);
+  for (const std::string path : {"-", "/b", "monday", "./list", "backup", "restore-test"})
+    CHECK(meaning("backup --json " + path) == "backup create DIR=" + path);
   for (const auto* const typo : {"restor", "craete", "list", "ls", "verify"})
     CHECK(mistake({"backup", typo}).what.starts_with("no such command"));
   CHECK(meaning("backup create list") == "backup create DIR=list");

@@ -14,7 +14,7 @@ std::string error_of(std::string_view text) {
 
 }
 
-TEST_CASE("assignments are in the order of their lines, and have their places") {
+TEST_CASE("assignments are in the order of their lines, and have their locations") {
   const auto parsed = parse_file(
       "name = \"edge-a\"  # who\n\n[resp]\nmax_clients = 7\nallow_flush = true\n[peers]\n"
       "hosts = [\n  \"a:1\",\n  \"b:2\",\n]\n",
@@ -26,14 +26,14 @@ TEST_CASE("assignments are in the order of their lines, and have their places") 
   CHECK(name.section.empty());
   CHECK(name.key == "name");
   CHECK(name.value == Written{Shape::text, "edge-a", {}});
-  CHECK(name.place == "starling.toml:1");
+  CHECK(name.location == "starling.toml:1");
   CHECK(name.source == Source::file);
   CHECK(clients.section == "resp");
   CHECK(clients.value == Written{Shape::number, "7", {}});
-  CHECK(clients.place == "starling.toml:4");
+  CHECK(clients.location == "starling.toml:4");
   CHECK(flush.value == Written{Shape::boolean, "true", {}});
   CHECK(hosts.value == Written{Shape::list, {}, {"a:1", "b:2"}});
-  CHECK(hosts.place == "starling.toml:7");
+  CHECK(hosts.location == "starling.toml:7");
 }
 
 TEST_CASE("values of types that no setting accepts have the shape `other`") {
@@ -79,7 +79,7 @@ TEST_CASE("depth and number of items are limited before the parser sees them") {
   CHECK(error_of("a b '''\nc = " + many("[[") + "'''").starts_with("starling.toml:1: "));
 }
 
-TEST_CASE("a syntax error is reported in one line, with its place") {
+TEST_CASE("a syntax error is reported in one line, with its location") {
   CHECK(error_of("name = \n").starts_with("starling.toml:1: bad format: unknown value appeared"));
   CHECK(error_of("[resp\nx = 1").starts_with("starling.toml:1: invalid table key"));
   CHECK(error_of("a = 1\na = 2").starts_with("starling.toml:2: failed to insert a value"));

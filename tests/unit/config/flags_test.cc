@@ -28,7 +28,7 @@ TEST_CASE("every setting has a flag; lists take commas, and booleans need no val
   CHECK(flags->config_file == "f.toml");
   REQUIRE(flags->assignments.size() == 6);  // In the order of the catalogue.
   CHECK(flags->assignments.at(0).value == Written{Shape::text, "edge-a", {}});
-  CHECK(flags->assignments.at(1).place == "--resp-ack");
+  CHECK(flags->assignments.at(1).location == "--resp-ack");
   CHECK(flags->assignments.at(1).source == Source::flag);
   CHECK(flags->assignments.at(2).value == Written{Shape::number, "9", {}});
   CHECK(flags->assignments.at(3).value == Written{Shape::boolean, "true", {}});

@@ -127,7 +127,7 @@ TEST_CASE("a configuration file is not required") {
   CHECK(start_options->settings.resp.listen.size() == 2);
 }
 
-TEST_CASE("an invalid value is reported with its place, its setting and what is allowed") {
+TEST_CASE("an invalid value is reported with its location, its setting and what is allowed") {
   CHECK(error_of(named + "[resp]\nmax_clients = \"many\"\n") ==
         "starling.toml:3: [resp] max_clients: \"many\" is not a whole number (1 to 100000)");
   CHECK(error_of("name = 7") == "starling.toml:1: name: 7 is not a name of 1 to 64 bytes");

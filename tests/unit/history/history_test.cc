@@ -297,10 +297,10 @@ TEST_CASE("a burst does not thin out its own rows, but lasting load raises the s
 
 TEST_CASE("the TTL that has ended a key is kept as long as a restore point before it") {
   Strings strings;
-  const auto place = core::encode_key_ttl(core::encode_key("k"), {{strings.now.value + 1}, {}});
+  const auto ttl_key = core::encode_key_ttl(core::encode_key("k"), {{strings.now.value + 1}, {}});
   strings.recorder.set_points({second(3)});
   strings.go_to(9);
-  strings.recorder.on_purged(place, {.stamp = {core::end_of(second(5)), here}, .expiry_ms = 2},
+  strings.recorder.on_purged(ttl_key, {.stamp = {core::end_of(second(5)), here}, .expiry_ms = 2},
                              false);
   strings.set("other", "ends the batch");
   REQUIRE(strings.store.rows.size() == 1);
@@ -463,9 +463,9 @@ TEST_CASE("an undo can spare the keys that were created") {
 
 TEST_CASE("the first TTL of an old collection shows among the changes") {
   Strings strings;
-  const auto place = core::encode_key_ttl(core::encode_key("k"), {strings.now, {}});
+  const auto ttl_key = core::encode_key_ttl(core::encode_key("k"), {strings.now, {}});
   strings.go_to(5);
-  strings.recorder.on_written(place, {}, {.stamp = {strings.now, here}, .expiry_ms = 2});
+  strings.recorder.on_written(ttl_key, {}, {.stamp = {strings.now, here}, .expiry_ms = 2});
   strings.set("other", "ends the batch");
   strings.go_to(6);
   CHECK(strings.ask(strings.query(Query::Kind::activity, 0)).activity.at(0).ttl_shortened == 1);

@@ -5,22 +5,22 @@
 namespace starling::merkle::change_log_test {
 namespace {
 
-using Place = ChangeLog::Place;
+using Offset = ChangeLog::Offset;
 
 // Adds one change for each key, linked as one chain.
-Place push(ChangeLog& log, std::initializer_list<const char*> keys,
-           Place chain = ChangeLog::nowhere) {
+Offset push(ChangeLog& log, std::initializer_list<const char*> keys,
+            Offset chain = ChangeLog::nowhere) {
   for (const auto* key : keys) {
-    const auto place = log.next();
+    const auto offset = log.next();
     log.push({key, std::nullopt, std::nullopt, {}}, chain);
-    chain = place;
+    chain = offset;
   }
   return chain;
 }
 
-core::Bytes keys_of(const ChangeLog& log, Place chain, Place since = ChangeLog::nowhere) {
+core::Bytes keys_of(const ChangeLog& log, Offset chain, Offset since = ChangeLog::nowhere) {
   core::Bytes keys;
-  log.visit_chain(chain, since, [&](const Change& change, Place) { keys += change.key; });
+  log.visit_chain(chain, since, [&](const Change& change, Offset) { keys += change.key; });
   return keys;
 }
 
@@ -39,7 +39,7 @@ TEST_CASE("a chain is visited from its latest change back, skipping other chains
   CHECK(keys_of(log, other) == "x");
   CHECK(keys_of(log, ChangeLog::nowhere).empty());
   core::Bytes all;
-  log.visit_all(first, [&](const Change& change, Place) { all += change.key; });
+  log.visit_all(first, [&](const Change& change, Offset) { all += change.key; });
   CHECK(all == "abxc");
 }
 
@@ -69,13 +69,13 @@ TEST_CASE("changes keep all parts of their heads, across many blocks") {
   constexpr std::size_t changes = 300;
   auto chain = ChangeLog::nowhere;
   for (std::size_t i = 0; i < changes; ++i) {
-    const auto place = log.next();
+    const auto offset = log.next();
     log.push({key, i % 2 == 0 ? std::optional{amended} : std::nullopt, tombstone, {i}}, chain);
-    chain = place;
+    chain = offset;
   }
   CHECK(log.size() == changes);
   auto left = changes;
-  log.visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, Place) {
+  log.visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, Offset) {
     --left;
     REQUIRE(change.key == key);
     REQUIRE(change.cut.second == left);

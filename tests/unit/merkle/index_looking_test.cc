@@ -29,7 +29,7 @@ TEST_CASE("a range is divided at boundaries, and the first piece begins where th
   CHECK(index.cut_range(core::all_keys(), 1, newest, 100)->size() == 1);
 }
 
-TEST_CASE("the place of a key is the number of records in the leaves before it") {
+TEST_CASE("the position of a key is the number of records in the leaves before it") {
   const Loaded index;
   const auto pieces = index.cut_range(core::all_keys(), 0, newest, 100).value();
   std::uint64_t before = 0;

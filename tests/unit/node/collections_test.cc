@@ -545,11 +545,11 @@ TEST_CASE("a value that has lost to another type does not return when the winner
 TEST_CASE("a withdrawn element keeps its stamp, so it loses to every later write") {
   Hosts hosts;
   fill(hosts.a, Type::set, 1);
-  const auto place = crdt::element_key(k, core::Kind::member, "0");
-  const auto written = hosts.a.store.records.at(place).head.stamp;
+  const auto record_key = crdt::element_key(k, core::Kind::member, "0");
+  const auto written = hosts.a.store.records.at(record_key).head.stamp;
   fill(hosts.b, Type::zset, 1);
   hosts.pass(20s);
-  const auto& head = hosts.b.store.records.at(place).head;
+  const auto& head = hosts.b.store.records.at(record_key).head;
   CHECK(head.is_amended());
   CHECK(head.stamp == written);
 }
@@ -619,9 +619,10 @@ TEST_CASE("each type conflict of a counter leaves its own journal entry, which c
     hosts.pass(30s);
     REQUIRE_FALSE(hosts.b.store.conflicts.empty());
     const auto lost = hosts.b.store.conflicts.back();
-    const auto place = core::split_element(lost.key);
-    REQUIRE(crdt::is_well_formed(place, lost.record));
-    CHECK(crdt::share_in(place, lost.record)->gain().decimal == Decimal::from_integer(2 * amount));
+    const auto record_key = core::split_element(lost.key);
+    REQUIRE(crdt::is_well_formed(record_key, lost.record));
+    CHECK(crdt::share_in(record_key, lost.record)->gain().decimal ==
+          Decimal::from_integer(2 * amount));
     CHECK(stamps.insert(lost.record.head.stamp).second);
     rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop({}); });
     hosts.pass(100ms, 10ms);
@@ -646,9 +647,9 @@ TEST_CASE("a DEL of only some hidden increments leaves one journal entry, for th
   std::map<core::Stamp, Decimal> amounts;  // A real store keeps the last entry for each stamp.
   for (const auto& lost : hosts.b.store.conflicts) {
     if (!core::is_share(lost.key)) continue;
-    const auto place = core::split_element(lost.key);
-    REQUIRE(crdt::is_well_formed(place, lost.record));
-    amounts[lost.record.head.stamp] = crdt::share_in(place, lost.record)->gain().decimal;
+    const auto record_key = core::split_element(lost.key);
+    REQUIRE(crdt::is_well_formed(record_key, lost.record));
+    amounts[lost.record.head.stamp] = crdt::share_in(record_key, lost.record)->gain().decimal;
   }
   REQUIRE(amounts.size() == 1);
   CHECK(amounts.begin()->second == Decimal::from_integer(30));

@@ -58,8 +58,8 @@ struct Shops : testing::FakePair {
   // The number of runs in each share that `a` stores.
   std::vector<std::size_t> runs() const {
     std::vector<std::size_t> counts;
-    for (const auto& [place, record] : a.store.records) {
-      if (core::is_share(place))
+    for (const auto& [record_key, record] : a.store.records) {
+      if (core::is_share(record_key))
         counts.push_back(crdt::Share::decode(record.value).value().added.runs.size());
     }
     return counts;

@@ -580,7 +580,7 @@ TEST_CASE_FIXTURE(Keyed, "an invited node stores its entry, which later events d
   host.deliver(AddressChanged{"moved:1"});
   CHECK(host.identity() == StoredIdentity{StoredIdentity::Phase::entered, {9}, {1}, key(9)});
   CHECK(stored_members(host) == Ids{{1}, {2}, {9}});
-  CHECK(host.store.meta.at(ports::Meta::places_met) == "0000000000000002 office:1\n");
+  CHECK(host.store.meta.at(ports::Meta::last_addresses) == "0000000000000002 office:1\n");
   for (const auto name : {ports::Meta::horizon, ports::Meta::completeness})
     CHECK(decode_meta_number(host.store.meta.at(name)) == 0);
 }

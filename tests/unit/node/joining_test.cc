@@ -104,7 +104,7 @@ TEST_CASE("a joiner of a large cluster dials its inviter only if no current memb
   std::vector<std::uint64_t> members;
   for (std::uint64_t id = 2; id < 100; ++id) members.push_back(id);
   auto persisted = FakeHost::entered(1, members);
-  persisted.places_met = "0000000000000002 office:1\n";
+  persisted.last_addresses = "0000000000000002 office:1\n";
   for (const bool is_current : {false, true}) {
     FakeHost host{1, {}, persisted};
     host.start();
@@ -132,7 +132,7 @@ TEST_CASE("a member is looked for where it was met last, also after a restart of
   host.deliver(LinkUp{.peer = {2}, .address = "host-2:1", .name = "n2", .met_at = "elsewhere:1"});
   host.pass(5s);
   auto persisted = settled_past();
-  persisted.places_met = host.store.meta.at(ports::Meta::places_met);
+  persisted.last_addresses = host.store.meta.at(ports::Meta::last_addresses);
   FakeHost again{1, {}, persisted};
   again.start();
   CHECK(again.dialled == std::vector<std::string>{"host-2:1", "elsewhere:1"});

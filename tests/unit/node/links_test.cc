@@ -129,7 +129,7 @@ TEST_CASE("of a thousand members that miss nobody, only a few answer a beacon") 
   CHECK(answers < 3 * Discovery::volunteers);
 }
 
-TEST_CASE("a beacon causes a dial to the place from which it came, for a while") {
+TEST_CASE("a beacon causes a dial to the address from which it came, for a while") {
   Fixture node;
   Discovery discovery{node.out, node.links, core::Prng{1}};
   discovery.on_beacon("a:1", true, 2, noon);
@@ -145,7 +145,7 @@ TEST_CASE("a beacon causes a dial to the place from which it came, for a while")
   CHECK(node.done() == "-a:1 ");
   discovery.on_time(true, noon + Discovery::dialled_for + 1s);
   const auto dropped = node.done();
-  CHECK(std::ranges::count(dropped, '-') == Discovery::places_max - 1);
+  CHECK(std::ranges::count(dropped, '-') == Discovery::dials_max - 1);
 }
 
 }

@@ -25,9 +25,9 @@ core::Record grave(std::uint64_t ms) {
 }
 
 // A host whose rescue list has these records from an earlier process.
-class Place {
+class RescueRig {
  public:
-  explicit Place(std::vector<std::pair<std::string, core::Record>> records) {
+  explicit RescueRig(std::vector<std::pair<std::string, core::Record>> records) {
     for (auto& [key, one] : records) {
       host.store.rescue(core::encode_key(key), one);
     }
@@ -72,10 +72,10 @@ std::vector<Outcome> outcomes(const RescueChunk& chunk) {
 }
 
 TEST_CASE("a list shows rescued records beside the present ones and changes nothing") {
-  Place place{{{"a", record(early, "old")}, {"b", record(later, "new")}, {"c", grave(early)}}};
-  place.host.set("a", "present");
-  place.host.set("b", "present");
-  const auto chunk = place.done(Act::list);
+  RescueRig rig{{{"a", record(early, "old")}, {"b", record(later, "new")}, {"c", grave(early)}}};
+  rig.host.set("a", "present");
+  rig.host.set("b", "present");
+  const auto chunk = rig.done(Act::list);
   CHECK(outcomes(chunk) == std::vector{Outcome::newer_here, Outcome::waits, Outcome::waits});
   CHECK(chunk.entries[0].key == core::encode_key("a"));
   CHECK(chunk.entries[0].rescued->stamp.origin == core::NodeId{0xF0});
@@ -85,34 +85,34 @@ TEST_CASE("a list shows rescued records beside the present ones and changes noth
   CHECK(chunk.entries[2].rescued->tombstone);
   CHECK(chunk.rest.is_empty());
   CHECK(chunk.left.unsent == 3);
-  CHECK(place.waiting() == 3);
-  CHECK(place.host.node.status(place.host.now).rescued_records == 3);
+  CHECK(rig.waiting() == 3);
+  CHECK(rig.host.node.status(rig.host.now).rescued_records == 3);
 }
 
 TEST_CASE("applying writes the record or tombstone again, unless the present one is newer") {
-  Place place{{{"a", record(early, "old")}, {"b", record(later, "new")}, {"c", grave(later)}}};
-  for (const auto* key : {"a", "b", "c"}) place.host.set(key, "present");
-  place.host.now = testing::after(place.host.now, 2s);
-  const auto chunk = place.done(Act::apply);
+  RescueRig rig{{{"a", record(early, "old")}, {"b", record(later, "new")}, {"c", grave(later)}}};
+  for (const auto* key : {"a", "b", "c"}) rig.host.set(key, "present");
+  rig.host.now = testing::after(rig.host.now, 2s);
+  const auto chunk = rig.done(Act::apply);
   CHECK(outcomes(chunk) == std::vector{Outcome::newer_here, Outcome::written, Outcome::written});
-  CHECK(answer(place.host.get("a")) == "present");
-  CHECK(answer(place.host.get("b")) == "new");
-  CHECK(answer(place.host.get("c")) == "(none)");
-  const auto& written = place.host.store.records.at(core::encode_key("b"));
+  CHECK(answer(rig.host.get("a")) == "present");
+  CHECK(answer(rig.host.get("b")) == "new");
+  CHECK(answer(rig.host.get("c")) == "(none)");
+  const auto& written = rig.host.store.records.at(core::encode_key("b"));
   CHECK(written.head.stamp.origin == core::NodeId{1});
   CHECK(written.head.stamp.hlc.ms() > later);
-  CHECK(place.host.store.records.at(core::encode_key("c")).head.tombstone);
+  CHECK(rig.host.store.records.at(core::encode_key("c")).head.tombstone);
   // Records that were not written stay on the list.
-  CHECK(place.waiting() == 1);
-  CHECK(ports::key_at(place.host.store.rescued.begin()->first) == core::encode_key("a"));
-  CHECK(place.host.node.status(place.host.now).rescued_records == 1);
+  CHECK(rig.waiting() == 1);
+  CHECK(ports::key_at(rig.host.store.rescued.begin()->first) == core::encode_key("a"));
+  CHECK(rig.host.node.status(rig.host.now).rescued_records == 1);
 }
 
 TEST_CASE("a rescued share adds only what the present version of it lacks, and only once") {
   const auto base = core::encode_key("hits");
   const auto number = [](std::int64_t one) { return crdt::Decimal::from_integer(one); };
-  Place place{{}};
-  auto& host = place.host;
+  RescueRig rig{{}};
+  auto& host = rig.host;
   const auto add = [&](std::int64_t amount) {
     host.call({base}, true, [&](RecordAccess& records) {
       records.collection(base).add(number(amount));
@@ -128,28 +128,28 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
   host.store.rescue(key, rescued);
 
   host.answers_rescue_listings = false;
-  place.ask(Act::apply);
-  place.ask(Act::apply);
+  rig.ask(Act::apply);
+  rig.ask(Act::apply);
   host.answers_rescue_listings = true;
   for (auto& listing : host.unlisted) host.list_rescued_now(listing);
   host.settle();
   CHECK(answer(host.get("hits")) == "105");
-  CHECK(place.waiting() == 0);
+  CHECK(rig.waiting() == 0);
 }
 
 TEST_CASE("a rescued string does not replace newer elements, nor an element a newer delete") {
   const auto base = core::encode_key("a");
-  Place place{{{"a", record(early, "old")}}};
-  place.host.store.rescue(core::encode_element(core::encode_key("b"), core::Kind::field, "f"),
-                          record(early, "old"));
-  place.host.call({base}, true, [&](RecordAccess& records) {
+  RescueRig rig{{{"a", record(early, "old")}}};
+  rig.host.store.rescue(core::encode_element(core::encode_key("b"), core::Kind::field, "f"),
+                        record(early, "old"));
+  rig.host.call({base}, true, [&](RecordAccess& records) {
     records.collection(base).put(crdt::Type::set, {.name = "m"});
     return core::Bytes{};
   });
-  place.host.set("b", "v");
-  place.host.del("b");
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::newer_here, Outcome::newer_here});
-  CHECK(place.waiting() == 2);
+  rig.host.set("b", "v");
+  rig.host.del("b");
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::newer_here, Outcome::newer_here});
+  CHECK(rig.waiting() == 2);
 }
 
 TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
@@ -160,55 +160,55 @@ TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
                                   .tombstone = true,
                                   .kind = core::ChangeKind::replacement,
                                   .amended = record(early + 2, "").head.stamp}};
-  Place place{{{"a", replacement}}};
-  place.host.store.rescue(core::encode_element(base, core::Kind::member, "m"), member);
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written, Outcome::written});
-  CHECK(place.host.store.records.at(base).head.tombstone);
+  RescueRig rig{{{"a", replacement}}};
+  rig.host.store.rescue(core::encode_element(base, core::Kind::member, "m"), member);
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::written, Outcome::written});
+  CHECK(rig.host.store.records.at(base).head.tombstone);
 }
 
 TEST_CASE("power loss leaves a record either on the list or in the store") {
-  Place place{{{"b", record(early, "new")}}};
-  place.host.accepts_batches = false;
-  CHECK_FALSE(place.ask(Act::apply));
-  REQUIRE(place.host.stalled.size() == 1);
-  const auto& changes = place.host.stalled.front().changes;
+  RescueRig rig{{{"b", record(early, "new")}}};
+  rig.host.accepts_batches = false;
+  CHECK_FALSE(rig.ask(Act::apply));
+  REQUIRE(rig.host.stalled.size() == 1);
+  const auto& changes = rig.host.stalled.front().changes;
   CHECK(changes.records.write_count() == 1);
   CHECK(changes.rescues_dropped.size() == 1);
 }
 
 TEST_CASE("apply is answered when the written records are durable") {
-  Place place{{{"b", record(early, "new")}}};
-  place.host.answers_syncs = false;
-  CHECK_FALSE(place.ask(Act::apply));
+  RescueRig rig{{{"b", record(early, "new")}}};
+  rig.host.answers_syncs = false;
+  CHECK_FALSE(rig.ask(Act::apply));
 }
 
 TEST_CASE("discarding removes the record from the list and writes nothing") {
-  Place place{{{"a", record(later, "1")}, {"b", record(later, "2")}}};
+  RescueRig rig{{{"a", record(later, "1")}, {"b", record(later, "2")}}};
   const auto key = core::encode_key("b");
-  CHECK(outcomes(place.done(Act::discard, ports::rescue_places({key, key + '\0'}))) ==
+  CHECK(outcomes(rig.done(Act::discard, ports::rescue_range({key, key + '\0'}))) ==
         std::vector{Outcome::discarded});
-  CHECK(place.waiting() == 1);
-  CHECK(answer(place.host.get("b")) == "(none)");
-  place.done(Act::discard);
-  CHECK(place.waiting() == 0);
+  CHECK(rig.waiting() == 1);
+  CHECK(answer(rig.host.get("b")) == "(none)");
+  rig.done(Act::discard);
+  CHECK(rig.waiting() == 0);
 }
 
 TEST_CASE("of two listed versions the newer one is applied, and the older one stays listed") {
-  Place place{{{"a", record(early, "older")}, {"a", record(early + 1, "newer")}}};
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written, Outcome::newer_here});
-  CHECK(answer(place.host.get("a")) == "newer");
-  CHECK(place.waiting() == 1);
+  RescueRig rig{{{"a", record(early, "older")}, {"a", record(early + 1, "newer")}}};
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::written, Outcome::newer_here});
+  CHECK(answer(rig.host.get("a")) == "newer");
+  CHECK(rig.waiting() == 1);
 }
 
 TEST_CASE("an unmarked record is applied only on request") {
-  Place place{{{"sale", record(early, "1")}}};
-  auto& host = place.host;
+  RescueRig rig{{{"sale", record(early, "1")}}};
+  auto& host = rig.host;
   host.store.rescue(core::encode_key("job"), record(early, "2"), ports::Mark::none);
   host.deliver(LocalRescue{host.make_reply_to(800), Act::apply, core::all_keys(), SIZE_MAX,
                            LocalRescue::Scope::unsent});
   CHECK(answer(host.get("sale")) == "1");
   CHECK(answer(host.get("job")) == "(none)");
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written});
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::written});
   CHECK(answer(host.get("job")) == "2");
 }
 
@@ -234,32 +234,32 @@ TEST_CASE("a disk that is almost full evicts unmarked records, and keeps the uns
 TEST_CASE("a long list is handled in chunks") {
   std::vector<std::pair<std::string, core::Record>> records;
   for (int i = 0; i < 100; ++i) records.emplace_back("k" + std::to_string(1000 + i), grave(later));
-  Place place{records};
-  auto chunk = place.done(Act::apply);
+  RescueRig rig{records};
+  auto chunk = rig.done(Act::apply);
   CHECK(chunk.entries.size() == node::limits::rescue_chunk_records);
   REQUIRE_FALSE(chunk.rest.is_empty());
-  chunk = place.done(Act::apply, chunk.rest);
+  chunk = rig.done(Act::apply, chunk.rest);
   CHECK(chunk.entries.size() == 100 - node::limits::rescue_chunk_records);
   CHECK(chunk.rest.is_empty());
-  CHECK(place.waiting() == 0);
+  CHECK(rig.waiting() == 0);
 }
 
 TEST_CASE("an unreadable record can be discarded, but not applied") {
-  Place place{{{"a", record(later, "1")}}};
-  place.host.store.corrupt_rescued.insert(place.host.store.rescued.begin()->first);
-  CHECK(outcomes(place.done(Act::list)) == std::vector{Outcome::corrupt});
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::corrupt});
-  CHECK(place.waiting() == 1);
-  CHECK(outcomes(place.done(Act::discard)) == std::vector{Outcome::discarded});
-  CHECK(place.waiting() == 0);
+  RescueRig rig{{{"a", record(later, "1")}}};
+  rig.host.store.corrupt_rescued.insert(rig.host.store.rescued.begin()->first);
+  CHECK(outcomes(rig.done(Act::list)) == std::vector{Outcome::corrupt});
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::corrupt});
+  CHECK(rig.waiting() == 1);
+  CHECK(outcomes(rig.done(Act::discard)) == std::vector{Outcome::discarded});
+  CHECK(rig.waiting() == 0);
 }
 
 TEST_CASE("a present record stamped too far ahead is not overwritten") {
-  Place place{{{"a", record(later + 3'600'000, "rescued")}}};
+  RescueRig rig{{{"a", record(later + 3'600'000, "rescued")}}};
   auto far = record(later + 3'000'000, "far");
-  place.host.store.records.emplace(core::encode_key("a"), far);
-  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::ahead});
-  CHECK(place.waiting() == 1);
+  rig.host.store.records.emplace(core::encode_key("a"), far);
+  CHECK(outcomes(rig.done(Act::apply)) == std::vector{Outcome::ahead});
+  CHECK(rig.waiting() == 1);
 }
 
 TEST_CASE("apply is refused while writes are refused, and waits while the disk is stalled") {
@@ -271,44 +271,44 @@ TEST_CASE("apply is refused while writes are refused, and waits while the disk i
   REQUIRE(reply);
   CHECK(std::get<Refused>(*reply).why == Refusal::new_id);
 
-  Place place{{{"a", record(early, "1")}}};
-  place.host.accepts_batches = false;
-  place.host.set("other", "x");
-  CHECK_FALSE(place.ask(Act::apply));
-  CHECK(place.waiting() == 1);
-  place.host.accepts_batches = true;
-  place.host.write_now(place.host.stalled.front());
-  place.host.settle();
-  CHECK(place.waiting() == 0);
-  CHECK(place.host.reply_to(901).has_value());
+  RescueRig rig{{{"a", record(early, "1")}}};
+  rig.host.accepts_batches = false;
+  rig.host.set("other", "x");
+  CHECK_FALSE(rig.ask(Act::apply));
+  CHECK(rig.waiting() == 1);
+  rig.host.accepts_batches = true;
+  rig.host.write_now(rig.host.stalled.front());
+  rig.host.settle();
+  CHECK(rig.waiting() == 0);
+  CHECK(rig.host.reply_to(901).has_value());
 }
 
 TEST_CASE("the pending calls of a client that has gone are dropped") {
-  Place place{{{"a", record(early, "1")}}};
-  place.host.answers_rescue_listings = false;
-  CHECK_FALSE(place.ask(Act::apply));
-  place.host.deliver(LocalCancel{{1}});
-  place.host.list_rescued_now(place.host.unlisted.front());
-  place.host.settle();
-  CHECK(place.waiting() == 1);
+  RescueRig rig{{{"a", record(early, "1")}}};
+  rig.host.answers_rescue_listings = false;
+  CHECK_FALSE(rig.ask(Act::apply));
+  rig.host.deliver(LocalCancel{{1}});
+  rig.host.list_rescued_now(rig.host.unlisted.front());
+  rig.host.settle();
+  CHECK(rig.waiting() == 1);
 }
 
 TEST_CASE("the number of pending calls is bounded") {
-  Place place{{{"a", record(early, "1")}}};
-  place.host.answers_rescue_listings = false;
-  for (std::size_t i = 0; i < node::limits::rescue_jobs_max; ++i) CHECK_FALSE(place.ask(Act::list));
-  const auto reply = place.ask(Act::list);
+  RescueRig rig{{{"a", record(early, "1")}}};
+  rig.host.answers_rescue_listings = false;
+  for (std::size_t i = 0; i < node::limits::rescue_jobs_max; ++i) CHECK_FALSE(rig.ask(Act::list));
+  const auto reply = rig.ask(Act::list);
   REQUIRE(reply);
   CHECK(std::get<Refused>(*reply).why == Refusal::overloaded);
 }
 
 TEST_CASE("`why` names the nodes whose rescue list has a version of the key") {
-  Place place{{{"k", record(early, "1")}}};
+  RescueRig rig{{{"k", record(early, "1")}}};
   for (const auto* key : {"k", "other"}) {
-    place.host.replies.clear();
-    place.host.deliver(LocalWhy{place.host.make_reply_to(950), core::encode_key(key)});
-    place.host.pass({});
-    const auto own = place.host.reply_to(950);
+    rig.host.replies.clear();
+    rig.host.deliver(LocalWhy{rig.host.make_reply_to(950), core::encode_key(key)});
+    rig.host.pass({});
+    const auto own = rig.host.reply_to(950);
     REQUIRE(own);
     CHECK(std::get<WhyReport>(*own).rows[0].finding.is_rescued == (std::string{key} == "k"));
   }
@@ -346,7 +346,7 @@ TEST_CASE("the elements of a replaced collection follow its delete after a resta
   auto member = record(early + 1, "");
   member.value = crdt::element_value({{{1}, {}}}, "m", "");
   const auto element = core::encode_element(base, core::Kind::member, "m");
-  Place before{{}};
+  RescueRig before{{}};
   before.host.store.rescue(base, grave(early), mark);
   before.host.store.rescue(element, member);
   before.ask(Act::apply, core::all_keys(), 1);
@@ -368,8 +368,8 @@ TEST_CASE("the elements of a replaced collection follow its delete after a resta
 }
 
 TEST_CASE("the delete of a collection with newer elements removes the older ones") {
-  Place place{{}};
-  auto& host = place.host;
+  RescueRig rig{{}};
+  auto& host = rig.host;
   const auto base = core::encode_key("a");
   const auto add = [&](int first, int end) {
     host.call({base}, true, [=](RecordAccess& records) {
@@ -385,9 +385,9 @@ TEST_CASE("the delete of a collection with newer elements removes the older ones
   host.store.rescue(base, grave(deleted_ms));
   host.store.rescue(core::encode_element(base, core::Kind::member, "7"),
                     record(deleted_ms + 1, crdt::element_value({{{1}, {}}}, "7", "")));
-  place.ask(Act::apply);
+  rig.ask(Act::apply);
   host.pass(1s);
-  CHECK(place.waiting() == 0);
+  CHECK(rig.waiting() == 0);
   core::Bytes left;
   for (const auto& [key, one] : host.store.records) {
     if (core::is_element(key) && !one.head.tombstone)
@@ -403,8 +403,8 @@ TEST_CASE("increments that are in two listed versions of a share count once") {
   SUBCASE("the older one is unmarked") { older_mark = ports::Mark::none; }
   SUBCASE("a chunk ends between them") { records_before = limits::rescue_chunk_records - 1; }
   const auto base = core::encode_key("hits");
-  Place place{{}};
-  auto& host = place.host;
+  RescueRig rig{{}};
+  auto& host = rig.host;
   FakeHost writer{2};
   writer.start();
   for (const auto mark : {older_mark, ports::Mark::unsent}) {
@@ -415,7 +415,7 @@ TEST_CASE("increments that are in two listed versions of a share count once") {
     const auto& [key, share] = *writer.store.records.lower_bound(core::begin_of_elements(base));
     host.store.rescue(key, share, mark);
   }
-  REQUIRE(place.waiting() == 2);
+  REQUIRE(rig.waiting() == 2);
   for (std::size_t i = 0; i < records_before; ++i)
     host.store.rescue(core::encode_key(std::to_string(i)), record(early, "v"));
 
@@ -426,7 +426,7 @@ TEST_CASE("increments that are in two listed versions of a share count once") {
     rest = std::get<RescueChunk>(host.reply_to(ticket).value()).rest;
   }
   CHECK(answer(host.get("hits")) == "10");
-  CHECK(place.waiting() == 0);
+  CHECK(rig.waiting() == 0);
 }
 
 }

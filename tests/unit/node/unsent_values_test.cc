@@ -78,8 +78,9 @@ struct Hosts : testing::FakePair {
   }
 
   core::Record record_on(const FakeHost& host) const {
-    const auto place = type == Type::string ? key : crdt::element_key(key, core::Kind::field, "f");
-    const auto found = host.store.records.find(place);
+    const auto record_key =
+        type == Type::string ? key : crdt::element_key(key, core::Kind::field, "f");
+    const auto found = host.store.records.find(record_key);
     return found == host.store.records.end() ? core::Record{} : found->second;
   }
 

@@ -94,11 +94,11 @@ TEST_CASE_FIXTURE(Return, "a write under the new id is requested until its host 
 }
 
 TEST_CASE_FIXTURE(Return, "the TTL record of a string is requested, as we may have retired ours") {
-  const auto place = core::encode_key_ttl(base, seen);
+  const auto ttl_key = core::encode_key_ttl(base, seen);
   core::RecordHead head{.stamp = seen, .expiry_ms = far_ms};
-  CHECK(answer({{place, head}}).requested == Indexes{0});
+  CHECK(answer({{ttl_key, head}}).requested == Indexes{0});
   head.amend(core::ChangeKind::replacement, {{950}, absent});
-  CHECK(answer({{place, head}}).leave == Indexes{0});
+  CHECK(answer({{ttl_key, head}}).leave == Indexes{0});
 }
 
 TEST_CASE_FIXTURE(Return, "an offline PERSIST does not bring back a value that the members lack") {

@@ -253,12 +253,12 @@ TEST_CASE_FIXTURE(Fixture, "with the filter, only keys that were written are sou
 
 TEST_CASE_FIXTURE(Fixture, "records enter and leave the rescue list with the turn's batch") {
   const auto record = stamped(10, "aside");
-  const auto place = ports::rescue_place(key, record.head, ports::Mark::unsent);
+  const auto list_key = ports::rescue_key(key, record.head, ports::Mark::unsent);
   table.rescue({key, record});
   write(1);
-  CHECK(store.rescued.at(place).value == "aside");
+  CHECK(store.rescued.at(list_key).value == "aside");
   CHECK(store.read(key, ports::Want::values).presence == ports::Presence::absent);
-  table.drop_rescued(place);
+  table.drop_rescued(list_key);
   write(2);
   CHECK(store.rescued.empty());
 }

@@ -12,7 +12,7 @@ void for_each_combination(Visit visit) {
   for (const auto lifecycle :
        {Lifecycle::starting, Lifecycle::serving, Lifecycle::renewing, Lifecycle::stopping}) {
     for (unsigned bits = 0; bits < 32; ++bits) {
-      const auto bit = [bits](unsigned place) { return (bits >> place & 1) != 0; };
+      const auto bit = [bits](unsigned index) { return (bits >> index & 1) != 0; };
       visit(Change{.needs_space = bit(0), .is_of_rules = bit(1)},
             WriteConditions{lifecycle, bit(2), bit(3), bit(4)});
     }

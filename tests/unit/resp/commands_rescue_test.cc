@@ -35,7 +35,7 @@ TEST_CASE("RESCUE LIST shows records and continues after a given one") {
   const core::Range rest{"uc", core::Bytes{core::keys_end}};
   server.node.rescues = {
       chunk({entry("a", Outcome::waits), entry("b", Outcome::newer_here)}, rest, 9)};
-  const auto cursor = ports::rescue_place(core::encode_key("0", 2), {}, ports::Mark::none);
+  const auto cursor = ports::rescue_key(core::encode_key("0", 2), {}, ports::Mark::none);
   const auto heard =
       server.ask_words({"STARLING", "RESCUE", "LIST", "AFTER", cursor, "COUNT", "2"});
   CHECK(heard.starts_with("*3\r\n"));
@@ -84,9 +84,9 @@ TEST_CASE("RESCUE DISCARD with keys handles each key and reports those that are 
   CHECK(says(heard, R"({"type":"rescued","key":"b","outcome":"not_listed"})"));
   CHECK(says(heard, R"("discarded":1,)"));
   const auto key = core::encode_key("b");
-  CHECK(server.node.rescued[2].range == ports::rescue_places({key, key + '\0'}));
-  CHECK(server.node.rescued[3].range.contains(ports::rescue_place(
-      core::encode_element(key, core::Kind::field, "f"), {}, ports::Mark::none)));
+  CHECK(server.node.rescued[2].range == ports::rescue_range({key, key + '\0'}));
+  CHECK(server.node.rescued[3].range.contains(
+      ports::rescue_key(core::encode_element(key, core::Kind::field, "f"), {}, ports::Mark::none)));
 }
 
 TEST_CASE("RESCUE LIST KEYS shows only the given keys") {

@@ -178,7 +178,7 @@ TEST_CASE("discarded rescue entries give their space back") {
   for (std::size_t i = 0; i < count; ++i) {
     const auto [key, record, mark] =
         added.rescues.emplace_back(std::to_string(i), make_value(i + 1, make_noise(size, i)));
-    dropped.rescues_dropped.push_back(ports::rescue_place(key, record.head, mark));
+    dropped.rescues_dropped.push_back(ports::rescue_key(key, record.head, mark));
   }
   REQUIRE(home.rocks().write_blocking(added).has_value());
   home.chill();
@@ -457,10 +457,10 @@ TEST_CASE("a read of a damaged block fails, so that its table is salvaged") {
     if (entry.path().extension() != ".sst") continue;
     std::fstream file{entry.path(), std::ios::in | std::ios::out | std::ios::binary};
     const std::string bytes{std::istreambuf_iterator{file}, {}};
-    const auto place = bytes.find(make_noise(500, 1).substr(200, 16));
-    if (place == std::string::npos) continue;
-    file.seekp(static_cast<std::streamoff>(place));
-    file.put(static_cast<char>(~bytes[place]));
+    const auto offset = bytes.find(make_noise(500, 1).substr(200, 16));
+    if (offset == std::string::npos) continue;
+    file.seekp(static_cast<std::streamoff>(offset));
+    file.put(static_cast<char>(~bytes[offset]));
   }
   home.open();
   const auto fetched = home.store().fetch(encode_key("small"), ports::Want::values);

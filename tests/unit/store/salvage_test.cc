@@ -73,11 +73,11 @@ class Damaged {
       return entry.path().filename().string().starts_with("MANIFEST-");
     });
   }
-  static void flip(const fs::path& path, std::uint64_t place) {
+  static void flip(const fs::path& path, std::uint64_t offset) {
     std::fstream file{path, std::ios::in | std::ios::out | std::ios::binary};
-    file.seekg(static_cast<std::streamoff>(place));
+    file.seekg(static_cast<std::streamoff>(offset));
     const auto byte = static_cast<char>(file.get() ^ 0x40);
-    file.seekp(static_cast<std::streamoff>(place));
+    file.seekp(static_cast<std::streamoff>(offset));
     file.put(byte);
   }
   const std::string& path() const { return options_.path; }
@@ -194,8 +194,8 @@ TEST_CASE("damaged blob files lose only the values whose bytes are damaged") {
   Damaged damaged;
   for (const auto& entry : fs::directory_iterator{damaged.path()}) {
     if (entry.path().extension() != ".blob") continue;
-    for (std::uint64_t place = 2000; place < file_size(entry.path()); place += 5000) {
-      damaged.flip(entry.path(), place);
+    for (std::uint64_t offset = 2000; offset < file_size(entry.path()); offset += 5000) {
+      damaged.flip(entry.path(), offset);
     }
   }
   REQUIRE(mark_damaged(damaged.path(), "a test").has_value());

@@ -368,11 +368,11 @@ TEST_CASE("parked handshakes leave room for members, and for strangers of other 
           CHECK(silent.back()->write("\x16"));  // The first byte of TLS.
         }));
   }
-  const auto places = transport::limits::source_half_open_max;
-  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == parked - places; }));
+  const auto slots = transport::limits::source_half_open_max;
+  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == parked - slots; }));
   b.pool.dial(a.address);
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
-  CHECK(a.pool.counters().half_open_refused == parked - places + displaced);
+  CHECK(a.pool.counters().half_open_refused == parked - slots + displaced);
 }
 
 TEST_CASE("two processes with copies of one directory are both told by a member") {

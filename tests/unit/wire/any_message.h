@@ -167,8 +167,8 @@ class Draw {
     if constexpr (requires { message.finding; }) mend(message.finding);
     if constexpr (requires { message.coherence_per_million; })
       message.coherence_per_million %= 1'000'001;
-    if constexpr (requires { message.place %= 2; }) {
-      message.place %= std::uint32_t{core::limits::roster_members_max};
+    if constexpr (requires { message.roster_index %= 2; }) {
+      message.roster_index %= std::uint32_t{core::limits::roster_members_max};
     }
   }
   static void mend(gossip::Rumours& rumours) {

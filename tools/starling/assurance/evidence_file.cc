@@ -144,7 +144,7 @@ class EvidenceReader {
   }
 
  private:
-  enum class Place : std::uint8_t { before, inside, after };
+  enum class Position : std::uint8_t { before, inside, after };
 
   void advance() {
     begin_ = end_;
@@ -262,10 +262,10 @@ class EvidenceReader {
     return {};
   }
 
-  Place place_of(const api::EvidenceName& name) const {
+  Position place_of(const api::EvidenceName& name) const {
     const auto order = std::pair{name.database, name.key->substr(0, proven_.prefix.size())} <=>
                        std::pair{proven_.database, proven_.prefix};
-    return order < 0 ? Place::before : order == 0 ? Place::inside : Place::after;
+    return order < 0 ? Position::before : order == 0 ? Position::inside : Position::after;
   }
 
   Outcome<void> read_items() {
@@ -273,7 +273,7 @@ class EvidenceReader {
     PartialTree tree;
     if (first_ > count || !tree.skip_to(first_, path_))
       return failure("the hashes in line 1 do not match the items");
-    std::vector<Place> places;
+    std::vector<Position> positions;
     for (; is_at(api::EvidenceLine::item); advance()) {
       const auto line = line_as<api::EvidenceItem>();
       const auto leaf = leaf_of_item(line);
@@ -281,13 +281,15 @@ class EvidenceReader {
       if (tree.size() == count)
         return wrong("an item was added: the anchor has only " + grouped(count));
       tree.add(*leaf);
-      if (places.emplace_back(place_of(line.name)) != Place::inside) continue;
+      if (positions.emplace_back(place_of(line.name)) != Position::inside) continue;
       ++proven_.items;
       proven_.with_value += line.mask.has_value();
     }
     if (!is_at(api::EvidenceLine::end)) return wrong("unexpected line");
-    const bool has_begin = first_ == 0 || (!places.empty() && places.front() == Place::before);
-    const bool has_end = tree.size() == count || (!places.empty() && places.back() == Place::after);
+    const bool has_begin =
+        first_ == 0 || (!positions.empty() && positions.front() == Position::before);
+    const bool has_end =
+        tree.size() == count || (!positions.empty() && positions.back() == Position::after);
     if (!tree.skip_to(count, path_) || !path_.empty())
       return failure(
           "an item is missing or was added: the hashes in line 1 do not match the items");
@@ -295,7 +297,7 @@ class EvidenceReader {
       return failure(
           "the items do not match the signed root: an item or a hash was changed, added or "
           "removed");
-    if (has_begin && has_end && std::ranges::is_sorted(places)) return {};
+    if (has_begin && has_end && std::ranges::is_sorted(positions)) return {};
     return failure("items may be missing: the file does not show where the keys under " +
                    shell_word(proven_.prefix) + " begin and end");
   }

@@ -53,8 +53,8 @@ Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
     const auto* const known = roster.find(one.id);
     PairedMember member{one.name, one.id, one.answer.pairs,
                         pairing_problem(one.answer, known != nullptr ? *known : api::Member{})};
-    const auto place = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
-    members.insert(place, std::move(member));
+    const auto position = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
+    members.insert(position, std::move(member));
   }
   if (members.empty()) return cannot_parse("the node's reply to STARLING SURVEY");
   return members;

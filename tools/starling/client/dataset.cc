@@ -196,7 +196,7 @@ class ServerDataset final : public Dataset {
   std::deque<Idle> idle_;
 };
 
-// The place of a key is the offset of its first byte, followed by that of its end.
+// The location of a key is the offset of its first byte, followed by that of its end.
 class FileDataset final : public Dataset {
  public:
   explicit FileDataset(InputFile file) : file_{file} {}
@@ -212,7 +212,7 @@ class FileDataset final : public Dataset {
       const auto* const part = std::get_if<KeyPart>(&item);
       if (part != nullptr && !part->is_first) continue;
       if (auto key = std::exchange(open, std::nullopt); key && filter.admits(database, key->name)) {
-        key->place += offset;
+        key->location += offset;
         STARLING_TRY(take(*std::move(key)));
       }
       if (part != nullptr) {
@@ -242,9 +242,9 @@ class FileDataset final : public Dataset {
       return size;
     }};
     for (std::size_t index = 0; index < keys.size(); ++index) {
-      if (keys[index].place.empty()) continue;
-      next = unpacked(keys[index].place);
-      end = unpacked(keys[index].place, packed_bytes);
+      if (keys[index].location.empty()) continue;
+      next = unpacked(keys[index].location);
+      end = unpacked(keys[index].location, packed_bytes);
       for (const auto last = reader.position() + end - next; reader.position() < last;) {
         auto item = STARLING_TRY(reader.next());
         if (auto* const part = std::get_if<KeyPart>(&item)) {

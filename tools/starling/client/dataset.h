@@ -19,7 +19,7 @@ struct ListedKey {
   unsigned database = 0;
   std::string name;
   // The key's position in a file, encoded to sort in file order. Empty if it is not from a file.
-  std::string place{};
+  std::string location{};
 };
 
 class Dataset {

@@ -507,14 +507,14 @@ class Mirror {
   }
 
   Outcome<void> take(SourceKey found) {
-    const bool has_place = found.database <= database_max;
+    const bool has_database = found.database <= database_max;
     const bool is_known = found.type == "string" || found.part;
-    if (found.type != "none" && (!is_known || !has_place)) {
+    if (found.type != "none" && (!is_known || !has_database)) {
       importer_.leave_out(found.database, found.key,
-                          has_place ? "Starling does not support the type " + escaped(found.type)
-                                    : "Starling supports only databases 0 to 15");
+                          has_database ? "Starling does not support the type " + escaped(found.type)
+                                       : "Starling supports only databases 0 to 15");
     }
-    if (!has_place) return {};
+    if (!has_database) return {};
     if (auto done = enter(found.database); !done) return done;
     auto& written = written_[found.database];
     const auto hash = std::hash<std::string>{}(found.key);

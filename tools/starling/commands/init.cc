@@ -23,7 +23,7 @@ namespace {
 namespace fs = std::filesystem;
 constexpr std::size_t name_bytes_max = 64;
 
-struct Places {
+struct InitPaths {
   fs::path folder;
   fs::path config = folder / "starling.toml";
   fs::path data = folder / "data";
@@ -32,15 +32,15 @@ struct Places {
 };
 
 // Where the service of the Debian package expects everything.
-Outcome<Places> places_of_service() {
+Outcome<InitPaths> paths_of_service() {
   if (getpwnam("starling") == nullptr) {
     return failure("the Starling package is not installed on this host (there is no user starling)",
                    "starling init DIR --name NAME, to run a node without installing the package");
   }
-  return Places{.folder = "/etc/starling",
-                .data = "/var/lib/starling",
-                .socket = "/run/starling/resp.sock",
-                .is_service = true};
+  return InitPaths{.folder = "/etc/starling",
+                   .data = "/var/lib/starling",
+                   .socket = "/run/starling/resp.sock",
+                   .is_service = true};
 }
 
 bool is_name(const std::string& name) {
@@ -51,18 +51,18 @@ bool is_name(const std::string& name) {
 // A TOML string. JSON quoting is valid TOML here: names and paths contain no control characters.
 std::string quoted(const std::string& text) { return Json(text).dump(); }
 
-std::string configuration(const Init& command, const Places& places) {
+std::string configuration(const Init& command, const InitPaths& paths) {
   return "# " + command.name +
          ", a Starling node. All settings: starlingd --help\n"
          "name = " +
          quoted(command.name) +
          "\n"
          "data_dir = " +
-         quoted(places.data) +
+         quoted(paths.data) +
          "\n\n"
          "[resp]                                # for applications\n"
          "socket = " +
-         quoted(places.socket) +
+         quoted(paths.socket) +
          "\nlisten = [\"127.0.0.1:7379\"]\n"
          "\n"
          "[admin]\n"
@@ -77,92 +77,91 @@ std::string configuration(const Init& command, const Places& places) {
               : "");
 }
 
-Outcome<void> write_all(const Init& command, const Places& places) {
+Outcome<void> write_all(const Init& command, const InitPaths& paths) {
   // The service must reach its configuration, and applications the socket. Nobody else may write.
   const auto inherited = umask(S_IWGRP | S_IWOTH);
   std::error_code error;
-  fs::create_directories(places.folder, error);
+  fs::create_directories(paths.folder, error);
   umask(inherited);
-  if (error) return failure("cannot create " + places.folder.string() + ": " + error.message());
-  if (!places.is_service && mkdir(places.data.c_str(), 0700) != 0) {
-    return failure("cannot create " + places.data.string() + ": " + std::strerror(errno));
+  if (error) return failure("cannot create " + paths.folder.string() + ": " + error.message());
+  if (!paths.is_service && mkdir(paths.data.c_str(), 0700) != 0) {
+    return failure("cannot create " + paths.data.string() + ": " + std::strerror(errno));
   }
-  return write_new(places.config, configuration(command, places), 0644);
+  return write_new(paths.config, configuration(command, paths), 0644);
 }
 
-Outcome<Places> places_of(const Init& command) {
+Outcome<InitPaths> paths_of(const Init& command) {
   if (!is_name(command.name)) {
     return failure("--name " + escaped(command.name) +
                        ": a name must be 1 to 64 bytes long, with no spaces or quotes",
                    "starling init " + escaped(command.folder) + " --name edge-a");
   }
   std::error_code error;
-  if (command.folder.empty()) return places_of_service();
+  if (command.folder.empty()) return paths_of_service();
   auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (!folder.has_filename()) folder = folder.parent_path();
   if (error || !text::is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
     return failure("the path is not printable UTF-8: " + escaped(command.folder));
   }
-  const Places places{.folder = folder};
-  if (const auto address = parse_address(places.socket.native()); !address) {
+  const InitPaths paths{.folder = folder};
+  if (const auto address = parse_address(paths.socket.native()); !address) {
     return failure(folder.string() + " is too long: the socket path would exceed 107 bytes",
                    "a shorter path");
   }
-  return places;
+  return paths;
 }
 
 // False: this node was created before, so a configuration tool may repeat the command.
-Outcome<bool> create(const Init& command, const Places& places) {
+Outcome<bool> create(const Init& command, const InitPaths& paths) {
   std::error_code error;
-  const bool has_config = fs::exists(fs::symlink_status(places.config, error));
-  if (has_config && settings_in(places.config)["name"] == command.name) return false;
-  if (has_config || (!places.is_service && fs::exists(fs::symlink_status(places.data, error)))) {
-    return failure((has_config ? places.config : places.data).string() +
+  const bool has_config = fs::exists(fs::symlink_status(paths.config, error));
+  if (has_config && settings_in(paths.config)["name"] == command.name) return false;
+  if (has_config || (!paths.is_service && fs::exists(fs::symlink_status(paths.data, error)))) {
+    return failure((has_config ? paths.config : paths.data).string() +
                        " already exists, and init never overwrites files",
                    "starling init ANOTHER_DIR --name " + command.name);
   }
   // That user could replace a data directory of root, so the daemon would refuse to start.
-  if (struct stat folder{}; geteuid() == 0 && !places.is_service &&
-                            stat(places.folder.c_str(), &folder) == 0 && folder.st_uid != 0) {
-    return failure(
-        places.folder.string() + " belongs to another user, so root does not write there",
-        "the same command as that user");
+  if (struct stat folder{}; geteuid() == 0 && !paths.is_service &&
+                            stat(paths.folder.c_str(), &folder) == 0 && folder.st_uid != 0) {
+    return failure(paths.folder.string() + " belongs to another user, so root does not write there",
+                   "the same command as that user");
   }
-  STARLING_TRY(write_all(command, places));
+  STARLING_TRY(write_all(command, paths));
   return true;
 }
 
 }
 
 Outcome<Exit> initialise(const Init& command, Context context) {
-  const auto places = STARLING_TRY(places_of(command));
-  const auto is_new = STARLING_TRY(create(command, places));
+  const auto paths = STARLING_TRY(paths_of(command));
+  const auto is_new = STARLING_TRY(create(command, paths));
 
   if (context.output.is_json()) {
     context.output.line(Json{
         {"type", "init"},
         {"name", command.name},
-        {"config", places.config.native()},
-        {"data_dir", places.data.native()},
-        {"socket", places.socket.native()},
+        {"config", paths.config.native()},
+        {"data_dir", paths.data.native()},
+        {"socket", paths.socket.native()},
         {"changed", is_new}}.dump());
     return Exit::yes;
   }
   if (!is_new) {
-    context.output.line(places.config.string() + " already configures " + command.name +
+    context.output.line(paths.config.string() + " already configures " + command.name +
                         "; nothing was changed");
     return Exit::yes;
   }
   if (context.output.is_quiet()) return Exit::yes;
-  context.output.line("created " + places.config.string() +
-                      "; data directory: " + places.data.string());
-  if (places.is_service) {
+  context.output.line("created " + paths.config.string() +
+                      "; data directory: " + paths.data.string());
+  if (paths.is_service) {
     context.output.next("systemctl enable --now starlingd");
     context.output.next("starling status");
     return Exit::yes;
   }
-  context.output.next("starlingd --config " + places.config.string());
-  context.output.next("starling --addr " + places.socket.string() + " status");
+  context.output.next("starlingd --config " + paths.config.string());
+  context.output.next("starling --addr " + paths.socket.string() + " status");
   return Exit::yes;
 }
 

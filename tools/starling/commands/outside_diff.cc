@@ -82,7 +82,7 @@ class OutsideComparison {
 
   // `fingerprint`: of the last look at the key; 0: none.
   void add_pending(const ListedKey& key, std::uint64_t fingerprint) {
-    pending_->add({static_cast<char>(key.database) + key.name, packed(fingerprint) + key.place});
+    pending_->add({static_cast<char>(key.database) + key.name, packed(fingerprint) + key.location});
     has_pending_ = true;
   }
 

@@ -14,8 +14,8 @@ namespace starling::cli {
 namespace {
 
 constexpr std::size_t sorted_name_bytes_max = 128;
-// Each place at which an item is found costs one pass over both lists.
-constexpr int places_of_item_max = 3;
+// Each position at which an item is found costs one pass over both lists.
+constexpr int positions_of_item_max = 3;
 // A node walks to the index of each LSET. This bounds their number times the length of the list.
 constexpr std::int64_t list_walk_max = 1'000'000;
 
@@ -124,9 +124,10 @@ class ElementPatcher {
     if (best.equal == std::min(held_.size(), wanted_.size())) return best;
     std::set<std::int64_t> shifts{held_.size() - wanted_.size()};
     for (const auto index : {std::int64_t{0}, wanted_.size() / 2}) {
-      for (const auto place : places_of(wanted_.at(index), held_)) shifts.insert(place - index);
+      for (const auto position : positions_of(wanted_.at(index), held_))
+        shifts.insert(position - index);
     }
-    for (const auto place : places_of(held_.at(0), wanted_)) shifts.insert(-place);
+    for (const auto position : positions_of(held_.at(0), wanted_)) shifts.insert(-position);
     shifts.erase(0);
     for (const auto shift : shifts) {
       if (const auto overlap = overlap_at(shift); overlap.equal > best.equal) best = overlap;
@@ -134,12 +135,13 @@ class ElementPatcher {
     return best;
   }
 
-  static std::vector<std::int64_t> places_of(const Element& item, ElementSpool& list) {
-    std::vector<std::int64_t> places;
-    for (std::int64_t at = 0; at < list.size() && std::ssize(places) < places_of_item_max; ++at) {
-      if (list.at(at).value == item.value) places.push_back(at);
+  static std::vector<std::int64_t> positions_of(const Element& item, ElementSpool& list) {
+    std::vector<std::int64_t> positions;
+    for (std::int64_t at = 0; at < list.size() && std::ssize(positions) < positions_of_item_max;
+         ++at) {
+      if (list.at(at).value == item.value) positions.push_back(at);
     }
-    return places;
+    return positions;
   }
 
   Overlap overlap_at(std::int64_t shift) {

@@ -12,7 +12,7 @@
 
 namespace starling::replica {
 
-class SiblingPlaces {
+class SiblingFilter {
  public:
   // `sibling`: its encoded key. Call it once for each sibling that is stored, or no longer stored.
   void add(core::BytesView sibling) { count(sibling, 1); }

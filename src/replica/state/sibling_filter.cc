@@ -1,4 +1,4 @@
-#include "replica/state/sibling_places.h"
+#include "replica/state/sibling_filter.h"
 
 #include <algorithm>
 
@@ -19,7 +19,7 @@ core::NodeId writer_of(core::BytesView sibling) {
 
 }
 
-void SiblingPlaces::count(core::BytesView sibling, int change) {
+void SiblingFilter::count(core::BytesView sibling, int change) {
   if (by_hash_.empty()) by_hash_.resize(buckets);
   by_hash_[bucket_of(core::record_of_sibling(sibling))] += static_cast<std::uint32_t>(change);
   const auto writer = writers_.try_emplace(writer_of(sibling)).first;
@@ -27,14 +27,14 @@ void SiblingPlaces::count(core::BytesView sibling, int change) {
   if (writer->second == 0) writers_.erase(writer);
 }
 
-std::vector<core::Bytes> SiblingPlaces::of(core::BytesView key) const {
-  std::vector<core::Bytes> places;
-  if (writers_.empty() || by_hash_[bucket_of(key)] == 0) return places;
+std::vector<core::Bytes> SiblingFilter::of(core::BytesView key) const {
+  std::vector<core::Bytes> sibling_keys;
+  if (writers_.empty() || by_hash_[bucket_of(key)] == 0) return sibling_keys;
   for (const auto& [writer, siblings] : writers_) {
-    places.push_back(core::encode_sibling(key, writer));
+    sibling_keys.push_back(core::encode_sibling(key, writer));
   }
-  std::ranges::sort(places);
-  return places;
+  std::ranges::sort(sibling_keys);
+  return sibling_keys;
 }
 
 }
