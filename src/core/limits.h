@@ -30,8 +30,8 @@ inline constexpr std::size_t address_bytes_max = 256;  // Room for the longest D
 // Maximum number of records and derived entries that one call may change or wait for. Each uses
 // about 700 bytes until it is stored, and blocks all other clients for 3 µs.
 inline constexpr std::size_t call_records_max = 32 * 1024;
-// Elements are cached in runs of about this length. A change moves half of a run in memory.
-inline constexpr std::size_t run_rows = 128;
+// Elements are cached in chunks of about this length. A change moves half of a chunk in memory.
+inline constexpr std::size_t chunk_rows = 128;
 
 // ---- clock ------------------------------------------------------------------------------------
 // Two clocks that NTP has set differ by less, and a message seldom takes longer.

@@ -119,11 +119,12 @@ core::Hlc SuccessorSearch::successor_of_element(const ports::KeyedRecord& elemen
 
 // ---- freeing memory -----------------------------------------------------------------------------
 
-void LoggedRumours::remove_overwritten(std::span<const core::Hlc> run_ends) {
+void LoggedRumours::remove_overwritten(std::span<const core::Hlc> segment_ends) {
   STARLING_ASSERT(successors.empty() || successors.size() == records->size());
   const auto is_needed = [&](std::size_t index) {
-    const auto end = std::ranges::lower_bound(run_ends, made_at(&(*records)[index].record));
-    return successors[index] == core::Hlc{} || (end != run_ends.end() && *end < successors[index]);
+    const auto end = std::ranges::lower_bound(segment_ends, made_at(&(*records)[index].record));
+    return successors[index] == core::Hlc{} ||
+           (end != segment_ends.end() && *end < successors[index]);
   };
   const auto indexes = std::views::iota(std::size_t{0}, successors.size());
   if (std::ranges::all_of(indexes, is_needed)) return;
@@ -152,7 +153,7 @@ void LoggedRumours::absorb(const LoggedRumours& earlier) {
 
 bool RumourPacker::add(const LoggedRumours& next) {
   STARLING_ASSERT(next.successors.empty() || next.successors.size() == next.records->size());
-  if (first_ != nullptr && (next.follows != coalesced_.newest || next.oldest > run_end_))
+  if (first_ != nullptr && (next.follows != coalesced_.newest || next.oldest > segment_end_))
     return false;
   const auto before = kept_.size();
   auto bytes = bytes_;
@@ -160,7 +161,7 @@ bool RumourPacker::add(const LoggedRumours& next) {
   kept_.reserve(before + next.records->size());
   for (std::size_t index = 0; index < next.records->size(); ++index) {
     const auto successor = next.successors.empty() ? core::Hlc{} : next.successors[index];
-    if (successor != core::Hlc{} && successor <= run_end_) {
+    if (successor != core::Hlc{} && successor <= segment_end_) {
       until = std::max(until, successor);
     } else {
       bytes += size_of(*kept_.emplace_back(&(*next.records)[index]));

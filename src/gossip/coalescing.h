@@ -1,12 +1,12 @@
 #pragma once
-// Coalescing lets a lagging link skip overwritten versions. The link sends its backlog in runs.
-// Each run has a fixed end and omits every version that has a successor within the run:
+// Coalescing lets a lagging link skip overwritten versions. The link sends its backlog in segments.
+// Each segment has a fixed end and omits every version that has a successor within the segment:
 //
 //   log    k1 j1 k2 q1 j2 k3 │ k4 j3 k5 …          sent    q1 j2 k3 │ j3 k5 …
-//                            └ end of a run
+//                            └ end of a segment
 //
-// Each key is sent once per run, so a hot key cannot starve the others, and log order is preserved.
-// A run ends at a cut, so the receiver's root at that cut matches the sender's.
+// Each key is sent once per segment, so a hot key cannot starve the others, and log order is
+// preserved. A segment ends at a cut, so the receiver's root at that cut matches the sender's.
 
 #include <cstddef>
 #include <cstdint>
@@ -27,13 +27,13 @@ struct LoggedRumours {
   core::Hlc newest{};
   SharedRecords records{};
   core::Hlc coalesced_until{};  // See Coalesced::until.
-  // Either empty or one entry per record. A run that ends at or after this timestamp may skip the
-  // record. Zero means that it is never skipped.
+  // Either empty or one entry per record. A segment that ends at or after this timestamp may skip
+  // the record. Zero means that it is never skipped.
   std::vector<core::Hlc> successors{};
 
-  // Frees the records that every run would skip. `run_ends` is sorted and contains the end of each
-  // run in progress, plus a lower bound on the end of any future run.
-  void remove_overwritten(std::span<const core::Hlc> run_ends);
+  // Frees the records that every segment would skip. `segment_ends` is sorted and contains the end
+  // of each segment in progress, plus a lower bound on the end of any future segment.
+  void remove_overwritten(std::span<const core::Hlc> segment_ends);
   // Extends this message to cover the writes of `earlier`, which has no records left.
   void absorb(const LoggedRumours& earlier);
 };
@@ -61,17 +61,17 @@ class SuccessorSearch {
 // Combines consecutive logged messages into one.
 class RumourPacker {
  public:
-  explicit RumourPacker(core::Hlc run_end) : run_end_{run_end} {}
+  explicit RumourPacker(core::Hlc segment_end) : segment_end_{segment_end} {}
 
   // Returns false, changing nothing, if the message does not fit, follows a gap, or lies beyond the
-  // run. The first one is always added. It must outlive the packer.
+  // segment. The first one is always added. It must outlive the packer.
   bool add(const LoggedRumours& next);
   bool is_empty() const { return kept_.empty(); }
   // The result has `records`, `follows` and `coalesced` set, except for Coalesced::skipped.
   Rumours message() const;
 
  private:
-  core::Hlc run_end_;
+  core::Hlc segment_end_;
   const LoggedRumours* first_ = nullptr;
   std::vector<const ports::KeyedRecord*> kept_;
   std::size_t bytes_ = 0;

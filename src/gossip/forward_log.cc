@@ -60,7 +60,7 @@ void ForwardLog::release(std::uint64_t number, core::NodeId peer) {
   auto& link = links_.at(peer);
   link.queue.erase(number);
   if (link.queue.empty()) link.coalesced_from.clear();
-  link.run.left.erase({waiting.origin, number});
+  link.segment.left.erase({waiting.origin, number});
   std::erase(waiting.receivers, peer);
   STARLING_ASSERT(bytes_ >= waiting.bytes + bytes_per_receiver);
   bytes_ -= bytes_per_receiver;
@@ -76,13 +76,13 @@ void ForwardLog::drop(std::uint64_t number) {
 void ForwardLog::compact() {
   const auto newest =
       std::ranges::max(waiting_ | std::views::values | std::views::transform(&Waiting::newest));
-  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
+  std::vector segment_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
   for (auto& [peer, link] : links_) {
-    run_ends.push_back(link.run.end);
+    segment_ends.push_back(link.segment.end);
     if (link.queue.empty()) continue;
     link.coalesced_from.try_emplace(core::end_of(core::cut_of(newest)), *link.queue.begin());
   }
-  std::ranges::sort(run_ends);
+  std::ranges::sort(segment_ends);
   std::map<core::NodeId, std::vector<std::uint64_t>> by_origin;
   for (const auto& [number, waiting] : waiting_ | std::views::reverse) {
     if (waiting.origin) by_origin[waiting.origin].push_back(number);
@@ -93,7 +93,7 @@ void ForwardLog::compact() {
     Waiting* later = nullptr;
     for (const auto number : numbers) {
       auto& waiting = waiting_.at(number);
-      waiting.remove_overwritten(run_ends);
+      waiting.remove_overwritten(segment_ends);
       bytes_ -= std::exchange(waiting.bytes, size_of(Rumours{.records = waiting.records}));
       bytes_ += waiting.bytes;
       if (!waiting.records->empty()) {
@@ -110,30 +110,31 @@ void ForwardLog::compact() {
 // ---- links --------------------------------------------------------------------------------------
 
 std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
-                                        std::optional<core::Hlc> run_end) {
+                                        std::optional<core::Hlc> segment_end) {
   const auto found = links_.find(peer);
   if (found == links_.end() || is_window_full(peer)) return std::nullopt;
   auto& link = found->second;
-  if (run_end && link.run.left.empty()) begin_run(peer, link, *run_end);
-  while (!link.run.left.empty() || (!run_end && !link.queue.empty())) {
+  if (segment_end && link.segment.left.empty()) begin_segment(peer, link, *segment_end);
+  while (!link.segment.left.empty() || (!segment_end && !link.queue.empty())) {
     if (auto message = pack(peer, link, now)) return message;
   }
   return std::nullopt;
 }
 
-void ForwardLog::coalesce_backlog(core::NodeId peer, core::Hlc run_end) {
+void ForwardLog::coalesce_backlog(core::NodeId peer, core::Hlc segment_end) {
   const auto found = links_.find(peer);
-  if (found != links_.end() && found->second.run.left.empty())
-    begin_run(peer, found->second, run_end);
+  if (found != links_.end() && found->second.segment.left.empty())
+    begin_segment(peer, found->second, segment_end);
 }
 
-void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
-  STARLING_ASSERT(link.run.left.empty());
-  // Messages that the last run has left to a later cut need no second look before that cut.
-  auto number = link.run.end == end ? link.queue.upper_bound(link.run.seen) : link.queue.begin();
-  auto& run = link.run = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
+void ForwardLog::begin_segment(core::NodeId peer, Link& link, core::Hlc end) {
+  STARLING_ASSERT(link.segment.left.empty());
+  // Messages that the last segment has left to a later cut need no second look before that cut.
+  auto number =
+      link.segment.end == end ? link.queue.upper_bound(link.segment.seen) : link.queue.begin();
+  auto& segment = link.segment = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
   if (auto& coalesced = link.coalesced_from; !coalesced.empty()) {
-    run.first = coalesced.begin()->second;
+    segment.first = coalesced.begin()->second;
     coalesced.erase(coalesced.begin(), coalesced.upper_bound(end));
   }
   while (number != link.queue.end()) {
@@ -148,24 +149,24 @@ void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
       release(*number++, peer);
       continue;
     }
-    run.first = std::min(run.first, *number);
-    run.oldest = std::min(run.oldest, waiting.oldest);
-    run.left.emplace(waiting.origin, *number);
+    segment.first = std::min(segment.first, *number);
+    segment.oldest = std::min(segment.oldest, waiting.oldest);
+    segment.left.emplace(waiting.origin, *number);
     number = link.queue.erase(number);
   }
   link.oldest_queued = std::max(link.oldest_queued, end);
   std::map<core::NodeId, SuccessorSearch> searches;
-  for (const auto& [origin, of_run] : run.left | std::views::reverse) {
-    searches[origin].visit(waiting_.at(of_run));
+  for (const auto& [origin, of_segment] : segment.left | std::views::reverse) {
+    searches[origin].visit(waiting_.at(of_segment));
   }
 }
 
 std::optional<Rumours> ForwardLog::pack(core::NodeId peer, Link& link, core::Instant now) {
-  const auto& left = link.run.left;
+  const auto& left = link.segment.left;
   STARLING_ASSERT(!left.empty() || !link.queue.empty());
   std::vector numbers{left.empty() ? *link.queue.begin() : left.begin()->second};
   const auto& first = waiting_.at(numbers.front());
-  RumourPacker packer{left.empty() ? core::Hlc{} : link.run.end};
+  RumourPacker packer{left.empty() ? core::Hlc{} : link.segment.end};
   packer.add(first);
   for (const auto& [origin, number] : left | std::views::drop(1)) {
     const auto& next = waiting_.at(number);
@@ -199,17 +200,17 @@ void ForwardLog::on_ack(core::NodeId peer, std::uint64_t through, core::Instant 
 
 void ForwardLog::on_complete(core::NodeId peer, core::Hlc bound) {
   const auto found = links_.find(peer);
-  if (found == links_.end() || bound <= found->second.run.oldest) return;
+  if (found == links_.end() || bound <= found->second.segment.oldest) return;
   auto& link = found->second;
-  auto& run = link.run;
-  run.oldest = bound;
+  auto& segment = link.segment;
+  segment.oldest = bound;
   if (link.oldest_queued < bound) {
     link.oldest_queued = bound;
     for (const auto number : std::set{link.queue}) {
       if (waiting_.at(number).newest <= bound) release(number, peer);
     }
   }
-  for (const auto& [origin, number] : std::set{run.left}) {
+  for (const auto& [origin, number] : std::set{segment.left}) {
     if (waiting_.at(number).newest <= bound) release(number, peer);
   }
 }
@@ -222,7 +223,7 @@ void ForwardLog::on_link_ended(core::NodeId peer) {
   const auto found = links_.find(peer);
   if (found == links_.end()) return;
   const auto& link = found->second;
-  while (!link.run.left.empty()) release(link.run.left.begin()->second, peer);
+  while (!link.segment.left.empty()) release(link.segment.left.begin()->second, peer);
   while (!link.queue.empty()) release(*link.queue.begin(), peer);
   links_.erase(found);
 }
@@ -245,7 +246,7 @@ bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
   const auto found = links_.find(peer);
   if (found == links_.end()) return false;
   const auto& link = found->second;
-  return (!link.run.left.empty() && link.run.first <= number) ||
+  return (!link.segment.left.empty() && link.segment.first <= number) ||
          (!link.coalesced_from.empty() && link.coalesced_from.begin()->second <= number) ||
          (!link.queue.empty() && *link.queue.begin() <= number);
 }
@@ -254,13 +255,13 @@ std::optional<core::Hlc> ForwardLog::oldest_unsent(core::NodeId peer) const {
   const auto found = links_.find(peer);
   if (found == links_.end()) return std::nullopt;
   const auto& link = found->second;
-  if (!link.run.left.empty()) return std::min(link.run.oldest, link.oldest_queued);
+  if (!link.segment.left.empty()) return std::min(link.segment.oldest, link.oldest_queued);
   return link.queue.empty() ? std::nullopt : std::optional{link.oldest_queued};
 }
 
 std::size_t ForwardLog::unsent_messages(core::NodeId peer) const {
   const auto found = links_.find(peer);
-  return found == links_.end() ? 0 : found->second.run.left.size() + found->second.queue.size();
+  return found == links_.end() ? 0 : found->second.segment.left.size() + found->second.queue.size();
 }
 
 bool ForwardLog::has_long_queue(core::NodeId peer) const {
@@ -274,7 +275,7 @@ bool ForwardLog::is_behind(core::NodeId peer, core::Hlc bound) const {
   if (found == links_.end()) return false;
   const auto& link = found->second;
   return (!link.on_its_way.empty() && link.on_its_way.front().oldest <= bound) ||
-         (!link.run.left.empty() && link.run.oldest <= bound) ||
+         (!link.segment.left.empty() && link.segment.oldest <= bound) ||
          (!link.queue.empty() && waiting_.at(*link.queue.begin()).oldest <= bound);
 }
 

@@ -27,14 +27,14 @@ class ForwardLog {
  public:
   // `message` must not be empty. Returns the number of records dropped to free space.
   std::size_t add(const Rumours& message, std::vector<core::NodeId> receivers);
-  // The next message for this peer, or none. `run_end`: as in RumourLog::take.
+  // The next message for this peer, or none. `segment_end`: as in RumourLog::take.
   std::optional<Rumours> take(core::NodeId peer, core::Instant now,
-                              std::optional<core::Hlc> run_end = std::nullopt);
+                              std::optional<core::Hlc> segment_end = std::nullopt);
   // See RumourLog::coalesce_backlog.
-  void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
+  void coalesce_backlog(core::NodeId peer, core::Hlc segment_end);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
-  // The peer holds the writes of all members up to this timestamp, so a run need not send them.
+  // The peer holds the writes of all members up to this timestamp, so a segment need not send them.
   void on_complete(core::NodeId peer, core::Hlc bound);
   // Reports that data is flowing on the link.
   void on_link_moved(core::NodeId peer, core::Instant now);
@@ -71,27 +71,27 @@ class ForwardLog {
     std::size_t bytes;
     core::Hlc oldest;
   };
-  struct Run {
+  struct Segment {
     core::Hlc end{};
-    std::uint64_t first = 0;  // The run's lowest message number.
+    std::uint64_t first = 0;  // The segment's lowest message number.
     std::uint64_t seen = 0;   // The newest number when it began.
     core::Hlc oldest{};
     std::set<std::pair<core::NodeId, std::uint64_t>> left{};  // Origins and numbers.
   };
   struct Link {
-    Run run;
-    std::set<std::uint64_t> queue;  // Numbers of the queued messages outside the run.
+    Segment segment;
+    std::set<std::uint64_t> queue;  // Numbers of the queued messages outside the segment.
     core::Hlc oldest_queued;        // No message in the queue is older.
     // A compaction has removed records from this number on. Their successors are in the queue
-    // until a run reaches the timestamp.
+    // until a segment reaches the timestamp.
     std::map<core::Hlc, std::uint64_t> coalesced_from;
     std::deque<OnItsWay> on_its_way;
     std::size_t bytes_on_its_way = 0;
     core::Instant moved_at;
   };
 
-  void begin_run(core::NodeId peer, Link& link, core::Hlc end);
-  // Takes the next messages out of the run, or one out of the queue. None: all were skipped.
+  void begin_segment(core::NodeId peer, Link& link, core::Hlc end);
+  // Takes the next messages out of the segment, or one out of the queue. None: all were skipped.
   std::optional<Rumours> pack(core::NodeId peer, Link& link, core::Instant now);
   void release(std::uint64_t number, core::NodeId peer);
   void drop(std::uint64_t number);

@@ -65,7 +65,7 @@ inline constexpr auto catch_up_quiet = 2s;
 // The upper limit on that wait. If rumours are still arriving by then, a repair is needed anyway.
 inline constexpr auto catch_up_max = 5s;
 // When roots begin to differ, a repair waits for the rumours of this many further cuts. A link that
-// lags a little has then ended a run, and roots are equal at its end.
+// lags a little has then ended a segment, and roots are equal at its end.
 inline constexpr std::uint64_t awaited_cuts = 4;
 // A peer that lags counts as equal for this many cuts after the one that was proven. That leaves
 // time for the next proof, also over several hops.

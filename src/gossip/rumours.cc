@@ -98,19 +98,19 @@ void RumourLog::find_successors(std::uint64_t from, core::Hlc up_to) {
 
 void RumourLog::compact() {
   const auto newest = chunks_.back().newest;
-  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
+  std::vector segment_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
   for (const auto id : linked_) {
     if (const auto peer = peers_.find(id); peer != peers_.end())
-      run_ends.push_back(peer->second.run_end);
+      segment_ends.push_back(peer->second.segment_end);
   }
-  std::ranges::sort(run_ends);
+  std::ranges::sort(segment_ends);
   find_successors(begin(),
                   chunks_.back().follows);  // The newest chunk may be in the middle of a call.
   const auto before = std::exchange(bytes_, 0);
   records_ = 0;
   for (auto& chunk : std::exchange(chunks_, {})) {
     const auto end = chunk.end();
-    chunk.remove_overwritten(run_ends);
+    chunk.remove_overwritten(segment_ends);
     if (!chunks_.empty() && chunks_.back().records->empty()) {
       chunk.absorb(chunks_.back());
       chunk.first = chunks_.back().first;
@@ -332,7 +332,7 @@ bool RumourLog::is_window_full(core::NodeId id) const {
 }
 
 std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::Instant now,
-                                       std::optional<core::Hlc> run_end) {
+                                       std::optional<core::Hlc> segment_end) {
   const auto found = peers_.find(id);
   if (found == peers_.end() || !linked_.contains(id)) return std::nullopt;
   auto& peer = found->second;
@@ -340,14 +340,14 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   const auto is_ready = [&](auto one) { return one != chunks_.end() && one->newest < bound; };
   if (!is_ready(chunk) || !has_capacity_for(peer, *chunk)) return std::nullopt;
   // A repair has overtaken the rumours, or another member has forwarded them.
-  while (run_end && chunk->newest <= peer.held && is_ready(std::next(chunk))) ++chunk;
-  if (run_end && chunk->oldest > peer.run_end) {
-    if (chunk->oldest > *run_end) return std::nullopt;
-    peer.run_end = *run_end;
-    find_successors(chunk->first, *run_end);
+  while (segment_end && chunk->newest <= peer.held && is_ready(std::next(chunk))) ++chunk;
+  if (segment_end && chunk->oldest > peer.segment_end) {
+    if (chunk->oldest > *segment_end) return std::nullopt;
+    peer.segment_end = *segment_end;
+    find_successors(chunk->first, *segment_end);
   }
   const auto oldest = chunk->oldest;
-  RumourPacker packer{peer.run_end};
+  RumourPacker packer{peer.segment_end};
   for (; is_ready(chunk) && packer.add(*chunk); ++chunk) chunk->close();
   if (packer.is_empty()) return std::nullopt;  // The successors are not durable yet.
   auto message = packer.message();
@@ -355,13 +355,13 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   return message;
 }
 
-void RumourLog::coalesce_backlog(core::NodeId id, core::Hlc run_end) {
+void RumourLog::coalesce_backlog(core::NodeId id, core::Hlc segment_end) {
   const auto oldest = oldest_unsent(id);
-  if (!oldest || *oldest > run_end) return;
+  if (!oldest || *oldest > segment_end) return;
   auto& peer = peers_.at(id);
-  if (*oldest <= peer.run_end) return;
-  peer.run_end = run_end;
-  find_successors(peer.next, run_end);
+  if (*oldest <= peer.segment_end) return;
+  peer.segment_end = segment_end;
+  find_successors(peer.next, segment_end);
 }
 
 // Gives the message the peer's sequences up to `end`, and the successors that are still to come.

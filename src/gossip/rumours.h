@@ -83,12 +83,12 @@ class RumourLog {
   void on_link_moved(core::NodeId peer, core::Instant now);
   // Returns the next message for a linked peer, or none if everything was sent or the window is
   // full. It contains only records stamped below `bound`, because this node could still lose later
-  // ones. Set `run_end` if the link is lagging: its next run ends at that timestamp, and later
-  // writes wait. `run_end` must be at or after the last cut, and not in the future.
+  // ones. Set `segment_end` if the link is lagging: its next segment ends at that timestamp, and
+  // later writes wait. `segment_end` must be at or after the last cut, and not in the future.
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
-                              std::optional<core::Hlc> run_end = std::nullopt);
-  // Sends the backlog up to this timestamp as one run, unless a run is in progress.
-  void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
+                              std::optional<core::Hlc> segment_end = std::nullopt);
+  // Sends the backlog up to this timestamp as one segment, unless a segment is in progress.
+  void coalesce_backlog(core::NodeId peer, core::Hlc segment_end);
   // The peer must acknowledge rumours before it gets the next message.
   bool is_window_full(core::NodeId peer) const;
   // Returns an empty message that asks the peer to sync the rumours in flight. Returns none if no
@@ -176,7 +176,7 @@ class RumourLog {
     core::Hlc gap_begin;        // Range of dropped or refused records; zero: none.
     core::Hlc gap_end;
     core::Hlc overflow_end;  // The newest record that was dropped while the peer was linked.
-    core::Hlc run_end;
+    core::Hlc segment_end;
     // Versions from the first timestamp on were skipped for successors up to the second one.
     core::Hlc coalesced_from;
     core::Hlc coalesced_until;

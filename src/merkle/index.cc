@@ -146,7 +146,7 @@ Index::Unsaved Index::take_unsaved(BytesView from, std::size_t leaves_max,
   };
   std::size_t looked_at = 0;
   in.tree.visit({in.tree.leaf_of(from).begin, core::Bytes{core::keys_end}}, 0,
-                [&](const LeafIndex::Run& leaf) {
+                [&](const LeafIndex::Subtree& leaf) {
                   close(leaf.begin);
                   found.rest = leaf.begin;
                   if (found.leaves.size() >= leaves_max || ++looked_at > leaves_looked_at_max) {

@@ -45,7 +45,7 @@ struct Index::Impl {
   // Divides `range` at those boundaries of `level` or above for which `is_wanted` returns true.
   std::optional<std::vector<Segment>> cut(
       const core::Range& range, int level, core::Cut at, std::size_t pieces_max,
-      const std::function<bool(const LeafIndex::Run&)>& is_wanted) const;
+      const std::function<bool(const LeafIndex::Subtree&)>& is_wanted) const;
   // Changes the summaries of `pieces` from the newest records to the set as of cut `to`.
   void roll_back(const core::Range& range, std::vector<Segment>& pieces, core::Cut to) const;
 };

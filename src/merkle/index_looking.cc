@@ -24,7 +24,7 @@ core::Bytes Index::boundary_behind(BytesView begin, std::uint64_t records) const
   const auto& tree = impl_->tree;
   core::Bytes boundary{core::keys_end};
   std::uint64_t before = 0;
-  tree.visit({tree.leaf_of(begin).begin, boundary}, 0, [&](const LeafIndex::Run& leaf) {
+  tree.visit({tree.leaf_of(begin).begin, boundary}, 0, [&](const LeafIndex::Subtree& leaf) {
     if (before >= records && leaf.begin > begin) {
       boundary = leaf.begin;
       return false;
@@ -39,8 +39,8 @@ std::uint64_t Index::records_before(BytesView key) const {
   const auto& tree = impl_->tree;
   std::uint64_t before = 0;
   tree.visit({core::Bytes{core::keys_begin}, tree.leaf_of(key).begin}, core::limits::tree_levels,
-             [&](const LeafIndex::Run& run) {
-               before += run.summary.count;
+             [&](const LeafIndex::Subtree& subtree) {
+               before += subtree.summary.count;
                return true;
              });
   return before;
@@ -52,7 +52,7 @@ std::uint64_t Index::cursor_of(BytesView key) const {
 
 std::optional<core::Bytes> Index::boundary_at(std::uint64_t cursor) const {
   std::optional<core::Bytes> found;
-  impl_->tree.visit(core::all_keys(), 0, [&](const LeafIndex::Run& leaf) {
+  impl_->tree.visit(core::all_keys(), 0, [&](const LeafIndex::Subtree& leaf) {
     const bool may_be = leaf.boundary == static_cast<std::uint32_t>(cursor);
     if (may_be && cursor_of(leaf.begin) == cursor) found = leaf.begin;
     return !found;
@@ -66,20 +66,20 @@ bool Index::Impl::can_cut_at(BytesView end) const {
 
 std::optional<std::vector<Segment>> Index::Impl::cut(
     const Range& range, int level, Cut at, std::size_t pieces_max,
-    const std::function<bool(const LeafIndex::Run&)>& is_wanted) const {
+    const std::function<bool(const LeafIndex::Subtree&)>& is_wanted) const {
   if (pieces_max == 0 || range.is_empty()) return std::nullopt;
   if (!can_cut_at(range.begin) || !can_cut_at(range.end)) return std::nullopt;
 
   std::vector<Segment> pieces{{range, 0, {}}};
   bool is_too_much = false;
-  tree.visit(range, level, [&](const LeafIndex::Run& run) {
-    if (run.begin > range.begin && run.level >= level && is_wanted(run)) {
+  tree.visit(range, level, [&](const LeafIndex::Subtree& subtree) {
+    if (subtree.begin > range.begin && subtree.level >= level && is_wanted(subtree)) {
       is_too_much = pieces.size() == pieces_max;
       if (is_too_much) return false;
-      pieces.back().range.end = run.begin;
-      pieces.push_back({{run.begin, range.end}, run.boundary, {}});
+      pieces.back().range.end = subtree.begin;
+      pieces.push_back({{subtree.begin, range.end}, subtree.boundary, {}});
     }
-    pieces.back().summary += run.summary;
+    pieces.back().summary += subtree.summary;
     return true;
   });
   if (is_too_much) return std::nullopt;
@@ -113,9 +113,9 @@ std::optional<std::vector<Segment>> Index::cut_range_at(const Range& range,
   std::ranges::sort(positions);
   // Both lists are in key order, so only later positions can match after a match.
   std::size_t next = 0;
-  return impl_->cut(range, 0, cut, boundaries.size() + 1, [&](const LeafIndex::Run& run) {
-    const auto match = std::ranges::lower_bound(positions, std::pair{run.boundary, next});
-    if (match == positions.end() || match->first != run.boundary) return false;
+  return impl_->cut(range, 0, cut, boundaries.size() + 1, [&](const LeafIndex::Subtree& subtree) {
+    const auto match = std::ranges::lower_bound(positions, std::pair{subtree.boundary, next});
+    if (match == positions.end() || match->first != subtree.boundary) return false;
     next = match->second + 1;
     return true;
   });

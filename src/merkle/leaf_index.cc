@@ -35,7 +35,7 @@ struct LeafIndex::Node {
   std::vector<std::uint64_t> heads;  // Of the same children: the eight bytes after it.
 };
 
-struct LeafIndex::Child : Run {
+struct LeafIndex::Child : Subtree {
   std::unique_ptr<Node> below;  // None: a leaf.
 };
 
@@ -282,8 +282,8 @@ std::vector<core::Bytes> LeafIndex::take_outdated() {
 // An estimate that visits no node: the tree may have hundreds of thousands. Vectors have some room
 // to grow, and there is a node for each branch.
 std::size_t LeafIndex::bytes() const {
-  const auto runs = leaves_ * (sizeof(Child) + sizeof(std::uint64_t)) / 5 * 6;
-  return runs + leaves_ / core::limits::branch_fanout_mean * sizeof(Node) + key_bytes_;
+  const auto children_bytes = leaves_ * (sizeof(Child) + sizeof(std::uint64_t)) / 5 * 6;
+  return children_bytes + leaves_ / core::limits::branch_fanout_mean * sizeof(Node) + key_bytes_;
 }
 
 core::Range LeafIndex::leaf_of(core::BytesView key) const {
@@ -323,7 +323,7 @@ std::optional<int> LeafIndex::top_level(const core::Range& range) const {
 }
 
 void LeafIndex::visit(const core::Range& range, int level,
-                      const std::function<bool(const Run&)>& visitor) const {
+                      const std::function<bool(const Subtree&)>& visitor) const {
   // Returns false when the visitor stops the visit.
   const auto walk = [&](this const auto& self, const Node& node, int height,
                         core::BytesView node_end) -> bool {

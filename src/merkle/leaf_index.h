@@ -1,7 +1,7 @@
 #pragma once
-// The content-defined Merkle tree over the newest records, in memory. A leaf is a run of adjacent
-// keys between two boundary keys, a branch is a run of leaves, and each has a summary. The tree
-// does not contain records: a leaf takes about 120 bytes for 48 of them.
+// The content-defined Merkle tree over the newest records, in memory. A leaf is a range of adjacent
+// keys between two boundary keys, a branch is a sequence of leaves, and each has a summary. The
+// tree does not contain records: a leaf takes about 120 bytes for 48 of them.
 //
 //   height 5  [u ............................................. v)   the root node
 //   height 1  [u ................)[m .............)[q ....... v)    cut at boundaries of level >= 1
@@ -28,11 +28,11 @@ namespace starling::merkle {
 class LeafIndex {
  public:
   // One leaf or one whole branch.
-  struct Run {
+  struct Subtree {
     core::Bytes begin;
     std::uint32_t boundary = 0;  // Low 32 bits of the key hash of `begin`.
-    std::int8_t level = 0;       // The boundary level of `begin`; no_boundary for the first run.
-    bool is_saved = false;       // For a leaf: the store holds this summary.
+    std::int8_t level = 0;  // The boundary level of `begin`; no_boundary for the first subtree.
+    bool is_saved = false;  // For a leaf: the store holds this summary.
     Summary summary;
     // Its latest change; for a branch, an upper bound.
     ChangeLog::Offset latest = ChangeLog::nowhere;
@@ -46,8 +46,8 @@ class LeafIndex {
   // Divides the leaf that holds `boundary` there, and every branch that this boundary begins.
   // `right` is the summary of the leaf's records from `boundary` on.
   void split(core::BytesView boundary, std::uint64_t key_hash, const Summary& right);
-  // Undoes split: joins the runs that begin at `boundary` with the runs before them. The tree must
-  // contain `boundary`.
+  // Undoes split: joins the subtrees that begin at `boundary` with the subtrees before them. The
+  // tree must contain `boundary`.
   void join(core::BytesView boundary);
 
   // ---- changes of the last cuts -----------------------------------------------------------------
@@ -80,11 +80,11 @@ class LeafIndex {
   bool has_leaf_at(core::BytesView key) const;
   // The highest level with a boundary strictly inside `range`.
   std::optional<int> top_level(const core::Range& range) const;
-  // Visits the runs that make up `range`, in key order, until the visitor returns false. Uses as
-  // few runs as possible, but begins a new one at each boundary of `level` or above. Neither end of
-  // `range` may lie inside a leaf.
+  // Visits the subtrees that make up `range`, in key order, until the visitor returns false. Uses
+  // as few subtrees as possible, but begins a new one at each boundary of `level` or above. Neither
+  // end of `range` may lie inside a leaf.
   void visit(const core::Range& range, int level,
-             const std::function<bool(const Run&)>& visitor) const;
+             const std::function<bool(const Subtree&)>& visitor) const;
 
  private:
   struct Node;
@@ -102,7 +102,7 @@ class LeafIndex {
   ChangeLog changes_;
   Summary total_;
   std::size_t leaves_ = 1;
-  std::size_t key_bytes_ = 0;  // Heap memory of the `begin` keys of all runs.
+  std::size_t key_bytes_ = 0;  // Heap memory of the `begin` keys of all subtrees.
 };
 
 }

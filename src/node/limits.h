@@ -173,10 +173,10 @@ inline constexpr std::uint64_t survey_interval_cuts = 10;
 inline constexpr auto survey_timeout = 3s;
 
 // ---- clients ----------------------------------------------------------------------------------
-// The runs of a call that were discarded after cache misses may total this many work budgets, or a
-// few seconds. Other clients are served between runs.
+// The attempts at a call that were discarded after cache misses may total this many work budgets,
+// or a few seconds. Other clients are served between attempts.
 inline constexpr std::uint64_t dropped_budgets_max = 32;
-// Each such run counts at least this much, for its wait. So a call runs at most 32,000 times.
+// Each such attempt counts at least this much, for its wait. So a call runs at most 32,000 times.
 inline constexpr std::uint64_t work_of_rerun = 4'000;
 // When calls that had to wait have run for this long, other clients are served before the next one.
 inline constexpr auto call_time_per_turn = 5ms;

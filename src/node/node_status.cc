@@ -43,7 +43,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::corrupt:
     case Refusal::too_large:
     case Refusal::too_many_elements:
-    case Refusal::too_many_runs:
+    case Refusal::too_many_attempts:
     case Refusal::alone:
     case Refusal::unconfirmed:
     case Refusal::overloaded:

@@ -34,16 +34,16 @@ inline constexpr std::size_t cleared_per_call_max = 2 * 1024;
 inline constexpr std::size_t dead_shares_max = 16;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_per_call_max = 1024;
-// Work budget for one run of a call. One unit is about 25 ns, so a run can block other clients for
-// about 100 ms.
+// Work budget for one attempt at a call. One unit is about 25 ns, so an attempt can block other
+// clients for about 100 ms.
 inline constexpr std::uint64_t call_work_default = 4'000'000;
 inline constexpr std::uint64_t work_of_row = 2;      // An element that a walk passes.
 inline constexpr std::uint64_t work_of_lookup = 8;   // A record that is found by its key.
 inline constexpr std::uint64_t bytes_per_work = 64;  // Bytes that are copied, hashed or compared.
 // The size of one listing of elements. A call that reads many elements gets longer listings: see
 // replica/state/range_loader.h.
-inline constexpr std::size_t run_bytes = 64 * 1024;
-// One run of a call lists this many elements from the store's memory, in about 10 ms. A worker
+inline constexpr std::size_t chunk_bytes = 64 * 1024;
+// One attempt at a call lists this many elements from the store's memory, in about 10 ms. A worker
 // lists the rest. Each listing counts as 8 more elements, and large elements count one per 64
 // bytes.
 inline constexpr std::size_t listed_per_call_max = 24 * 1024;

@@ -112,12 +112,12 @@ class Line {
         0);
   }
 
-  std::optional<core::Hlc> run_end(bool is_behind) const {
+  std::optional<core::Hlc> segment_end(bool is_behind) const {
     return is_behind ? std::optional{gossip::last_cut_end(core::Hlc::from_ms(now_ms_))}
                      : std::nullopt;
   }
   bool send(bool is_behind) {
-    auto message = log_.take(office, core::Hlc::from_ms(now_ms_ + 1), {}, run_end(is_behind));
+    auto message = log_.take(office, core::Hlc::from_ms(now_ms_ + 1), {}, segment_end(is_behind));
     if (message) on_their_way_.push_back(*message);
     return message.has_value();
   }
@@ -144,7 +144,7 @@ class Line {
     return true;
   }
   bool forward(bool is_behind) {
-    const auto message = forwarded_.take(shop, {}, run_end(is_behind));
+    const auto message = forwarded_.take(shop, {}, segment_end(is_behind));
     if (!message) return false;
     note(shop_.take(*message));
     forwarded_.on_ack(shop, message->first_sequence, {});

@@ -176,7 +176,7 @@ struct KeyPage {
   bool has_too_many = false;  // The call has listed more than it may, and the page is empty.
 };
 
-// The result of one part of a call that is too large for one run: see node/calls/split_call.h.
+// The result of one part of a call that is too large for one attempt: see node/calls/split_call.h.
 struct CallPart {
   core::Bytes answer{};                   // The call's answer consists of those of its parts.
   std::optional<core::Bytes> progress{};  // For the next part; none: this was the last one.
@@ -197,7 +197,7 @@ using PartBodyMaker = core::FunctionRef<PartBody(core::BytesView description)>;
 // atomically after the body has ended; each record gets its last change.
 //
 // A body may use any key. If a record is not in memory, it reads as absent and has_cache_misses()
-// turns true. The body then runs again when the record has been read, and only its last run counts.
+// turns true. The body then runs again when the record has been read, and the last attempt counts.
 class RecordAccess {
  public:
   virtual ~RecordAccess() = default;
@@ -208,10 +208,10 @@ class RecordAccess {
   // The body will not run again, if it uses only the keys that the call has named, and these only
   // as strings. So it may consume its input.
   virtual bool runs_once() const = 0;
-  // Discards this run. The call is queued, and its body runs again later.
+  // Discards this attempt. The call is queued, and its body runs again later.
   virtual void postpone() = 0;
-  // Discards this run: the call must run in parts. If these can begin now, this calls `make_plan`,
-  // and the body never runs again. Otherwise the body runs again later.
+  // Discards this attempt: the call must run in parts. If these can begin now, this calls
+  // `make_plan`, and the body never runs again. Otherwise the body runs again later.
   virtual void split(core::FunctionRef<SplitPlan()> make_plan) = 0;
 
   // ---- keys of any type
@@ -268,9 +268,9 @@ class RecordAccess {
   // is too large and will be refused, so the body should end.
   virtual bool spend(std::uint64_t work) = 0;
   bool is_too_large() { return !spend(0); }
-  // Reports how long this run has taken, which the node cannot measure.
+  // Reports how long this attempt has taken, which the node cannot measure.
   virtual void note_time(core::Duration taken) = 0;
-  // The caller has memory for the answer of this run, so LocalCall::may_hold is not asked.
+  // The caller has memory for the answer of this attempt, so LocalCall::may_hold is not asked.
   virtual void keep_answer() = 0;
   // How many keys a database has. Expired ones count until they are purged.
   virtual std::uint64_t live_records(core::Space database) const = 0;

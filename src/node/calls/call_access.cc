@@ -29,7 +29,7 @@ KeyState state_with_siblings(replica::Collection& collection) {
 
 }
 
-void CallAccess::begin(const LocalCall& call, const RunTerms& terms) {
+void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
   call_ = &call;
   terms_ = terms;
   keeps_answer_ = is_dropped_ = is_postponed_ = is_locked_out_ = needs_key_count_ = false;
@@ -81,7 +81,7 @@ std::optional<KeyPage> CallAccess::list_keys(const KeyQuery& query) {
   const auto listings = terms_.waiting != nullptr ? terms_.waiting->listings.lock() : nullptr;
   auto page = listings ? listings->page(query) : std::nullopt;
   if (!page) {
-    // A run with cache misses may have gone astray, and ask for anything.
+    // An attempt with cache misses may have gone astray, and ask for anything.
     if (!has_cache_misses()) unlisted_ = query;
     transaction_.note_listing_miss();
     return std::nullopt;
@@ -97,7 +97,7 @@ const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
   check_lock(key);
   const auto* const stored = transaction_.read(key, want);
   if (stored == nullptr) return nullptr;
-  // A read must not answer "absent": the next run is refused.
+  // A read must not answer "absent": the next attempt is refused.
   if (stored->presence == ports::Presence::corrupt && !call_->is_write) transaction_.note_miss(key);
   return stored->presence == ports::Presence::found ? &stored->record : nullptr;
 }

@@ -20,8 +20,8 @@ namespace starling::node {
 // A call that uses more bytes of cached values waits until the answers of other calls are sent.
 inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
 
-// The circumstances of one run. The default is a call that runs immediately.
-struct RunTerms {
+// The circumstances of one attempt. The default is a call that runs immediately.
+struct AttemptTerms {
   const WaitingCall* waiting = nullptr;
   // Limits the values that add_key() keeps in memory, and an answer without a reservation.
   std::size_t bytes_free = unasked_bytes_max;
@@ -39,8 +39,8 @@ class CallAccess final : public RecordAccess {
         sync_replication_{sync_replication},
         pop_grace_{pop_grace} {}
 
-  // Prepares the next run of `call`. Its transaction must have begun.
-  void begin(const LocalCall& call, const RunTerms& terms);
+  // Prepares the next attempt at `call`. Its transaction must have begun.
+  void begin(const LocalCall& call, const AttemptTerms& terms);
   bool keeps_answer() const { return keeps_answer_; }
   // The time that bodies have reported since the last call.
   core::Duration take_time() { return std::exchange(time_, {}); }
@@ -48,11 +48,11 @@ class CallAccess final : public RecordAccess {
   bool is_postponed() const { return is_postponed_; }
   // The call must wait for the end of the split call.
   bool is_locked_out() const { return is_locked_out_; }
-  // The last run has asked for the number of keys, which is not known yet.
+  // The last attempt has asked for the number of keys, which is not known yet.
   bool needs_key_count() const { return needs_key_count_; }
   bool has_plan() const { return plan_.has_value(); }
   SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
-  // The listing that the last run needed but did not have.
+  // The listing that the last attempt needed but did not have.
   std::optional<KeyQuery> take_unlisted() { return std::exchange(unlisted_, std::nullopt); }
 
   void on_rules_changed() { ++rule_changes_; }
@@ -119,7 +119,7 @@ class CallAccess final : public RecordAccess {
   SyncReplication& sync_replication_;
   PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
-  RunTerms terms_;
+  AttemptTerms terms_;
   core::Duration time_{};
   std::uint64_t rule_changes_ = 0;
   bool keeps_answer_ = false;

@@ -122,7 +122,7 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
   });
 }
 
-LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms, Answer& answer,
+LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const AttemptTerms& terms, Answer& answer,
                                          replica::CacheMisses* misses) {
   auto& transaction = replica_.transaction;
   access_.begin(call, terms);
@@ -160,7 +160,7 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms,
 }
 
 // Returns Answer::written.
-core::Hlc LocalCalls::commit(const LocalCall& call, const RunTerms& terms) {
+core::Hlc LocalCalls::commit(const LocalCall& call, const AttemptTerms& terms) {
   const auto bytes_before = storage_.records.batch_bytes();
   const auto written = replica_.transaction.commit();
   if (written != core::Hlc{}) {
@@ -213,12 +213,12 @@ void LocalCalls::wait_for_memory(WaitingCall& call, std::size_t bytes) {
   calls_.park(call, WaitReason::memory);
 }
 
-// Lets the call run again when it will find what its last run has missed.
+// Lets the call run again when it will find what its last attempt has missed.
 void LocalCalls::supply(WaitingCall& call, replica::CacheMisses misses) {
   if (misses.refusal) return refuse(call, *misses.refusal);
   call.work_dropped += std::max(replica_.transaction.work(), limits::work_of_rerun);
   if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
-    return refuse(call, Refusal::too_many_runs);
+    return refuse(call, Refusal::too_many_attempts);
   }
   if (access_.needs_key_count()) return calls_.park(call, WaitReason::key_count);
   if (!call.reads_ahead) {
@@ -230,13 +230,13 @@ void LocalCalls::supply(WaitingCall& call, replica::CacheMisses misses) {
   const auto was_missed = [&](const core::Bytes& key) { return misses.keys.erase(key) > 0; };
   if (std::ranges::count_if(call.keys, was_missed) > 0) call.want = ports::Want::values;
   const auto known_keys = call.keys.size();
-  std::size_t found_bytes = 0;  // A script may find thousands of keys in one run.
+  std::size_t found_bytes = 0;  // A script may find thousands of keys in one attempt.
   for (const auto& key : misses.keys) {
     if (found_bytes > replica_.transaction.memory_max() / 2) break;
     if (!is_added(key)) found_bytes += core::limits::read_key_bytes + 3 * key.size();
     call.keys.push_back(key);
   }
-  if (!call.held) call.held = std::make_shared<replica::HeldRuns>();
+  if (!call.held) call.held = std::make_shared<replica::HeldChunks>();
   auto& loader = replica_.range_loader;
   std::size_t added_bytes = 0;
   for (const auto& key : call.keys) added_bytes += is_added(key) ? replica::memory_for(key) : 0;
@@ -410,7 +410,7 @@ bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>
   return false;
 }
 
-void LocalCalls::run_admitted(WaitingCall& call, const RunTerms& terms) {
+void LocalCalls::run_admitted(WaitingCall& call, const AttemptTerms& terms) {
   replica_.transaction.begin(replica::Transaction::Role::admitted);
   Answer answer;
   replica::CacheMisses misses;

@@ -1,7 +1,7 @@
 #pragma once
-// Runs application calls and scans. Every body runs in run_body(). After a cache miss, the run is
-// discarded and retried once the records are in memory. Writes also wait while the disk is behind.
-// A call that cannot run is refused, and an oversized call may run in parts (split_call.h).
+// Runs application calls and scans. Every body runs in run_body(). After a cache miss, the attempt
+// is discarded and retried once the records are in memory. Writes also wait while the disk is
+// behind. A call that cannot run is refused, and an oversized call may run in parts (split_call.h).
 //
 //   run ──▶ run_body ──▶ answer
 //              └─cannot run now─▶ admit ─▶ run_when_readable ─▶ execute ─▶ run_body ─▶ answer
@@ -94,11 +94,11 @@ class LocalCalls {
   Outcome run_immediately(LocalCall& call, Ran& ran);
   // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.
   std::uint64_t notify_when_due(const LocalCall& call, const Answer& answer);
-  core::Hlc commit(const LocalCall& call, const RunTerms& terms);
+  core::Hlc commit(const LocalCall& call, const AttemptTerms& terms);
   bool hold_keys(const LocalCall& call);
-  // Requires that the transaction has begun, and ends it. If the run does not count, `misses` says
-  // why.
-  Outcome run_body(LocalCall& call, const RunTerms& terms, Answer& answer,
+  // Requires that the transaction has begun, and ends it. If the attempt does not count, `misses`
+  // says why.
+  Outcome run_body(LocalCall& call, const AttemptTerms& terms, Answer& answer,
                    replica::CacheMisses* misses);
   // `being_cleared`: see replica::Transaction.
   void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
@@ -119,7 +119,7 @@ class LocalCalls {
   // Whether the body can run on the records read so far. The call stays active only if it can.
   bool check_records(WaitingCall& call, const std::vector<core::Bytes>& siblings,
                      std::size_t value_bytes);
-  void run_admitted(WaitingCall& call, const RunTerms& terms);
+  void run_admitted(WaitingCall& call, const AttemptTerms& terms);
   void send_answer(const WaitingCall& call, Answer answer);
   // Calls read their values in arrival order, because many concurrent reads could exhaust memory.
   void read_values(WaitingCall& call, std::size_t bytes);

@@ -1,6 +1,6 @@
 #pragma once
-// Runs a call in parts when it is too large for a single run. A node runs one such call at a time.
-// Its keys stay locked throughout, so other calls see either all of its changes or none.
+// Runs a call in parts when it is too large for a single attempt. A node runs one such call at a
+// time. Its keys stay locked throughout, so other calls see either all of its changes or none.
 //
 // The plan is persisted, and each part's batch records the progress, forming a redo log. After a
 // restart, the keys are locked immediately and the remaining parts run. They are skipped if the
@@ -61,7 +61,7 @@ class SplitCall {
   std::set<core::Bytes, std::less<>> locked_;
   bool needs_space_ = true;
   core::Bytes progress_;
-  std::optional<core::Bytes> next_progress_;  // The result of the last run of the present part.
+  std::optional<core::Bytes> next_progress_;  // The result of the last attempt at the present part.
   std::optional<Refused> refused_;
   std::optional<core::Instant> due_at_;
   Finished result_;

@@ -32,7 +32,7 @@ void WaitingCalls::park(WaitingCall& call, WaitReason reason) {
   STARLING_ASSERT(!call.reason);
   call.reason = reason;
   queue_of(reason).ids.insert(call.id);
-  // A turn is for one run. Reads wait for it, too, so a paused write must not keep it.
+  // A turn is for one attempt. Reads wait for it, too, so a paused write must not keep it.
   auto& turn = queue_of(WaitReason::turn).permit;
   if (turn == call.id && reason != WaitReason::records) turn = CallId::none;
   if (!is_long_wait(reason)) return;

@@ -40,16 +40,17 @@ enum class WaitReason : std::uint8_t {
 
 struct WaitingCall : LocalCall {
   CallId id = CallId::none;
-  std::optional<WaitReason> reason{};         // None: the call is active.
-  std::shared_ptr<replica::HeldRuns> held{};  // Cached ranges that its next run needs.
-  std::weak_ptr<KeyListings> listings{};      // A part of `held`.
-  std::uint64_t work_dropped = 0;             // The work of its runs that missed records.
-  std::size_t keys_prefetched = 0;            // For WaitReason::prefetch.
-  std::size_t bytes_wanted = 0;               // For WaitReason::memory.
+  std::optional<WaitReason> reason{};           // None: the call is active.
+  std::shared_ptr<replica::HeldChunks> held{};  // Cached ranges that its next attempt needs.
+  std::weak_ptr<KeyListings> listings{};        // A part of `held`.
+  std::uint64_t work_dropped = 0;               // The work of its attempts that missed records.
+  std::size_t keys_prefetched = 0;              // For WaitReason::prefetch.
+  std::size_t bytes_wanted = 0;                 // For WaitReason::memory.
   // The end of all its waits for WaitReason::second_host. The first of them sets it.
   std::optional<core::Instant> throttled_until{};
-  bool is_part = false;     // It is one part of a split call.
-  bool reads_ahead = true;  // False: each run gets only the first record that the last one missed.
+  bool is_part = false;  // It is one part of a split call.
+  bool reads_ahead =
+      true;  // False: each attempt gets only the first record that the last one missed.
 };
 
 class WaitingCalls {

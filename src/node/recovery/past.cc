@@ -195,7 +195,7 @@ void Past::on_written(std::uint64_t number, const LocalReply& result) {
   if (const auto* const refused = std::get_if<Refused>(&result)) {
     const bool is_too_large = refused->why == Refusal::too_large ||
                               refused->why == Refusal::too_many_elements ||
-                              refused->why == Refusal::too_many_runs;
+                              refused->why == Refusal::too_many_attempts;
     if (!is_too_large || page->plans.size() == 1) return finish(number, result);
     cut_page(*page, page->plans.size() / 2);
     return write(number);

@@ -141,8 +141,8 @@ void Forwarding::send_tree_updates() {
 }
 
 std::optional<gossip::Rumours> Forwarding::take(core::NodeId peer,
-                                                std::optional<core::Hlc> run_end) {
-  auto message = log_.take(peer, instant(), run_end);
+                                                std::optional<core::Hlc> segment_end) {
+  auto message = log_.take(peer, instant(), segment_end);
   if (message) shared_.counters.rumours_forwarded += message->records->size();
   return message;
 }

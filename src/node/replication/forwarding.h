@@ -49,8 +49,8 @@ class Forwarding {
   void give_up_if_silent(core::NodeId peer, core::Instant bound) {
     log_.give_up_if_silent(peer, bound);
   }
-  void coalesce_backlog(core::NodeId peer, core::Hlc run_end) {
-    log_.coalesce_backlog(peer, run_end);
+  void coalesce_backlog(core::NodeId peer, core::Hlc segment_end) {
+    log_.coalesce_backlog(peer, segment_end);
   }
   void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
   void on_complete(core::NodeId peer, core::Hlc bound) { log_.on_complete(peer, bound); }
@@ -64,7 +64,7 @@ class Forwarding {
   // A forwarded record stamped at or below `bound` is on its way to the peer.
   bool is_bringing(core::NodeId peer, core::Hlc bound) const { return log_.is_behind(peer, bound); }
   // See gossip::ForwardLog::take.
-  std::optional<gossip::Rumours> take(core::NodeId peer, std::optional<core::Hlc> run_end);
+  std::optional<gossip::Rumours> take(core::NodeId peer, std::optional<core::Hlc> segment_end);
   const gossip::ForwardLog& log() const { return log_; }
   std::size_t bytes() const { return log_.bytes(); }
 

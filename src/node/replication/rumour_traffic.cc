@@ -728,10 +728,11 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
   if (!may_delay(peer) || !log_.oldest_unsent(peer)) link.batch_begin = added_bytes();
   const bool is_blocked = log_.is_window_full(peer) || forwarding_.log().is_window_full(peer);
   send(peer, link.window.on_burst_ended(is_blocked, now));
-  // The next run can begin just after the present cut ends, and no event announces that.
+  // The next segment can begin just after the present cut ends, and no event announces that.
   if (link.window.is_coalescing(now)) {
-    const core::Instant next_run = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
-    core::keep_earlier(next_push_at_, std::optional{next_run});
+    const core::Instant next_segment =
+        now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
+    core::keep_earlier(next_push_at_, std::optional{next_segment});
   }
 }
 
@@ -740,14 +741,14 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   // can keep it from ever merging our roster, in order to go on reading there.
   if (!shared_.links.knows_expulsions(peer)) return std::nullopt;
 
-  // A link that lags sends runs, and later writes wait for the next one.
-  std::optional<core::Hlc> run_end;
+  // A link that lags sends segments, and later writes wait for the next one.
+  std::optional<core::Hlc> segment_end;
   if (link.window.is_coalescing(clock_.instant()) || is_left_to_repair(peer))
-    run_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
-  // A client that waits for a peer should not also wait for a run to end, or for a repair.
-  const bool is_urgent = run_end && (sync_replication_.is_waiting() ||
-                                     waits_.awaits(peer, core::cut_of(clock_.hlc())));
-  if (run_end && !is_urgent) {
+    segment_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
+  // A client that waits for a peer should not also wait for a segment to end, or for a repair.
+  const bool is_urgent = segment_end && (sync_replication_.is_waiting() ||
+                                         waits_.awaits(peer, core::cut_of(clock_.hlc())));
+  if (segment_end && !is_urgent) {
     if (is_left_to_repair(peer)) {
       // Nothing new is sent. One message moves the link past the writes that repairs have brought.
       const auto held = log_.held_by_one([peer](core::NodeId id) { return id == peer; });
@@ -759,17 +760,17 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   // The kind that has sent fewer bytes goes first, so that neither starves the other. A kind that
   // has nothing to send saves up no credit.
   if (link.own_lead > 0) {
-    if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
+    if (auto forwarded = forwarding_.take(peer, segment_end)) return forwarded;
     link.own_lead = 0;
   }
-  if (auto own = take_own(peer, pushed_below_, is_urgent ? clock_.hlc() : run_end)) return own;
+  if (auto own = take_own(peer, pushed_below_, is_urgent ? clock_.hlc() : segment_end)) return own;
   link.own_lead = 0;
-  return forwarding_.take(peer, run_end);
+  return forwarding_.take(peer, segment_end);
 }
 
 std::optional<gossip::Rumours> RumourTraffic::take_own(core::NodeId peer, core::Hlc bound,
-                                                       std::optional<core::Hlc> run_end) {
-  auto own = log_.take(peer, bound, clock_.instant(), run_end);
+                                                       std::optional<core::Hlc> segment_end) {
+  auto own = log_.take(peer, bound, clock_.instant(), segment_end);
   if (!own) return own;
   // From now on, these values can no longer be withheld in favour of a version with a TTL.
   replica_.writer.unsent().on_sent(gossip::newest_of(*own));

@@ -15,11 +15,11 @@
 //
 //   full ──no root matches for 8 cuts──▶ saturated ──a partial repair──▶ left to repair
 //
-//   full            A side coalesces: it sends its backlog in *runs*, which end at a cut and skip
-//                   the versions that were overwritten within the run.
-//   saturated       For about a minute, runs end only with a *round* of five cuts, and roots are
-//                   compared only there. Repairs wait while a long backlog shrinks (*draining*).
-//                   Otherwise rumours and repairs take turns.
+//   full            A side coalesces: it sends its backlog in *segments*, which end at a cut and
+//                   skip the versions that were overwritten within the segment.
+//   saturated       For about a minute, segments end only with a *round* of five cuts, and roots
+//                   are compared only there. Repairs wait while a long backlog shrinks
+//                   (*draining*). Otherwise rumours and repairs take turns.
 //   left to repair  This node sends only rumours that a client waits for, and Sessions runs repairs
 //                   back to back. A repair is *partial* if concurrent deletes or conflicts keep it
 //                   from proving that the nodes are in sync, so that it needs another one
@@ -220,7 +220,7 @@ class RumourTraffic {
   // The next message for this link, if one may be sent now.
   std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);
   std::optional<gossip::Rumours> take_own(core::NodeId peer, core::Hlc bound,
-                                          std::optional<core::Hlc> run_end);
+                                          std::optional<core::Hlc> segment_end);
   void send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo);
   // Sends or delays the acknowledgements that have become ready.
   void collect_acks();
@@ -255,7 +255,7 @@ class RumourTraffic {
   core::Hlc pushed_below_;           // The send bound of the last push.
   std::uint64_t pushed_end_ = 0;     // RumourLog::end() then.
   std::uint64_t pushed_forwarded_ = 0;         // ForwardLog::newest() then.
-  std::optional<core::Instant> next_push_at_;  // When the next run or batch is due.
+  std::optional<core::Instant> next_push_at_;  // When the next segment or batch is due.
   bool has_heard_awaited_ = false;             // Since the last push: a client of a peer waits.
   bool has_late_ = false;                      // See take_has_late().
   core::Cut gaps_reviewed_at_;

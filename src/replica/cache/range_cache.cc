@@ -12,24 +12,24 @@
 namespace starling::replica {
 namespace {
 
-using core::limits::run_rows;
+using core::limits::chunk_rows;
 
-constexpr std::size_t short_run_rows = run_rows / 4;
+constexpr std::size_t short_chunk_rows = chunk_rows / 4;
 constexpr std::size_t evictions_per_step_max = 4096;
 constexpr std::size_t idle_calls_max = 4096;
-constexpr std::size_t hints_per_run = 4;  // At least; fewer than twice as many.
+constexpr std::size_t hints_per_chunk = 4;  // At least; fewer than twice as many.
 constexpr std::size_t rows_prefetched_max = 16;
 
 // Without its rows; with the node of the map, the hints, and the blocks of the shared pointers.
-std::size_t memory_of(const RangeCache::Run& run) {
-  return sizeof run + 208 + run.range.begin.capacity() + run.range.end.capacity();
+std::size_t memory_of(const RangeCache::Chunk& chunk) {
+  return sizeof chunk + 208 + chunk.range.begin.capacity() + chunk.range.end.capacity();
 }
 
-bool should_join(const RangeCache::Run& first, const RangeCache::Run& second) {
+bool should_join(const RangeCache::Chunk& first, const RangeCache::Chunk& second) {
   if (first.range.end != second.range.begin) return false;
   if (first.count == 0 || second.count == 0) return true;
-  return !first.rows == !second.rows && first.count + second.count <= run_rows &&
-         first.bytes + second.bytes <= limits::run_bytes;
+  return !first.rows == !second.rows && first.count + second.count <= chunk_rows &&
+         first.bytes + second.bytes <= limits::chunk_bytes;
 }
 
 // The rows of the listing, as they are after the changes.
@@ -62,8 +62,8 @@ CachedRow::CachedRow(core::BytesView key, const core::Record& record)
   bytes_.append(key).append(record.value);
 }
 
-std::span<const CachedRow> RangeCache::Run::rows_in(core::BytesView begin,
-                                                    core::BytesView end) const {
+std::span<const CachedRow> RangeCache::Chunk::rows_in(core::BytesView begin,
+                                                      core::BytesView end) const {
   const auto position_of = [this](core::BytesView key) {
     return std::ranges::lower_bound(*rows, key, {}, &CachedRow::key);
   };
@@ -75,46 +75,47 @@ std::span<const CachedRow> RangeCache::Run::rows_in(core::BytesView begin,
   return part;
 }
 
-RangeCache::Run*& RangeCache::hint_for(core::BytesView begin) {
-  if (const auto wanted = std::bit_ceil(hints_per_run * (runs_.size() + 1));
+RangeCache::Chunk*& RangeCache::hint_for(core::BytesView begin) {
+  if (const auto wanted = std::bit_ceil(hints_per_chunk * (chunks_.size() + 1));
       wanted > hints_.size() || wanted < hints_.size() / 2) {
-    hints_ = std::vector<Run*>(wanted);
+    hints_ = std::vector<Chunk*>(wanted);
   }
   return hints_[merkle::value_hash(begin) & (hints_.size() - 1)];
 }
 
-RangeCache::ByBegin::iterator RangeCache::run_of(core::BytesView key) {
-  if (last_ != runs_.end() && last_->second->range.contains(key)) return last_;
-  auto at = runs_.upper_bound(key);
-  return at != runs_.begin() && key < (--at)->second->range.end ? last_ = at : runs_.end();
+RangeCache::ByBegin::iterator RangeCache::chunk_of(core::BytesView key) {
+  if (last_ != chunks_.end() && last_->second->range.contains(key)) return last_;
+  auto at = chunks_.upper_bound(key);
+  return at != chunks_.begin() && key < (--at)->second->range.end ? last_ = at : chunks_.end();
 }
 
-RangeCache::Run* RangeCache::find(core::BytesView key, core::Direction direction) {
+RangeCache::Chunk* RangeCache::find(core::BytesView key, core::Direction direction) {
   idle_calls_ = 0;
-  auto at = runs_.end();
+  auto at = chunks_.end();
   if (direction == core::Direction::forwards) {
     auto& hint = hint_for(key);
     if (hint != nullptr && hint->range.begin == key) {
       hint->is_used = true;
       return hint;
     }
-    at = run_of(key);
-    if (at != runs_.end() && at->first == key) hint = at->second.get();
-  } else if (auto above = runs_.lower_bound(key); above != runs_.begin()) {
+    at = chunk_of(key);
+    if (at != chunks_.end() && at->first == key) hint = at->second.get();
+  } else if (auto above = chunks_.lower_bound(key); above != chunks_.begin()) {
     if (key <= (--above)->second->range.end) at = above;
   }
-  if (at == runs_.end()) return nullptr;
+  if (at == chunks_.end()) return nullptr;
   at->second->is_used = true;
   return at->second.get();
 }
 
-RangeCache::Passed RangeCache::pass_from(const Run& run, core::BytesView limit,
+RangeCache::Passed RangeCache::pass_from(const Chunk& chunk, core::BytesView limit,
                                          core::Direction direction, std::uint64_t rows_max) {
   const bool is_forwards = direction == core::Direction::forwards;
-  Passed passed{&run};
-  for (auto at = run_of(run.range.begin); is_forwards || at != runs_.begin(); ++passed.runs) {
+  Passed passed{&chunk};
+  for (auto at = chunk_of(chunk.range.begin); is_forwards || at != chunks_.begin();
+       ++passed.chunks) {
     std::advance(at, is_forwards ? 1 : -1);
-    if (at == runs_.end()) break;
+    if (at == chunks_.end()) break;
     auto& next = *at->second;
     const auto& last = passed.last->range;
     const bool follows = is_forwards ? next.range.begin == last.end && next.range.end <= limit
@@ -129,74 +130,75 @@ RangeCache::Passed RangeCache::pass_from(const Run& run, core::BytesView limit,
 
 core::Range RangeCache::gap(core::Range range, core::Direction direction) const {
   if (direction == core::Direction::forwards) {
-    const auto next = runs_.lower_bound(range.begin);
-    if (next != runs_.end() && next->first < range.end) range.end = next->first;
-  } else if (auto above = runs_.lower_bound(range.end); above != runs_.begin()) {
+    const auto next = chunks_.lower_bound(range.begin);
+    if (next != chunks_.end() && next->first < range.end) range.end = next->first;
+  } else if (auto above = chunks_.lower_bound(range.end); above != chunks_.begin()) {
     range.begin = std::max(range.begin, (--above)->second->range.end);
   }
   return range;
 }
 
-RangeCache::Runs RangeCache::fill(const ports::Listing& listing, const Changes& changes) {
+RangeCache::Chunks RangeCache::fill(const ports::Listing& listing, const Changes& changes) {
   auto rows = rows_of(listing, changes);
-  Runs runs;
+  Chunks chunks;
   auto begin = rows.begin();
   for (auto rest = listing.covered; !rest.is_empty();) {
-    const auto known = run_of(rest.begin);
+    const auto known = chunk_of(rest.begin);
     const auto part =
-        known != runs_.end() ? known->second->range : gap(rest, core::Direction::forwards);
+        known != chunks_.end() ? known->second->range : gap(rest, core::Direction::forwards);
     const auto end = std::ranges::lower_bound(begin, rows.end(), part.end, {}, &CachedRow::key);
-    if (known != runs_.end()) {
-      runs.push_back(known->second);
+    if (known != chunks_.end()) {
+      chunks.push_back(known->second);
     } else {
-      add_runs(part, begin, end, runs);
+      add_chunks(part, begin, end, chunks);
     }
     rest.begin = part.end;
     begin = end;
   }
-  return runs;
+  return chunks;
 }
 
-void RangeCache::add_runs(core::Range range, Rows::iterator begin, Rows::iterator end,
-                          Runs& added) {
+void RangeCache::add_chunks(core::Range range, Rows::iterator begin, Rows::iterator end,
+                            Chunks& added) {
   const auto take_up_to = [&](Rows::iterator last) {
     return Rows(std::make_move_iterator(std::exchange(begin, last)), std::make_move_iterator(last));
   };
-  while (std::cmp_greater(end - begin, run_rows + run_rows / 2)) {
-    core::Bytes next{begin[run_rows].key()};
-    added.push_back(add({std::exchange(range.begin, next), next}, take_up_to(begin + run_rows)));
+  while (std::cmp_greater(end - begin, chunk_rows + chunk_rows / 2)) {
+    core::Bytes next{begin[chunk_rows].key()};
+    added.push_back(add({std::exchange(range.begin, next), next}, take_up_to(begin + chunk_rows)));
   }
   added.push_back(add(std::move(range), take_up_to(end)));
 }
 
-std::shared_ptr<RangeCache::Run> RangeCache::add(core::Range range, Rows rows) {
-  auto run = std::make_shared<Run>();
-  run->range = std::move(range);
-  run->count = rows.size();
-  for (const auto& row : rows) run->bytes += row.memory();
-  run->rows = std::make_shared<Rows>(std::move(rows));
-  bytes_ += memory_of(*run) + run->bytes;
-  note_if_joinable(runs_.emplace(run->range.begin, run).first);
-  return run;
+std::shared_ptr<RangeCache::Chunk> RangeCache::add(core::Range range, Rows rows) {
+  auto chunk = std::make_shared<Chunk>();
+  chunk->range = std::move(range);
+  chunk->count = rows.size();
+  for (const auto& row : rows) chunk->bytes += row.memory();
+  chunk->rows = std::make_shared<Rows>(std::move(rows));
+  bytes_ += memory_of(*chunk) + chunk->bytes;
+  note_if_joinable(chunks_.emplace(chunk->range.begin, chunk).first);
+  return chunk;
 }
 
 RangeCache::ByBegin::iterator RangeCache::erase(ByBegin::iterator at) {
   bytes_ -= memory_of(*at->second) + at->second->bytes;
   if (!at->second->rows) counts_bytes_ -= memory_of(*at->second);
-  last_ = runs_.end();
+  last_ = chunks_.end();
   hint_for(at->first) = nullptr;
-  return runs_.erase(at);
+  return chunks_.erase(at);
 }
 
 RangeCache::ByBegin::iterator RangeCache::joinable_at(ByBegin::iterator at) {
-  if (at == runs_.end()) return at;
-  if (at != runs_.begin() && should_join(*std::prev(at)->second, *at->second)) return std::prev(at);
+  if (at == chunks_.end()) return at;
+  if (at != chunks_.begin() && should_join(*std::prev(at)->second, *at->second))
+    return std::prev(at);
   const auto next = std::next(at);
-  return next != runs_.end() && should_join(*at->second, *next->second) ? at : runs_.end();
+  return next != chunks_.end() && should_join(*at->second, *next->second) ? at : chunks_.end();
 }
 
 void RangeCache::note_if_joinable(ByBegin::iterator at) {
-  if (joinable_at(at) != runs_.end()) joinable_.emplace(at->first);
+  if (joinable_at(at) != chunks_.end()) joinable_.emplace(at->first);
 }
 
 void RangeCache::join_with_next(ByBegin::iterator at) {
@@ -214,13 +216,14 @@ void RangeCache::join_with_next(ByBegin::iterator at) {
   first->is_used |= second->is_used;
   bytes_ += memory_of(*first) + first->bytes;
   if (!first->rows) counts_bytes_ += memory_of(*first);
-  runs_.emplace_hint(behind, first->range.begin, first);
+  chunks_.emplace_hint(behind, first->range.begin, first);
 }
 
-void RangeCache::join_short_runs() {
+void RangeCache::join_short_chunks() {
   std::erase_if(joinable_, [this](const core::Bytes& key) {
-    for (auto at = joinable_at(run_of(key)); at != runs_.end(); at = joinable_at(run_of(key))) {
-      // A waiting call relies on the runs that it holds.
+    for (auto at = joinable_at(chunk_of(key)); at != chunks_.end();
+         at = joinable_at(chunk_of(key))) {
+      // A waiting call relies on the chunks that it holds.
       if (at->second.use_count() > 1 || std::next(at)->second.use_count() > 1) return false;
       join_with_next(at);
     }
@@ -229,70 +232,70 @@ void RangeCache::join_short_runs() {
 }
 
 void RangeCache::on_change(core::BytesView key, bool was_there, const core::Record* after) {
-  const auto at = run_of(key);
-  if (at == runs_.end()) return;
-  auto& run = *at->second;
-  if (!run.rows) {
-    run.count = run.count + (after != nullptr ? 1 : 0) - (was_there ? 1 : 0);
-    if (after == nullptr && run.count <= short_run_rows) note_if_joinable(at);
-    if (run.count > 8 * run_rows) erase(at);
+  const auto at = chunk_of(key);
+  if (at == chunks_.end()) return;
+  auto& chunk = *at->second;
+  if (!chunk.rows) {
+    chunk.count = chunk.count + (after != nullptr ? 1 : 0) - (was_there ? 1 : 0);
+    if (after == nullptr && chunk.count <= short_chunk_rows) note_if_joinable(at);
+    if (chunk.count > 8 * chunk_rows) erase(at);
     return;
   }
-  auto& rows = *run.rows;
+  auto& rows = *chunk.rows;
   const auto position = std::ranges::lower_bound(rows, key, {}, &CachedRow::key);
   const bool is_cached = position != rows.end() && position->key() == key;
-  bytes_ -= run.bytes;
-  if (is_cached) run.bytes -= position->memory();
+  bytes_ -= chunk.bytes;
+  if (is_cached) chunk.bytes -= position->memory();
   if (after != nullptr) {
     CachedRow row{key, *after};
-    run.bytes += row.memory();
+    chunk.bytes += row.memory();
     // Swapped, because assigning a short string would keep the memory of the old one.
     is_cached ? std::swap(*position, row)
               : static_cast<void>(rows.insert(position, std::move(row)));
   } else if (is_cached) {
     rows.erase(position);
   }
-  bytes_ += run.bytes;
-  run.count = rows.size();
-  if (after == nullptr && run.count <= short_run_rows) note_if_joinable(at);
-  if (rows.size() < 2 * run_rows || run.rows.use_count() > 1) return;
+  bytes_ += chunk.bytes;
+  chunk.count = rows.size();
+  if (after == nullptr && chunk.count <= short_chunk_rows) note_if_joinable(at);
+  if (rows.size() < 2 * chunk_rows || chunk.rows.use_count() > 1) return;
   const auto whole = at->second;
   erase(at);
-  Runs parts;
-  add_runs(whole->range, rows.begin(), rows.end(), parts);
+  Chunks parts;
+  add_chunks(whole->range, rows.begin(), rows.end(), parts);
 }
 
 void RangeCache::forget(core::BytesView key) {
-  if (const auto at = run_of(key); at != runs_.end()) erase(at);
+  if (const auto at = chunk_of(key); at != chunks_.end()) erase(at);
 }
 
 void RangeCache::limit(std::size_t bytes_max) {
-  join_short_runs();
+  join_short_chunks();
   const auto counts_bytes_max = bytes_max / 4;
   if (++idle_calls_ > idle_calls_max) {
     bytes_max = bytes_max / 8 + std::min(counts_bytes_, counts_bytes_max);
   }
   if (bytes_ <= bytes_max) return;
-  auto at = runs_.lower_bound(hand_);
-  auto steps = std::min(evictions_per_step_max, 2 * runs_.size());
+  auto at = chunks_.lower_bound(hand_);
+  auto steps = std::min(evictions_per_step_max, 2 * chunks_.size());
   for (; steps > 0 && bytes_ > bytes_max; --steps) {
-    if (at == runs_.end()) at = runs_.begin();
-    auto& run = *at->second;
+    if (at == chunks_.end()) at = chunks_.begin();
+    auto& chunk = *at->second;
     const bool is_held = at->second.use_count() > 1;
     const bool keeps_count =
-        run.count >= short_run_rows && (run.rows || counts_bytes_ <= counts_bytes_max);
-    if (std::exchange(run.is_used, false) || run.rows.use_count() > 1) {
+        chunk.count >= short_chunk_rows && (chunk.rows || counts_bytes_ <= counts_bytes_max);
+    if (std::exchange(chunk.is_used, false) || chunk.rows.use_count() > 1) {
       ++at;
     } else if (is_held || keeps_count) {
-      if (run.rows) counts_bytes_ += memory_of(run);
-      run.rows.reset();
-      bytes_ -= std::exchange(run.bytes, 0);
+      if (chunk.rows) counts_bytes_ += memory_of(chunk);
+      chunk.rows.reset();
+      bytes_ -= std::exchange(chunk.bytes, 0);
       ++at;
     } else {
       at = erase(at);
     }
   }
-  hand_ = at == runs_.end() ? core::BytesView{} : at->first;
+  hand_ = at == chunks_.end() ? core::BytesView{} : at->first;
 }
 
 }

@@ -15,17 +15,17 @@ constexpr std::size_t ranges_per_load_max = 32;        // Of one load.
 constexpr std::size_t doublings_max = 5;               // Of a listing: 4,096 records, 2 MiB.
 constexpr std::size_t short_listing_bytes = 8 * 1024;  // Most keys are smaller.
 
-void hold_run(HeldRuns& held, std::shared_ptr<RangeCache::Run> run, bool needs_rows) {
+void hold_chunk(HeldChunks& held, std::shared_ptr<RangeCache::Chunk> chunk, bool needs_rows) {
   if (needs_rows) {
-    held.bytes += run->bytes;
-    held.parts.push_back(run->rows);
+    held.bytes += chunk->bytes;
+    held.parts.push_back(chunk->rows);
   }
-  held.parts.push_back(std::move(run));
+  held.parts.push_back(std::move(chunk));
 }
 
 }
 
-void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held,
+void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldChunks> held,
                        Continuation done) {
   if (ranges.empty()) return done();
   if (held->bytes > limits::held_rows_bytes_free && !try_become_large(held)) {
@@ -37,9 +37,9 @@ void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns
 }
 
 void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
-                                std::shared_ptr<HeldRuns> held, PendingReads::Operation done) {
+                                std::shared_ptr<HeldChunks> held, PendingReads::Operation done) {
   if (keys.empty()) return load(std::move(ranges), std::move(held), std::move(done));
-  auto run = [this, keys, done = std::move(done)]() mutable {
+  auto step = [this, keys, done = std::move(done)]() mutable {
     for (const auto& key : keys) {
       const auto& stored = storage_.records.pinned(key);
       if (stored.presence == ports::Presence::corrupt)
@@ -48,18 +48,18 @@ void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<Range
     done();
   };
   load(std::move(ranges), std::move(held),
-       [this, keys = std::move(keys), run = std::move(run)]() mutable {
+       [this, keys = std::move(keys), step = std::move(step)]() mutable {
          const auto bytes = keys.size() * core::limits::read_key_bytes;
-         storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(run));
+         storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(step));
        });
 }
 
-bool RangeLoader::try_become_large(const std::shared_ptr<HeldRuns>& held) {
+bool RangeLoader::try_become_large(const std::shared_ptr<HeldChunks>& held) {
   if (large_.expired() && waiting_to_become_large_.empty()) large_ = held;
   return large_.lock() == held;
 }
 
-void RangeLoader::wait_to_become_large(std::shared_ptr<HeldRuns> held, Continuation done) {
+void RangeLoader::wait_to_become_large(std::shared_ptr<HeldChunks> held, Continuation done) {
   *held = {};
   waiting_to_become_large_.push_back({{}, std::move(held), std::move(done)});
 }
@@ -93,7 +93,7 @@ void RangeLoader::end_turn() {
   for (auto& load : std::exchange(short_, {})) start_short(std::move(load));
 }
 
-RangeCache::Run* RangeLoader::first_run_of(const RangeWanted& wanted) {
+RangeCache::Chunk* RangeLoader::first_chunk_of(const RangeWanted& wanted) {
   const auto& [range, direction, needs_rows] = wanted;
   const auto& key = direction == core::Direction::forwards ? range.begin : range.end;
   return storage_.records.ranges().find(key, direction);
@@ -104,9 +104,9 @@ void RangeLoader::start(Load started) {
   // A longer walk needs its own listings, which grow.
   if (started.ranges.size() == 1 && started.held->listings == 0) {
     const auto& wanted = started.ranges.front();
-    if (auto* const run = first_run_of(wanted); run != nullptr && run->rows) {
+    if (auto* const chunk = first_chunk_of(wanted); chunk != nullptr && chunk->rows) {
       ++started.held->listings;
-      hold_run(*started.held, run->shared_from_this(), wanted.needs_rows);
+      hold_chunk(*started.held, chunk->shared_from_this(), wanted.needs_rows);
       return already_listed_.push_back(std::move(started));
     }
   }
@@ -119,13 +119,13 @@ void RangeLoader::start(Load started) {
   const bool is_large = large_.lock() == load->held;
   for (const auto& [range, direction, needs_rows] : group) {
     const auto bytes_max =
-        (limits::run_bytes << (is_large || !needs_rows ? doublings : 0)) / group.size();
-    const ports::ListOptions options{ports::Want::values, core::limits::run_rows << doublings,
+        (limits::chunk_bytes << (is_large || !needs_rows ? doublings : 0)) / group.size();
+    const ports::ListOptions options{ports::Want::values, core::limits::chunk_rows << doublings,
                                      bytes_max, direction, true};
     const auto watch = storage_.records.watch_range(range);
     storage_.list(range, options, [this, load, watch, needs_rows](const ports::Listing& listing) {
-      for (auto& run : storage_.records.fill_range(watch, listing))
-        hold_run(*load->held, std::move(run), needs_rows);
+      for (auto& chunk : storage_.records.fill_range(watch, listing))
+        hold_chunk(*load->held, std::move(chunk), needs_rows);
       if (--load->listings_out > 0) return;
       --running_;
       on_group_listed(std::move(*load));
@@ -135,22 +135,22 @@ void RangeLoader::start(Load started) {
 
 void RangeLoader::start_short(Load load) {
   const auto wanted = std::move(load.ranges.front());
-  const ports::ListOptions options{ports::Want::values, core::limits::run_rows, short_listing_bytes,
-                                   wanted.direction, true};
+  const ports::ListOptions options{ports::Want::values, core::limits::chunk_rows,
+                                   short_listing_bytes, wanted.direction, true};
   auto on_listed =
       [this, load = std::move(load), needs_rows = wanted.needs_rows,
        watch = storage_.records.watch_range(wanted.range)](const ports::Listing& listing) mutable {
-        // A sweep needs the heads, which runs lack. This saves a read of the store for each.
+        // A sweep needs the heads, which chunks lack. This saves a read of the store for each.
         storage_.records.keep_listed(*watch, listing);
-        for (auto& run : storage_.records.fill_range(watch, listing))
-          hold_run(*load.held, std::move(run), needs_rows);
+        for (auto& chunk : storage_.records.fill_range(watch, listing))
+          hold_chunk(*load.held, std::move(chunk), needs_rows);
         load.done();
       };
   storage_.list(wanted.range, options, std::move(on_listed));
 }
 
 void RangeLoader::on_group_listed(Load load) {
-  while (load.next < load.ranges.size() && first_run_of(load.ranges[load.next]) != nullptr)
+  while (load.next < load.ranges.size() && first_chunk_of(load.ranges[load.next]) != nullptr)
     ++load.next;
   const auto bytes_max =
       large_.lock() == load.held ? held_bytes_max() / 2 : limits::held_rows_bytes_free;

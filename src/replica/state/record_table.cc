@@ -510,9 +510,9 @@ RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) {
   return changes;
 }
 
-RangeCache::Runs RecordTable::list_now(const core::Range& gap, core::Direction direction) {
+RangeCache::Chunks RecordTable::list_now(const core::Range& gap, core::Direction direction) {
   const auto listing = store_.list_in_memory(
-      gap, {ports::Want::values, core::limits::run_rows, limits::run_bytes, direction, true});
+      gap, {ports::Want::values, core::limits::chunk_rows, limits::chunk_bytes, direction, true});
   if (!listing || is_missing_in(listing->covered)) return {};
   return ranges_.fill(*listing, unwritten_in(listing->covered));
 }
@@ -528,8 +528,8 @@ void RecordTable::keep_listed(const RangeWatch& watch, const ports::Listing& lis
   }
 }
 
-RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
-                                         const ports::Listing& listing) {
+RangeCache::Chunks RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
+                                           const ports::Listing& listing) {
   // A good copy that is in use hides the corruption from reads of its key. Walks must see the same
   // record, or a later change would subtract an element that was never counted.
   for (const auto& key : listing.corrupt) {
@@ -538,12 +538,12 @@ RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
         entry->stored.presence == ports::Presence::found && entry->stored.bytes_left_out == 0)
       watch->changes.insert_or_assign(key, row_of(key, entry->stored));
   }
-  auto runs = ranges_.fill(listing, watch->changes);
+  auto chunks = ranges_.fill(listing, watch->changes);
   range_watches_.erase(watch);
-  return runs;
+  return chunks;
 }
 
-// Runs that calls hold cannot be evicted. The other cache makes room for them.
+// Chunks that calls hold cannot be evicted. The other cache makes room for them.
 void RecordTable::limit_cache(std::size_t bytes_max) {
   bytes_max -= std::min(bytes_max, stored_keys_.bytes());
   ranges_bytes_max_ = bytes_max / 4 * 3;

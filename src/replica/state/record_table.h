@@ -146,7 +146,7 @@ class RecordTable {
   // Cached ranges of elements and of score and expiry indexes, with all changes so far.
   RangeCache& ranges() { return ranges_; }
   // Puts the first records of this gap into the cache. None: they must be read from disk.
-  RangeCache::Runs list_now(const core::Range& gap, core::Direction direction);
+  RangeCache::Chunks list_now(const core::Range& gap, core::Direction direction);
   // Collects the changes that a listing of this range could miss if it were requested now.
   struct RangeWatch {
     core::Range range;
@@ -156,7 +156,8 @@ class RecordTable {
   // Caches the listed elements as single records, too, unless they have changed since.
   void keep_listed(const RangeWatch& watch, const ports::Listing& listing);
   // Ends the watch, and puts the listing into the cache.
-  RangeCache::Runs fill_range(std::list<RangeWatch>::iterator watch, const ports::Listing& listing);
+  RangeCache::Chunks fill_range(std::list<RangeWatch>::iterator watch,
+                                const ports::Listing& listing);
 
   // Reports the base record of each key that is written from now on, until `watch` returns false.
   // It replaces the former watch.

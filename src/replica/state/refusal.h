@@ -20,7 +20,7 @@ enum class Refusal : std::uint8_t {
   rules,              // The node violates a specification that blocks writes: see policy/.
   too_large,          // The values that the call reads are larger than one call may hold.
   too_many_elements,  // The call reads or changes more elements than one call may.
-  too_many_runs,      // The call still has cache misses after many retries.
+  too_many_attempts,  // The call still has cache misses after many retries.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
   alone,              // The write needs a synchronous replica, and none is available.

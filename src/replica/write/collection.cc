@@ -147,7 +147,7 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
 
 // Visits an element that an index has named; the caller owns the name. False: the walk ends.
 bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit) {
-  // This run will be retried. Go on for a few rows, so that the next one finds them in memory.
+  // This attempt will be retried. Go on for a few rows, so that the next one finds them in memory.
   if (transaction_.has_cache_misses()) return --ahead.left > 0;
   ahead.left += ahead.growth;
   // The visit may read other records into the same memory.
@@ -273,7 +273,7 @@ core::Bytes Collection::erase_up_to(const core::Stamp& floor, const core::Bytes&
   std::uint64_t weight = 0;
   core::Bytes next;
   transaction_.each(rest, Direction::forwards, 0, [&](const Row& row) {
-    if (weight >= limits::run_bytes) {
+    if (weight >= limits::chunk_bytes) {
       next = row.key;
       return false;
     }

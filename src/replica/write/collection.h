@@ -16,7 +16,8 @@
 // and resets shares (crdt/README.md, "Two types").
 //
 // After a cache miss, any function may behave as if the missing records did not exist. This is
-// harmless, because the run is discarded and retried. Callers need not check, but must terminate.
+// harmless, because the attempt is discarded and retried. Callers need not check, but must
+// terminate.
 
 #include <cstdint>
 #include <optional>
@@ -203,13 +204,13 @@ class Collection {
   const OpenKey& open_key() const { return open_; }
   Generations& generations() { return generations_; }
   Shares& shares() { return shares_; }
-  // What the short-lived Stream objects of this key share during one run.
-  struct StreamRun {
+  // What the short-lived Stream objects of this key share during one attempt.
+  struct StreamState {
     std::uint64_t entries_dropped = 0;         // See Counters::stream_entries_dropped.
     std::optional<crdt::StreamId> id_to_give;  // While Stream::add() runs.
   };
-  StreamRun& stream_run() { return stream_run_; }
-  const StreamRun& stream_run() const { return stream_run_; }
+  StreamState& stream_state() { return stream_state_; }
+  const StreamState& stream_state() const { return stream_state_; }
 
   // How many more uncached records a visit will request. Each retry requests more than the last.
   struct ReadAhead {
@@ -259,7 +260,7 @@ class Collection {
   crdt::KeyMetadata& entry_ = open_.entry();
   const core::Bytes& key_ = open_.key();
   const std::uint64_t now_ms_;
-  StreamRun stream_run_;
+  StreamState stream_state_;
   core::Bytes text_;  // The value that find() has computed.
 };
 

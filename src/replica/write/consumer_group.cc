@@ -100,7 +100,7 @@ IdRange ConsumerGroup::pending_ids() {
 }
 
 std::optional<ConsumerGroup::Pending> ConsumerGroup::pending(crdt::StreamId id) {
-  // The range cache answers also for an id that is new in each run of the call.
+  // The range cache answers also for an id that is new in each attempt at the call.
   std::optional<Pending> found;
   each_pending({}, {id, id}, [&](const Pending& entry) {
     found = entry;

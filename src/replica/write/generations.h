@@ -41,7 +41,7 @@ class Generations {
   bool is_resumed() const { return resumed_.has_value(); }
 
   // ---- changing TTLs ----------------------------------------------------------------------------
-  // Changes the TTL of the key, which exists. Refuses the run if the key has increments whose
+  // Changes the TTL of the key, which exists. Refuses the attempt if the key has increments whose
   // value has not arrived. So does amend_field().
   void amend(std::uint64_t expiry_ms);
   // Changes the TTL of the numeric sibling at `sibling_key` with this stamp, and of its increments.

@@ -17,7 +17,9 @@ namespace {
 // Ends a part when it has enough rows, or enough bytes.
 class Part {
  public:
-  bool is_full() const { return rows_ >= core::limits::run_rows || bytes_ >= limits::run_bytes; }
+  bool is_full() const {
+    return rows_ >= core::limits::chunk_rows || bytes_ >= limits::chunk_bytes;
+  }
   void add(std::size_t bytes) {
     ++rows_;
     bytes_ += bytes;
@@ -191,7 +193,7 @@ void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& 
   collection_.replace_by_tombstone(element);
   auto& storage = open_.storage();
   storage.last_placeholder_at = open_.clock().hlc();
-  // The horizon may have passed the placeholder already. If this run is dropped, purges only wait.
+  // The horizon may have passed the placeholder already. A dropped attempt only delays purges.
   if (storage.stability.on_placeholder()) {
     storage.records.write_meta(ports::Meta::purge_progress,
                                storage.stability.least_progress().encode());

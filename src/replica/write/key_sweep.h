@@ -41,7 +41,7 @@ class KeySweep {
   // Both arguments must outlive this object. Discard `progress` if the transaction does not commit.
   KeySweep(Collection& collection, SweepProgress& progress);
 
-  // Handles at most core::limits::run_rows elements. Returns true when the sweep has ended.
+  // Handles at most core::limits::chunk_rows elements. Returns true when the sweep has ended.
   bool step();
   // A call that waits for the sweep could not run yet.
   bool keeps_calls_waiting();

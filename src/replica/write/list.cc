@@ -35,7 +35,7 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
   Collection::ReadAhead ahead;
   transaction.each(index, direction_from(from), skip, [&](const crdt::Row& row) {
     const auto position = row.key.substr(begin.size());
-    if (++visited <= core::limits::run_rows) {
+    if (++visited <= core::limits::chunk_rows) {
       const auto item = collection_.find(crdt::Type::list, position);
       return collection_.visit_indexed(item, ahead, visit) && --left > 0;
     }

@@ -180,7 +180,7 @@ std::uint64_t OpenKey::size_of(Type type) {
 crdt::Mark OpenKey::mark_of(core::BytesView element) {
   if (!entry_.indexes.has_marks || !entry_.has_element_shares) return {};
   const auto* const stored = transaction_.read(crdt::mark_key(key_, element), ports::Want::values);
-  // This run is dropped, and need not list all shares.
+  // This attempt is dropped, and need not list all shares.
   if (stored == nullptr) return {.live_from = no_generation, .untaken_from = no_generation};
   if (stored->presence != ports::Presence::found) return {};
   const auto mark = crdt::Mark::decode(stored->record.value);
@@ -397,7 +397,7 @@ void OpenKey::count(const core::ElementKey& key, const Reading& reading) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
       // Only a purged field leaves its index entry behind. Any other lookup might never succeed:
-      // with a relative TTL, each run of the call would ask the disk for another key.
+      // with a relative TTL, each attempt at the call would ask the disk for another key.
       if (reading.expiry_ms <= horizon().ms() && has_index_entry(*index_key)) return;
       ++entry_.counts.expiring;
       has_lost_last_expiry_ &= reading.expiry_ms < entry_.counts.last_expiry_ms;

@@ -85,7 +85,7 @@ class OpenKey {
   bool is_miscounted() const { return is_miscounted_; }
   // An ended generation runs again, and may consist of stubs (crdt/stub.h).
   bool is_revived() const { return is_revived_; }
-  // These two are of the stored entry, because a sweep does not see the changes of this run.
+  // These two are of the stored entry, because a sweep does not see the changes of this attempt.
   bool needs_name_index() const { return needs_name_index_; }
   std::uint64_t field_weight() const { return field_weight_; }  // On average.
   // The net change in the key count so far: -1, 0 or 1.

@@ -137,9 +137,9 @@ StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId
   const auto generation = collection_.generation_to_write(Type::stream);
   const auto now = collection_.new_stamp(generation);
   const auto payload = crdt::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
-  collection_.stream_run().id_to_give = id ? *id : new_id();
+  collection_.stream_state().id_to_give = id ? *id : new_id();
   collection_.put_new(Type::stream, {crdt::entry_name(now), payload}, generation, now);
-  collection_.stream_run().id_to_give.reset();
+  collection_.stream_state().id_to_give.reset();
   return state_.last_id;
 }
 
@@ -163,7 +163,7 @@ void Stream::trim(core::BytesView name) {
   const auto entry = crdt::entry_of_name(name).value_or(core::Stamp{});
   if (entry.origin == open_.storage().options.id && !accepts_ids() &&
       !open_.writer().is_delivered(entry.hlc)) {
-    ++collection_.stream_run().entries_dropped;
+    ++collection_.stream_state().entries_dropped;
   }
   const auto max_deleted_id = state_.max_deleted_id;
   collection_.erase(Type::stream, name);
@@ -285,7 +285,8 @@ StreamId Stream::new_id() {
 }
 
 void Stream::show(core::BytesView name, bool is_restored) {
-  auto id = collection_.stream_run().id_to_give ? *collection_.stream_run().id_to_give : new_id();
+  auto id =
+      collection_.stream_state().id_to_give ? *collection_.stream_state().id_to_give : new_id();
   state_.last_id = id;
   ++state_.added;
   ++open_.entry().changes;
@@ -328,7 +329,7 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const crdt::
   }
   if (!entry) return;
   auto wait = wait_of(*entry, after);
-  const bool is_added_here = collection_.stream_run().id_to_give.has_value();
+  const bool is_added_here = collection_.stream_state().id_to_give.has_value();
   const auto id = was_live ? transaction_.derived(index_key(StreamIndex::ids, name)) : std::nullopt;
   if (id) {
     if (after.is_live) return;  // It was restored, but this node had not lost it.
@@ -374,7 +375,7 @@ void Stream::release_some(SweepProgress& progress) {
     open_.entry().sweep.may_release = false;
     progress.awaited.clear();
   }
-  for (std::size_t step = 0; step < core::limits::run_rows / 2; ++step) {
+  for (std::size_t step = 0; step < core::limits::chunk_rows / 2; ++step) {
     core::Bytes name;
     core::Bytes wait;
     // An earlier entry of this writer may have come since the last part.

@@ -235,7 +235,7 @@ void Sweeper::requeue(Jobs::iterator at, std::uint64_t rows, bool is_refused) {
   job.slice_rows += std::max(rows, rows_per_step_least);
   // A small key takes its steps in a row: its records are still cached, and the store writes its
   // metadata only once per batch.
-  const bool has_slice_left = job.slice_rows < core::limits::run_rows;
+  const bool has_slice_left = job.slice_rows < core::limits::chunk_rows;
   if (!is_refused && (has_slice_left || !job.waiting.empty())) return queue_.push_front(at);
   job.slice_rows = 0;
   queue_.push_back(at);

@@ -51,8 +51,8 @@ class Sweeper {
   void visit(core::BytesView base, bool is_overdue = false);
   // Runs `done` when the key blocks no calls any more (KeySweep::keeps_calls_waiting).
   void when_counted(core::BytesView base, Continuation done);
-  // Counts, lists and reads what a dropped run has missed, then runs `done` with the keys pinned.
-  // Calls, merges, rescues and sweeps all retry through this function.
+  // Counts, lists and reads what a dropped attempt has missed, then runs `done` with the keys
+  // pinned. Calls, merges, rescues and sweeps all retry through this function.
   void when_available(Needs needs, Continuation done);
 
   // From now on, sweeps replace the elements that had ended by this time by stubs.

@@ -121,7 +121,7 @@ std::size_t Transaction::memory_max() const {
 }
 
 void Transaction::refuse(Refusal why) {
-  // A run with cache misses may have gone astray.
+  // An attempt with cache misses may have gone astray.
   if (!std::exchange(has_misses_, true)) misses_.refusal = why;
 }
 
@@ -155,7 +155,7 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   for (const auto& prefix : unused_) {
     if (spend(1) && key.starts_with(prefix)) known = Known::absent;
   }
-  // The store has no TTL record for a value that this run has stamped: see note_unused().
+  // The store has no TTL record for a value that this attempt has stamped: see note_unused().
   const auto is_ttl_of_new_value = [&] {
     if (!core::is_ttl_record(key)) return false;
     const auto ttl = core::split_element(key);
@@ -260,33 +260,33 @@ void Transaction::add_used_keys(const core::Range& range, std::vector<core::Byte
 
 // ---- ranges -------------------------------------------------------------------------------------
 
-// The run with the first rows of `rest`. Null: it is not in memory.
-RangeCache::Run* Transaction::run_at(const Span& rest, Direction direction, bool needs_rows) {
+// The chunk with the first rows of `rest`. Null: it is not in memory.
+RangeCache::Chunk* Transaction::chunk_at(const Span& rest, Direction direction, bool needs_rows) {
   if (!spend(work_to_find(rest.begin))) return nullptr;
   auto& ranges = records_.ranges();
   const auto start = direction == Direction::forwards ? rest.begin : rest.end;
-  auto* run = ranges.find(start, direction);
-  if (run != nullptr && (run->rows || !needs_rows)) return run;
-  // The following runs without rows go too. Otherwise a long walk would run again for each of them.
-  for (auto left = std::max<std::uint64_t>(rows_used_ / core::limits::run_rows, 1);
-       run != nullptr && !run->rows && left > 0; --left) {
-    const auto next = direction == Direction::forwards ? run->range.end : run->range.begin;
-    ranges.forget(run->range.begin);
-    run = rest.begin < next && next < rest.end ? ranges.find(next, direction) : nullptr;
+  auto* chunk = ranges.find(start, direction);
+  if (chunk != nullptr && (chunk->rows || !needs_rows)) return chunk;
+  // The following chunks without rows go too. Otherwise a long walk would be retried for each.
+  for (auto left = std::max<std::uint64_t>(rows_used_ / core::limits::chunk_rows, 1);
+       chunk != nullptr && !chunk->rows && left > 0; --left) {
+    const auto next = direction == Direction::forwards ? chunk->range.end : chunk->range.begin;
+    ranges.forget(chunk->range.begin);
+    chunk = rest.begin < next && next < rest.end ? ranges.find(next, direction) : nullptr;
   }
   auto gap = ranges.gap(range_to_list(rest.begin, rest.end, direction), direction);
   if (may_list_in_memory_ && listed_ < limits::listed_per_call_max) {
-    const auto runs = records_.list_now(gap, direction);
+    const auto chunks = records_.list_now(gap, direction);
     listed_ += 8;
-    for (const auto& listed : runs) listed_ += std::max(listed->count, listed->bytes / 64);
-    if (!runs.empty()) return ranges.find(start, direction);
+    for (const auto& listed : chunks) listed_ += std::max(listed->count, listed->bytes / 64);
+    if (!chunks.empty()) return ranges.find(start, direction);
   }
   has_misses_ = true;
   misses_.add({std::move(gap), direction, needs_rows});
   return nullptr;
 }
 
-// Visits one range, run by run.
+// Visits one range, chunk by chunk.
 class Transaction::Walk {
  public:
   Walk(Transaction& transaction, Direction direction, std::uint64_t skip, Visit visit)
@@ -294,20 +294,21 @@ class Transaction::Walk {
 
   // Returns how many rows are still to be left out.
   std::uint64_t over(const core::Range& range) {
-    core::Bytes reached;  // The end of the last run, which may leave the cache.
+    core::Bytes reached;  // The end of the last chunk, which may leave the cache.
     for (Span rest{range.begin, range.end}; rest.begin < rest.end;) {
-      auto* run = transaction_.run_at(rest, direction_, skip_ < 2 * core::limits::run_rows);
-      const bool is_skipped = run != nullptr && can_skip(*run, rest);
-      if (run != nullptr && !is_skipped && !run->rows) {
-        run = transaction_.run_at(rest, direction_, true);
+      auto* chunk = transaction_.chunk_at(rest, direction_, skip_ < 2 * core::limits::chunk_rows);
+      const bool is_skipped = chunk != nullptr && can_skip(*chunk, rest);
+      if (chunk != nullptr && !is_skipped && !chunk->rows) {
+        chunk = transaction_.chunk_at(rest, direction_, true);
       }
-      if (run == nullptr || !charge(1)) break;
-      const auto kept = run->shared_from_this();  // A visit may list other runs, and drop this one.
-      Span part{std::max<core::BytesView>(rest.begin, run->range.begin),
-                std::min<core::BytesView>(rest.end, run->range.end)};
+      if (chunk == nullptr || !charge(1)) break;
+      const auto kept =
+          chunk->shared_from_this();  // A visit may list other chunks, and drop this one.
+      Span part{std::max<core::BytesView>(rest.begin, chunk->range.begin),
+                std::min<core::BytesView>(rest.end, chunk->range.end)};
       if (is_skipped) {
-        if (!skip_from(*run, rest, part)) break;
-      } else if (!visit(*run, part)) {
+        if (!skip_from(*chunk, rest, part)) break;
+      } else if (!visit(*chunk, part)) {
         break;
       }
       if (part.begin == rest.begin && part.end == rest.end) break;
@@ -329,27 +330,27 @@ class Transaction::Walk {
     return {slots.lower_bound(range.begin), slots.lower_bound(range.end)};
   }
 
-  bool can_skip(const RangeCache::Run& run, const Span& rest) const {
-    return skip_ > 0 && skip_ >= run.count && rest.begin <= run.range.begin &&
-           run.range.end <= rest.end && slots_in({run.range.begin, run.range.end}).empty();
+  bool can_skip(const RangeCache::Chunk& chunk, const Span& rest) const {
+    return skip_ > 0 && skip_ >= chunk.count && rest.begin <= chunk.range.begin &&
+           chunk.range.end <= rest.end && slots_in({chunk.range.begin, chunk.range.end}).empty();
   }
 
-  // Leaves out this run, and as many further ones as possible. Extends `part` by these. False: the
-  // walk ends.
-  bool skip_from(const RangeCache::Run& run, const Span& rest, Span& part) {
-    skip_ -= run.count;
+  // Leaves out this chunk, and as many further ones as possible. Extends `part` by these. False:
+  // the walk ends.
+  bool skip_from(const RangeCache::Chunk& chunk, const Span& rest, Span& part) {
+    skip_ -= chunk.count;
     if (!slots_in(rest).empty()) return true;
     const bool is_forwards = direction_ == Direction::forwards;
-    const auto [last, rows, runs] = transaction_.records_.ranges().pass_from(
-        run, is_forwards ? rest.end : rest.begin, direction_, skip_);
+    const auto [last, rows, chunks] = transaction_.records_.ranges().pass_from(
+        chunk, is_forwards ? rest.end : rest.begin, direction_, skip_);
     skip_ -= rows;
     is_forwards ? part.end = last->range.end : part.begin = last->range.begin;
-    return charge(runs);
+    return charge(chunks);
   }
 
   // False: the walk ends.
-  bool visit(const RangeCache::Run& run, const Span& part) {
-    const auto cached = run.rows_in(part.begin, part.end);
+  bool visit(const RangeCache::Chunk& chunk, const Span& part) {
+    const auto cached = chunk.rows_in(part.begin, part.end);
     const auto slots = slots_in(part);
     if (slots.empty()) return visit(cached.size(), [&](auto at) { return cached[at].row(); });
     if (skip_ > cached.size()) {  // Counting the rows is much cheaper than merging them.
@@ -400,7 +401,7 @@ class Transaction::Walk {
 
 std::uint64_t Transaction::each(const core::Range& range, Direction direction, std::uint64_t skip,
                                 Visit visit) {
-  if (skip > 0 || element_slots_ < core::limits::run_rows)
+  if (skip > 0 || element_slots_ < core::limits::chunk_rows)
     return skip - Walk{*this, direction, skip, visit}.over(range);
   each_behind_emptied(range, direction, visit);
   return 0;
@@ -451,8 +452,8 @@ std::optional<core::Bytes> Transaction::derived(core::BytesView key) {
   return stored->record.value;
 }
 
-// The prefix has a stamp of this run, so the store has no key with it. Asking the disk would never
-// end, because the next run has another stamp.
+// The prefix has a stamp of this attempt, so the store has no key with it. Asking the disk would
+// never end, because the next attempt has another stamp.
 void Transaction::note_unused(const core::Bytes& prefix) {
   unused_.push_back(prefix);
   ports::Listing nothing;
@@ -491,7 +492,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
     ++elements_changed_;
     element_memory_ += memory_for(key) - memory_to_hold(key);
   }
-  // APPEND and the like reuse the bytes that the run has written before.
+  // APPEND and the like reuse the bytes that the attempt has written before.
   spend((after.value.size() - std::min(after.value.size(), slot.bytes)) / limits::bytes_per_work);
   slot.how = how;
   slot.after.presence = presence;
@@ -560,7 +561,7 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
 bool Transaction::withhold(core::BytesView key) {
   auto* const slot = pin(key, Want::heads);
   if (slot == nullptr) return false;
-  if (slot->how == How::written) return true;  // Only the last version of a run is stored.
+  if (slot->how == How::written) return true;  // Only the last version of an attempt is stored.
   const auto call_bytes = bytes_ + own_.size() * core::record_header_bytes_max;
   if (!writer_.can_withhold(slot->present().record.head, call_bytes)) return false;
   return slot->is_withheld = true;
@@ -599,7 +600,7 @@ void Transaction::replace_by_stub(core::BytesView key, core::Bytes stub) {
 }
 
 void Transaction::set_derived(core::BytesView key, std::optional<core::Bytes> value, Known known) {
-  // A run with cache misses may be wrong about what is stored, and the cache would keep that.
+  // An attempt with cache misses may be wrong about what is stored, and the cache would keep that.
   if (has_misses_ && known != Known::nothing) return;
   auto* const slot = pin(key, Want::values, known);
   if (slot == nullptr) return;
@@ -700,7 +701,7 @@ core::Hlc Transaction::apply() {
   }
   for (const auto& [base, collection] : collections_) {
     const auto& open = collection->open_key();
-    storage_.counters.stream_entries_dropped += collection->stream_run().entries_dropped;
+    storage_.counters.stream_entries_dropped += collection->stream_state().entries_dropped;
     if (open.is_miscounted()) log_miscount(storage_, base);
     // Without metadata, the purge of the base record would leave no trace.
     if (open.is_dropped() && open.base()) records_.recorder().keep_trace(base, *open.base());
@@ -730,7 +731,7 @@ core::Hlc Transaction::close() {
   is_open_ = false;
   if (read_.record.value.capacity() > read_bytes_kept_max) core::Bytes{}.swap(read_.record.value);
   if (last_ != nullptr || !collections_.empty()) clear();
-  if (listed_ > 0) records_.limit_ranges();  // A turn may have many such runs.
+  if (listed_ > 0) records_.limit_ranges();  // A turn may have many such attempts.
   return {};
 }
 

@@ -10,7 +10,7 @@ Needs WorkingSet::extend(CacheMisses misses) {
     held_.reset();  // The sweep may need that memory.
     return {.keys = keys_, .count = std::move(misses.count)};
   }
-  if (!misses.ranges.empty() && !held_) held_ = std::make_shared<HeldRuns>();
+  if (!misses.ranges.empty() && !held_) held_ = std::make_shared<HeldChunks>();
   return {.keys = keys_, .ranges = std::move(misses.ranges), .held = held_};
 }
 

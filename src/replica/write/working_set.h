@@ -9,24 +9,24 @@
 
 namespace starling::replica {
 
-// Everything that must be available before the next run of an operation.
+// Everything that must be available before the next attempt at an operation.
 struct Needs {
   std::vector<core::Bytes> keys{};
   std::vector<RangeWanted> ranges{};
   std::optional<core::Bytes> count{};  // As in CacheMisses. Then there are no ranges.
-  std::shared_ptr<HeldRuns> held{};    // Keeps the ranges in the cache.
+  std::shared_ptr<HeldChunks> held{};  // Keeps the ranges in the cache.
 };
 
-// The keys and ranges that the dropped runs of one operation have missed. Each further run gets all
-// of them, so the operation makes progress however small the caches are.
+// The keys and ranges that the dropped attempts at one operation have missed. Each further attempt
+// gets all of them, so the operation makes progress however small the caches are.
 class WorkingSet {
  public:
-  // Adds the misses of another run.
+  // Adds the misses of another attempt.
   Needs extend(CacheMisses misses);
 
  private:
   std::vector<core::Bytes> keys_;
-  std::shared_ptr<HeldRuns> held_;
+  std::shared_ptr<HeldChunks> held_;
 };
 
 }

@@ -64,7 +64,7 @@ class Sampler {
  private:
   // Copies one element for each of the ranks, which are sorted and different.
   void fetch(std::span<const std::uint64_t> ranks) {
-    if (size_ > 2 * core::limits::run_rows * ranks.size()) return fetch_by_jumps(ranks);
+    if (size_ > 2 * core::limits::chunk_rows * ranks.size()) return fetch_by_jumps(ranks);
     std::uint64_t rank = 0;
     collection_.each(type_, {}, 0, [&](const Element& element) {
       if (rank++ == ranks[chosen().size()] && !chosen_.add(element)) return false;

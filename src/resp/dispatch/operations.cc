@@ -85,7 +85,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::too_many_elements:
       return "ERR the command reads or changes too many elements, so nothing was changed; use "
              "smaller batches, for example with HSCAN, SSCAN or ZSCAN";
-    case node::Refusal::too_many_runs:
+    case node::Refusal::too_many_attempts:
       return "ERR the command had to wait for the disk too often, so nothing was changed; try "
              "again, or use smaller batches";
     case node::Refusal::overloaded:

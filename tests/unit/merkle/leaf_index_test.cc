@@ -18,17 +18,17 @@ void split(LeafIndex& tree, core::BytesView key, const Summary& right) {
   tree.split(key, digests.key_hash(key), right);
 }
 
-// The runs of the whole tree at `level`: where they begin, and how many records they hold.
-std::vector<std::pair<core::Bytes, std::uint64_t>> runs(const LeafIndex& tree, int level) {
+// The subtrees of the whole tree at `level`: where they begin, and how many records they hold.
+std::vector<std::pair<core::Bytes, std::uint64_t>> subtrees(const LeafIndex& tree, int level) {
   std::vector<std::pair<core::Bytes, std::uint64_t>> found;
-  tree.visit(core::all_keys(), level, [&](const LeafIndex::Run& run) {
-    found.emplace_back(run.begin, run.summary.count);
+  tree.visit(core::all_keys(), level, [&](const LeafIndex::Subtree& subtree) {
+    found.emplace_back(subtree.begin, subtree.summary.count);
     return true;
   });
   return found;
 }
 
-using Runs = std::vector<std::pair<core::Bytes, std::uint64_t>>;
+using Subtrees = std::vector<std::pair<core::Bytes, std::uint64_t>>;
 
 }
 
@@ -47,11 +47,11 @@ TEST_CASE("a split divides the summary of a leaf, and a join adds the parts up a
   tree.add(keys[1], one(2));
   split(tree, keys[1], one(2));
   CHECK(tree.leaves() == 2);
-  CHECK(runs(tree, 0) == Runs{{"u", 1}, {keys[1], 1}});
+  CHECK(subtrees(tree, 0) == Subtrees{{"u", 1}, {keys[1], 1}});
   CHECK(tree.leaf_of(keys[0]) == core::Range{"u", keys[1]});
 
   tree.join(keys[1]);
-  CHECK(runs(tree, 0) == Runs{{"u", 2}});
+  CHECK(subtrees(tree, 0) == Subtrees{{"u", 2}});
   CHECK(tree.total() == one(1) + one(2));
 }
 
@@ -68,16 +68,16 @@ TEST_CASE("a boundary of a high level begins a branch on each level up to its ow
   split(tree, high, one(2));
 
   CHECK(tree.top_level(core::all_keys()) == 2);
-  CHECK(runs(tree, 2) == Runs{{"u", 3}, {high, 1}});
-  CHECK(runs(tree, 1) == Runs{{"u", 3}, {high, 1}});
-  CHECK(runs(tree, 0) == Runs{{"u", 0}, {low[0], 1}, {low[1], 1}, {low[2], 1}, {high, 1}});
+  CHECK(subtrees(tree, 2) == Subtrees{{"u", 3}, {high, 1}});
+  CHECK(subtrees(tree, 1) == Subtrees{{"u", 3}, {high, 1}});
+  CHECK(subtrees(tree, 0) == Subtrees{{"u", 0}, {low[0], 1}, {low[1], 1}, {low[2], 1}, {high, 1}});
   CHECK(tree.top_level({"u", high}) == 0);
   CHECK(tree.top_level({low[0], low[2]}) == 0);
   CHECK_FALSE(tree.top_level({low[0], low[1]}).has_value());
 
   tree.join(high);
   CHECK(tree.top_level(core::all_keys()) == 0);
-  CHECK(runs(tree, 1) == Runs{{"u", 4}});
+  CHECK(subtrees(tree, 1) == Subtrees{{"u", 4}});
 }
 
 TEST_CASE("changes are found by range, whatever was split and joined since") {
@@ -110,12 +110,12 @@ TEST_CASE("a range that begins inside a branch is visited leaf by leaf until the
   REQUIRE(low[1] < high);
   LeafIndex tree;
   for (const auto& key : {low[0], low[1], high}) split(tree, key, {});
-  Runs found;
-  tree.visit({low[0], core::Bytes{core::keys_end}}, 1, [&](const LeafIndex::Run& run) {
-    found.emplace_back(run.begin, run.level);
+  Subtrees found;
+  tree.visit({low[0], core::Bytes{core::keys_end}}, 1, [&](const LeafIndex::Subtree& subtree) {
+    found.emplace_back(subtree.begin, subtree.level);
     return true;
   });
-  CHECK(found == Runs{{low[0], 0}, {low[1], 0}, {high, 1}});
+  CHECK(found == Subtrees{{low[0], 0}, {low[1], 0}, {high, 1}});
 }
 
 TEST_CASE("a boundary of the highest level divides the root") {
@@ -124,7 +124,7 @@ TEST_CASE("a boundary of the highest level divides the root") {
   tree.add("um", one(2));
   tree.split("um", 0, one(2));
   CHECK(tree.top_level(core::all_keys()) == core::limits::tree_levels - 1);
-  CHECK(runs(tree, core::limits::tree_levels - 1) == Runs{{"u", 1}, {"um", 1}});
+  CHECK(subtrees(tree, core::limits::tree_levels - 1) == Subtrees{{"u", 1}, {"um", 1}});
   CHECK(tree.leaf_of("ua") == core::Range{"u", "um"});
   CHECK(tree.leaf_of("um") == core::Range{"um", core::Bytes{core::keys_end}});
   tree.join("um");
@@ -135,7 +135,7 @@ TEST_CASE("a visit ends when the visitor returns false") {
   LeafIndex tree;
   for (const auto& key : keys_of_level(0, 5)) split(tree, key, {});
   int seen = 0;
-  tree.visit(core::all_keys(), 0, [&](const LeafIndex::Run&) { return ++seen < 3; });
+  tree.visit(core::all_keys(), 0, [&](const LeafIndex::Subtree&) { return ++seen < 3; });
   CHECK(seen == 3);
 }
 
@@ -143,7 +143,7 @@ TEST_CASE("the bytes of the tree grow with its leaves") {
   LeafIndex tree;
   const auto empty = tree.bytes();
   for (const auto& key : keys_of_level(0, 100)) split(tree, key, {});
-  CHECK(tree.bytes() > empty + 100 * sizeof(LeafIndex::Run));
+  CHECK(tree.bytes() > empty + 100 * sizeof(LeafIndex::Subtree));
   CHECK(tree.bytes() < empty + 100 * 250);
 }
 

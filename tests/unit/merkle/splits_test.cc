@@ -63,13 +63,13 @@ struct Fixture {
   // Every leaf has the summary of the records in its range, and leaves begin exactly at `begins`.
   void check_leaves(std::vector<core::Bytes> begins) const {
     std::vector<core::Bytes> found;
-    tree.visit(core::all_keys(), 0, [&](const LeafIndex::Run& run) {
-      found.push_back(run.begin);
+    tree.visit(core::all_keys(), 0, [&](const LeafIndex::Subtree& subtree) {
+      found.push_back(subtree.begin);
       Summary expected;
-      for (const auto& [key, head] : list(tree.leaf_of(run.begin))) {
+      for (const auto& [key, head] : list(tree.leaf_of(subtree.begin))) {
         expected += digests.item(key, head);
       }
-      CHECK(run.summary == expected);
+      CHECK(subtree.summary == expected);
       return true;
     });
     begins.insert(begins.begin(), "u");

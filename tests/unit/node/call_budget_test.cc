@@ -109,7 +109,7 @@ TEST_CASE("a call that lacks another record in each run is refused in the end") 
     for (int i = 0; i < 200 && records.add_key(core::encode_key(std::to_string(i)));) ++i;
     return core::Bytes{};
   });
-  CHECK(std::get<Refused>(reply.value()).why == Refusal::too_many_runs);
+  CHECK(std::get<Refused>(reply.value()).why == Refusal::too_many_attempts);
 }
 
 TEST_CASE("a call that waits for the disk ends when its client has left") {
