@@ -101,8 +101,7 @@ Outcome<void> store_options(Command& command, const CLI::App& app) {
         return failure(option.name() + ": " + escaped(value) + " is not one of " +
                        comma_separated(option.choices) + did_you_mean(value, option.choices));
       }
-      if (!option.store) continue;
-      if (auto stored = option.store(option, value); !stored) return stored;
+      if (option.store) STARLING_TRY(option.store(option, value));
     }
   }
   return {};
@@ -121,9 +120,8 @@ class CommandLine {
     const auto first = next_word(start);
     if (first < words_.size() && std::ranges::contains(alias_names(), words_[first]))
       return parse_alias(take(first));
-    auto done = find_command(first);
-    if (done && chosen().name == "redis") done = protect_redis_command(first);
-    if (!done) return std::unexpected(done.error());
+    STARLING_TRY(find_command(first));
+    if (chosen().name == "redis") STARLING_TRY(protect_redis_command(first));
     if (wants_help_) return help();
     auto parsed = parse_options(first);
     if (!parsed && parsed.error().remedy.empty()) parsed.error().remedy = name_ + " --help";
@@ -335,9 +333,8 @@ class CommandLine {
     try {
       Arguments reversed{words.rbegin(), words.rend()};
       program.parse(reversed);
-      auto stored = store_options(root_, program);
-      if (stored && chosen().run) stored = store_options(invocation_.command, *app);
-      if (!stored) return std::unexpected(stored.error());
+      STARLING_TRY(store_options(root_, program));
+      if (chosen().run) STARLING_TRY(store_options(invocation_.command, *app));
     } catch (const CLI::CallForHelp&) {
       return help();
     } catch (const CLI::ParseError& error) {
@@ -368,15 +365,13 @@ class CommandLine {
     if (path_.size() == 1 && has("--version")) return HelpText{"starling " STARLING_VERSION "\n"};
     if (!chosen().run)
       return HelpText{help().text, Failure{"no command given", name_ + " COMMAND --help"}};
-    const auto address = STARLING_TRY(parse_address(address_));
-    invocation_.access.address = address;
+    invocation_.access.address = STARLING_TRY(parse_address(address_));
     set_hint_target(node_options(invocation_.access), database_option(invocation_.access));
     invocation_.has_timeout = has("--timeout");
     auto& look = invocation_.look;
     look.shape = has("--json") ? Shape::json : has("--plain") ? Shape::plain : Shape::people;
     look.has_color = look.shape == Shape::people && wants_color(color_);
-    if (!chosen().prepare) return invocation_;
-    STARLING_TRY(chosen().prepare(invocation_));
+    if (chosen().prepare) STARLING_TRY(chosen().prepare(invocation_));
     return invocation_;
   }
 

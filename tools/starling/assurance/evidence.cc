@@ -102,14 +102,14 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
 }
 
 Outcome<Proven> verify_with_demands(std::string_view file, const Evidence& command) {
-  auto proven = verify_evidence(file);
-  if (!proven) return proven;
-  if (command.anchor && !proven->anchors.contains(*command.anchor))
-    return failure("the chain does not lead to the anchor " + *command.anchor +
-                   ". The file contains one witness's anchors from " +
-                   moment_word(proven->hour_ms) + " to " + moment_word(proven->last_hour_ms));
+  auto proven = STARLING_TRY(verify_evidence(file));
+  if (command.anchor && !proven.anchors.contains(*command.anchor))
+    return failure(fmt::format(
+        "the chain does not lead to the anchor {}. The file contains one witness's anchors from {} "
+        "to {}",
+        *command.anchor, moment_word(proven.hour_ms), moment_word(proven.last_hour_ms)));
   for (const auto& key : command.keys) {
-    if (!proven->keys.contains(key)) return failure("the key " + key + " did not sign this data");
+    if (!proven.keys.contains(key)) return failure("the key " + key + " did not sign this data");
   }
   return proven;
 }

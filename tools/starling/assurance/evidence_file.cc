@@ -134,10 +134,10 @@ class EvidenceReader {
   explicit EvidenceReader(std::string_view file) : file_{file} { advance(); }
 
   Outcome<Proven> verify() {
-    for (const auto step : {&EvidenceReader::read_head, &EvidenceReader::read_chain,
-                            &EvidenceReader::read_confirmations, &EvidenceReader::read_items}) {
-      STARLING_TRY((this->*step)());
-    }
+    STARLING_TRY(read_head());
+    STARLING_TRY(read_chain());
+    STARLING_TRY(read_confirmations());
+    STARLING_TRY(read_items());
     if (file_.substr(begin_) != end_of_evidence(file_.substr(0, begin_)))
       return wrong("the checksum does not match the file");
     return proven_;

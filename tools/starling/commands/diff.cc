@@ -173,9 +173,7 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   }
   std::vector<Pair> pairs;
   for (const auto& member : roster.members) {
-    if (member.self) continue;
-    auto pair = STARLING_TRY(resolve(roster, {member.id}));
-    pairs.push_back(std::move(pair));
+    if (!member.self) pairs.push_back(STARLING_TRY(resolve(roster, {member.id})));
   }
   return pairs;
 }

@@ -147,7 +147,7 @@ class Exporter {
     for (unsigned database = 0; database < databases; ++database) {
       if (only_ && database != *only_) continue;
       STARLING_TRY(client_.ask({"SELECT", std::to_string(database)}));
-      if (auto copied = copy_database({database}); !copied) return std::unexpected(copied.error());
+      STARLING_TRY(copy_database({database}));
     }
     return finish();
   }
@@ -159,24 +159,22 @@ class Exporter {
     Spool commands;
     std::optional<unsigned> selected;
     std::optional<std::string> incomplete;  // The last key that was left out.
-    const auto done = past.read_at(*command_.at, {only_, {}, {command_.prefix}}, typed,
-                                   [&](PastPart one, unsigned database) {
-                                     if (std::exchange(selected, database) != database) {
-                                       unnamed_ = ExportedDatabase{database};
-                                       incomplete.reset();
-                                     }
-                                     const auto& key = one.content.key;
-                                     if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
-                                       note_left_out(key, "a value from that time was not kept");
-                                     auto written = add_commands(one.content, commands);
-                                     if (!written || !one.is_last) return written;
-                                     if (incomplete != key && commands.size() > 0)
-                                       written = write_key(commands);
-                                     commands.clear();
-                                     if (totals_.keys % 1000 == 0) show_progress();
-                                     return written;
-                                   });
-    if (!done) return std::unexpected(done.error());
+    const auto take = [&](PastPart one, unsigned database) {
+      if (std::exchange(selected, database) != database) {
+        unnamed_ = ExportedDatabase{database};
+        incomplete.reset();
+      }
+      const auto& key = one.content.key;
+      if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
+        note_left_out(key, "a value from that time was not kept");
+      auto written = add_commands(one.content, commands);
+      if (!written || !one.is_last) return written;
+      if (incomplete != key && commands.size() > 0) written = write_key(commands);
+      commands.clear();
+      if (totals_.keys % 1000 == 0) show_progress();
+      return written;
+    };
+    STARLING_TRY(past.read_at(*command_.at, {only_, {}, {command_.prefix}}, typed, take));
     return finish();
   }
 
@@ -197,9 +195,7 @@ class Exporter {
   }
 
   Outcome<Totals> finish() {
-    if (auto written = write(end_mark(totals_.keys, checksum_)); !written) {
-      return std::unexpected(written.error());
-    }
+    STARLING_TRY(write(end_mark(totals_.keys, checksum_)));
     return totals_;
   }
 
@@ -209,19 +205,19 @@ class Exporter {
                           {std::bind_front(&Exporter::write_key, this),
                            std::bind_front(&Exporter::note_left_out, this),
                            std::bind_front(&Exporter::show_progress, this)}};
-    const auto done =
-        scan_keys(client_, command_.prefix, std::bind_front(&SnapshotReader::read, &reader));
-    return done ? reader.finish() : done;
+    STARLING_TRY(
+        scan_keys(client_, command_.prefix, std::bind_front(&SnapshotReader::read, &reader)));
+    return reader.finish();
   }
 
   Outcome<void> write_key(Spool& commands) {
     if (const auto database = std::exchange(unnamed_, std::nullopt)) {
       ++totals_.databases;
-      if (auto written = write(command_of(*database)); !written) return written;
+      STARLING_TRY(write(command_of(*database)));
     }
     for (std::uint64_t at = 0; at < commands.size();) {
       const auto size = STARLING_TRY(commands.read(at, buffer_));
-      if (auto written = write({buffer_.data(), size}); !written) return written;
+      STARLING_TRY(write({buffer_.data(), size}));
       at += size;
     }
     ++totals_.keys;

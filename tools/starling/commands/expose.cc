@@ -123,9 +123,8 @@ Outcome<void> replace_config(const Expose& command, const std::string& text) {
   const auto draft = path.string() + "." + std::to_string(getpid());
   struct stat former{};
   if (stat(path.c_str(), &former) != 0) return failure("cannot find " + config);
-  const auto written =
-      write_new(draft, text, former.st_mode & ACCESSPERMS, FileOwner{former.st_uid, former.st_gid});
-  if (!written) return written;
+  STARLING_TRY(write_new(draft, text, former.st_mode & ACCESSPERMS,
+                         FileOwner{former.st_uid, former.st_gid}));
   const auto checked = run_program({daemon_program(), "--config", draft, "check-config"});
   if (checked.exit_code == 0 && std::rename(draft.c_str(), path.c_str()) == 0) return {};
   fs::remove(draft, error);

@@ -136,7 +136,7 @@ class Importer {
 
   // Makes all keys so far durable. Call it only between two keys.
   Outcome<void> flush() {
-    if (auto written = write_batch(); !written) return written;
+    STARLING_TRY(write_batch());
     return receive_until(0);
   }
 
@@ -174,7 +174,7 @@ class Importer {
   }
 
   Outcome<void> select(ExportedDatabase database) {
-    if (auto flushed = flush(); !flushed) return flushed;
+    STARLING_TRY(flush());
     const auto number = std::to_string(database.number);
     database_ = database.number;
     const auto selected = client_.ask({"SELECT", number});
@@ -213,7 +213,7 @@ class Importer {
     if (part.is_first) is_batching_parts_ = may_exist && !rewrites_;
     if (!is_batching_parts_) return send_next_part(part, part.is_first && may_exist);
     if (part.is_first) {
-      if (auto added = add_to_batch(part.key); !added) return added;
+      STARLING_TRY(add_to_batch(part.key));
     } else if (part.type != batch_.back().wanted.type) {
       return failure("the parts of " + escaped(part.key) + " have different types",
                      "export it again");
@@ -228,7 +228,7 @@ class Importer {
                              bool may_exist) {
     note_if_hyperloglog(key, value);
     if (!may_exist || rewrites_) return send_string(std::move(key), std::move(value), ttl);
-    if (auto added = add_to_batch(key); !added) return added;
+    STARLING_TRY(add_to_batch(key));
     batch_bytes_ += key.size() + value.size();
     auto& wanted = batch_.back().wanted;
     wanted.key = std::move(key);
@@ -239,7 +239,7 @@ class Importer {
 
   Outcome<void> erase(const std::string& key) {
     if (batch_names_.contains(key)) {
-      if (auto written = write_batch(); !written) return written;
+      STARLING_TRY(write_batch());
     }
     return send({"DEL", key}, {key, key.size(), Counts::deletion});
   }
@@ -299,7 +299,7 @@ class Importer {
   Outcome<void> add_to_batch(const std::string& key) {
     if (batch_.size() >= import_batch_keys_max || batch_bytes_ >= import_batch_bytes_max ||
         batch_names_.contains(key)) {
-      if (auto written = write_batch(); !written) return written;
+      STARLING_TRY(write_batch());
     }
     batch_names_.insert(key);
     batch_.emplace_back();
@@ -308,8 +308,8 @@ class Importer {
 
   Outcome<void> write_batch() {
     if (batch_.empty()) return {};
-    if (auto answered = receive_until(0); !answered) return answered;
-    if (auto done = update_keys(client_, batch_, deadlines_, between_parts_); !done) return done;
+    STARLING_TRY(receive_until(0));
+    STARLING_TRY(update_keys(client_, batch_, deadlines_, between_parts_));
     for (auto& [wanted, state, bytes] : batch_) {
       if (state == KeyUpdate::State::unchanged) {
         ++totals_.unchanged;
@@ -317,8 +317,8 @@ class Importer {
         ++totals_.written;
         totals_.bytes += bytes;
         note_type(wanted.type);
-      } else if (auto sent = rewrite(wanted); !sent) {
-        return sent;
+      } else {
+        STARLING_TRY(rewrite(wanted));
       }
     }
     batch_.clear();
@@ -353,7 +353,7 @@ class Importer {
     if (part.is_first) {
       large_key_.is_answered = large_key_.is_refused = false;
     } else if (!std::exchange(large_key_.is_answered, true)) {
-      if (auto answered = receive_until(0); !answered) return answered;
+      STARLING_TRY(receive_until(0));
       large_key_.is_refused = !was_last_written_;
     }
     if (large_key_.is_refused) return {};  // Further parts would mix with the old elements.
@@ -387,7 +387,7 @@ class Importer {
   // Writes a further part, unless the key has existed before the first one.
   Outcome<void> extend(const KeyPart& part) {
     if (!std::exchange(large_key_.is_answered, true)) {
-      if (auto answered = receive_until(0); !answered) return answered;
+      STARLING_TRY(receive_until(0));
       if (!was_last_written_) {
         const auto size =
             STARLING_TRY(client_.ask_all({{std::string{part.type->counts}, part.key}}));
@@ -405,7 +405,7 @@ class Importer {
   }
 
   Outcome<void> send(const std::vector<std::string>& words, Sent what) {
-    if (auto sent = client_.send(words); !sent) return sent;
+    STARLING_TRY(client_.send(words));
     unanswered_bytes_ += what.bytes;
     unanswered_.push_back(std::move(what));
     const bool is_enough =
@@ -496,7 +496,7 @@ class Mirror {
   // Fails at a database that has keys of its own, unless these may be replaced.
   Outcome<void> enter(unsigned database) {
     if (database == database_ || database > database_max) return {};
-    if (auto done = importer_.select({database}); !done) return done;
+    STARLING_TRY(importer_.select({database}));
     database_ = database;
     if (!written_.try_emplace(database).second) return {};
     const auto keys = STARLING_TRY(importer_.count_keys());
@@ -515,7 +515,7 @@ class Mirror {
                                        : "Starling supports only databases 0 to 15");
     }
     if (!has_database) return {};
-    if (auto done = enter(found.database); !done) return done;
+    STARLING_TRY(enter(found.database));
     auto& written = written_[found.database];
     const auto hash = std::hash<std::string>{}(found.key);
     if (!is_known || found.ttl == Milliseconds{0}) {
@@ -555,7 +555,7 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
       "press Ctrl-C");
   while (is_told_to_end == 0) {
     STARLING_TRY(source.read_changed(take));
-    if (auto flushed = importer.flush(); !flushed) return flushed;
+    STARLING_TRY(importer.flush());
     output.flush();
     std::this_thread::sleep_for(Milliseconds{100});
   }
@@ -570,7 +570,7 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   importer.set_between_parts([&] { return source.hear_messages(); });
   Mirror mirror{importer, importer.overwrites()};
   for (const auto database : source.databases()) {
-    if (auto done = mirror.enter(database); !done) return done;
+    STARLING_TRY(mirror.enter(database));
   }
   const RedisSource::Take take = std::bind_front(&Mirror::take, &mirror);
   const RedisSource::Take import_until_signal = [&](SourceKey found) -> Outcome<void> {
@@ -578,14 +578,13 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
     return failure("it was interrupted", "the same command with --overwrite");
   };
   defer_signals(SA_RESTART);
-  if (auto done = source.read_all(import_until_signal); !done) return done;
-  if (auto flushed = importer.flush(); !flushed) return flushed;
+  STARLING_TRY(source.read_all(import_until_signal));
+  STARLING_TRY(importer.flush());
   if (command.follows) {
-    if (auto done = follow(source, take, importer, context.output); !done) return done;
+    STARLING_TRY(follow(source, take, importer, context.output));
   }
-  if (auto done = catch_up(source, command.follows ? take : import_until_signal); !done)
-    return done;
-  if (auto flushed = importer.flush(); !flushed) return flushed;
+  STARLING_TRY(catch_up(source, command.follows ? take : import_until_signal));
+  STARLING_TRY(importer.flush());
   context.output.end_progress();
   if (!command.follows)
     context.output.note(
@@ -614,7 +613,7 @@ Outcome<void> copy_export(const InputFile& file, Importer& importer, Output& out
     CheckedPipe checked{file};
     return importer.copy(ExportReader{std::bind_front(&CheckedPipe::read, &checked)});
   }
-  if (auto checked = check_file(file, output); !checked) return checked;
+  STARLING_TRY(check_file(file, output));
   return importer.copy(ExportReader{std::bind_front(&InputFile::read, file)});
 }
 
@@ -656,9 +655,7 @@ Outcome<Exit> run(const Import& command, Context context) {
   const bool is_server = is_redis_url(command.file);
   const auto file = STARLING_TRY(is_server ? Outcome<InputFile>{} : InputFile::open(command.file));
   auto client = STARLING_TRY(Client::connect(context.access));
-  if (auto set = client.ask({"STARLING", "ACK", "durable"}); !set) {
-    return std::unexpected(set.error());
-  }
+  STARLING_TRY(client.ask({"STARLING", "ACK", "durable"}));
   // The clock of a server may differ from that of the node.
   Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, std::move(client),
                     output};

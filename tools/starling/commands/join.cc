@@ -119,9 +119,7 @@ Outcome<void> start_service(Context context) {
     return failure("could not determine the host name");
   Output quiet{{.is_quiet = true}};
   const Init init{.folder = "", .name = host.data(), .awaits_join = true};
-  if (auto made = initialise(init, {context.access, quiet}); !made) {
-    return std::unexpected(made.error());
-  }
+  STARLING_TRY(initialise(init, {context.access, quiet}));
   // For systemd, the start ends only with the first sync.
   if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
     return failure("the starlingd service failed to start", "journalctl -u starlingd");

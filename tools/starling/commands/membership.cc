@@ -156,9 +156,8 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
                         const char* next, const std::optional<std::string>& argument) {
   const auto reply = ask(context.access, words);
   if (!reply) {
-    auto why = reply.error();
-    if (why.remedy.empty()) why.remedy = next;
-    return std::unexpected(std::move(why));
+    const auto& [what, remedy] = reply.error();
+    return failure(what, remedy.empty() ? next : remedy);
   }
   return show_done(context, reply->text, type, argument.value_or(words.back()), next);
 }

@@ -90,10 +90,7 @@ Outcome<Reply> receive_without_timeout(Client& client) {
 
 Outcome<Exit> run(const Redis& command, Context context) {
   auto words = command.words;
-  if (command.is_last_from_stdin) {
-    auto last = STARLING_TRY(read_value_from_stdin());
-    words.push_back(std::move(last));
-  }
+  if (command.is_last_from_stdin) words.push_back(STARLING_TRY(read_value_from_stdin()));
   const auto name = upper_case(words.front());
   if (name == "WAIT") {  // It would succeed immediately, and so confirm copies that may not exist.
     return failure(

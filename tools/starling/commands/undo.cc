@@ -209,27 +209,22 @@ class UndoRun {
     const auto peers = std::ranges::count_if(past_.roster().members, [](const auto& one) {
       return !one.self && one.in_roster && one.is_alive() && !one.frozen;
     });
-    auto reply = past_.client().ask({"WAIT", std::to_string(peers), "2000"});
-    std::vector<std::string> words{"STARLING",
-                                   "CONFLICTS",
-                                   "LIST",
-                                   "COUNT",
-                                   "1000",
-                                   "SINCE",
-                                   std::to_string(selection_.until_ms)};
-    const auto fixed = words.size();
-    while (reply && (reply = past_.client().ask(words)) && !reply->elements.empty()) {
-      for (const auto& element : reply->elements) {
+    STARLING_TRY(past_.client().ask({"WAIT", std::to_string(peers), "2000"}));
+    const auto since = std::to_string(selection_.until_ms);
+    std::string after;
+    do {
+      std::vector<std::string> words{"STARLING", "CONFLICTS", "LIST", "COUNT", "1000"};
+      words.insert(words.end(), {"SINCE", since});
+      if (!after.empty()) words.insert(words.end(), {"AFTER", after});
+      const auto reply = STARLING_TRY(past_.client().ask(words));
+      for (const auto& element : reply.elements) {
         const auto item = parse_conflict_item(element.text);
         if (!item) continue;
         if (const auto* conflict = std::get_if<api::Conflict>(&*item))
           note_if_overwritten(*conflict);
       }
-      if (reply->elements.back().text.empty()) break;
-      words.resize(fixed);
-      words.insert(words.end(), {"AFTER", reply->elements.back().text});
-    }
-    if (!reply) return std::unexpected(reply.error());
+      after = reply.elements.empty() ? "" : reply.elements.back().text;
+    } while (!after.empty());
     return {};
   }
 

@@ -203,8 +203,7 @@ class Watcher {
     complete_version_.reset();
     const auto begin = Clock::now();
     const auto timeout = std::to_string(wait_.timeout.count());
-    if (auto sent = data.send({"STARLING", "AWAIT", command_.prefix, timeout}); !sent)
-      return std::unexpected(sent.error());
+    STARLING_TRY(data.send({"STARLING", "AWAIT", command_.prefix, timeout}));
     const auto reply = STARLING_TRY(data.receive_within(wait_.timeout + access_.timeout));
     if (!reply) return failure("the node is not responding");
     if (reply->kind == Reply::Kind::error) {
@@ -233,7 +232,7 @@ class Watcher {
   // A node in its first sync refuses SCAN. Any other error is left to the commands that follow.
   Outcome<void> wait_while_loading(Client& data) {
     for (bool is_first = true;; is_first = false) {
-      if (auto sent = data.send({"SCAN", "0", "COUNT", "1"}); !sent) return sent;
+      STARLING_TRY(data.send({"SCAN", "0", "COUNT", "1"}));
       const auto reply = STARLING_TRY(data.receive());
       if (!reply.text.starts_with("LOADING ")) return {};
       if (is_first)
@@ -249,7 +248,7 @@ class Watcher {
   Outcome<Burst> next_burst(Client& events, std::size_t prefix) {
     // The node answers this PING after the events of all changes that the last run could read.
     const auto mark = std::to_string(++bursts_);
-    if (auto sent = events.send({"PING", mark}); !sent) return std::unexpected(sent.error());
+    STARLING_TRY(events.send({"PING", mark}));
     Burst keys;
     const bool must_retry = watched_.has_changes() || must_run_;
     auto begin = Clock::now();
@@ -361,7 +360,7 @@ class Watcher {
       auto end = begin;
       for (std::size_t asked = 0; end != keys.end() && asked < asked_per_batch_max;
            ++end, ++asked) {
-        if (auto sent = data.send({"GET", end->first}); !sent) return sent;
+        STARLING_TRY(data.send({"GET", end->first}));
       }
       Burst collections;
       for (; begin != end; ++begin) {
@@ -372,11 +371,11 @@ class Watcher {
           see(key, is_there ? Watched::Value{std::move(reply.text)} : std::nullopt, changes > 1);
         } else if (reply.text.starts_with("WRONGTYPE")) {
           collections.insert(*begin);
-        } else if (auto noted = note_refusal(key, reply.text); !noted) {
-          return noted;
+        } else {
+          STARLING_TRY(note_refusal(key, reply.text));
         }
       }
-      if (auto read = read_collections(data, collections); !read) return read;
+      STARLING_TRY(read_collections(data, collections));
     }
     return {};
   }
@@ -388,8 +387,8 @@ class Watcher {
       const auto whole = STARLING_TRY(read_collection(data, key, refusal));
       if (refusal.empty()) {
         see(key, Watched::Value{whole}, changes > 1);
-      } else if (auto noted = note_refusal(key, refusal); !noted) {
-        return noted;
+      } else {
+        STARLING_TRY(note_refusal(key, refusal));
       }
     }
     return {};

@@ -22,11 +22,7 @@ struct Why {
 Outcome<Reply> ask_why(const Why& command, const Access& access) {
   if (!command.element) return ask(access, {"STARLING", "WHY", command.key});
   auto type = command.type;
-  if (type.empty()) {
-    const auto here = ask(access, {"TYPE", command.key});
-    if (!here) return here;
-    type = here->text;
-  }
+  if (type.empty()) type = STARLING_TRY(ask(access, {"TYPE", command.key})).text;
   if (collection_type(type) == nullptr) {
     return failure(escaped(command.key) + " has no elements on this node",
                    "the same command with --type hash, set, zset, list or stream");
