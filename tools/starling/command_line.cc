@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "text/words.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/passwords.h"
 #include "tools/starling/help.h"
@@ -99,7 +100,7 @@ Outcome<void> store_options(Command& command, const CLI::App& app) {
     for (const auto& value : uses_default ? Arguments{option.default_value} : option.given) {
       if (!option.choices.empty() && !std::ranges::contains(option.choices, value)) {
         return failure(option.name() + ": " + escaped(value) + " is not one of " +
-                       comma_separated(option.choices) + did_you_mean(value, option.choices));
+                       text::join(option.choices) + did_you_mean(value, option.choices));
       }
       if (option.store) STARLING_TRY(option.store(option, value));
     }

@@ -30,7 +30,7 @@ std::string option_rows(const Command& command, bool are_positional) {
   for (const auto& option : command.options) {
     if (option.is_hidden || option.is_positional() != are_positional) continue;
     auto text = option.help;
-    if (!option.choices.empty()) text += ": " + comma_separated(option.choices);
+    if (!option.choices.empty()) text += ": " + text::join(option.choices);
     if (!are_positional && option.is_required) text += " (required)";
     if (!are_positional && option.is_repeatable) text += " (repeatable)";
     if (!option.default_value.empty()) text += " (default: " + option.default_value + ")";
@@ -72,7 +72,7 @@ std::string help_text(const Command& command, const std::string& path) {
   if (is_root)
     text += "\n" +
             help_row("Aliases:", 9,
-                     comma_separated(alias_names()) +
+                     text::join(alias_names()) +
                          ". Each runs one or more of the commands above; see starling help ALIAS.");
   if (const auto rows = option_rows(runs, true); !rows.empty()) text += "\nArguments:\n" + rows;
   return text + "\nOptions:\n" + option_rows(runs, false) +
@@ -81,7 +81,5 @@ std::string help_text(const Command& command, const std::string& path) {
                       ? "Show help for any command"
                       : "Show this help. For global options such as --json, see starling --help");
 }
-
-std::string comma_separated(const std::vector<std::string>& words) { return text::join(words); }
 
 }

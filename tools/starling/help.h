@@ -11,6 +11,4 @@ namespace starling::cli {
 // `path` is the full name of the command, such as "starling node verify".
 std::string help_text(const Command& command, const std::string& path);
 
-std::string comma_separated(const std::vector<std::string>& words);
-
 }

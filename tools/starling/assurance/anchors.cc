@@ -14,6 +14,7 @@
 #include "api/json.h"
 #include "api/rules.h"
 #include "text/encoding.h"
+#include "text/words.h"
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
@@ -300,9 +301,7 @@ Outcome<Exit> start_anchors(const Anchors& command, const api::Anchors& anchors,
                              : text);
     return Exit::yes;
   }
-  std::string names;
-  for (const auto& [key, name] : terms.witnesses)
-    names += (names.empty() ? "" : ", ") + escaped(name);
+  const auto names = escaped(text::join(terms.witnesses | std::views::values));
   context.output.note(
       fmt::format("witnesses: {}; they will sign the data as of {} and then on every hour; see "
                   "starling audit anchors",

@@ -4,14 +4,14 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <optional>
-#include <ranges>
 #include <vector>
 
 #include "api/anchors.h"
 #include "api/json.h"
 #include "text/encoding.h"
+#include "text/numbers.h"
+#include "text/words.h"
 #include "tools/starling/format/signature.h"
 #include "tools/starling/format/text.h"
 
@@ -81,8 +81,7 @@ struct AnchorText {
 
   std::vector<std::string> all(const std::string& name) const {
     std::vector<std::string> values;
-    for (const auto bytes : text | std::views::split('\n')) {
-      const std::string_view line{bytes};
+    for (const auto line : text::split(text, '\n')) {
       if (line.starts_with(name + ' ')) values.emplace_back(line.substr(name.size() + 1));
     }
     return values;
@@ -91,12 +90,7 @@ struct AnchorText {
     const auto values = all(name);
     return values.size() == 1 ? values.front() : "";
   }
-  std::uint64_t number(const std::string& name) const {
-    const auto digits = word(name);
-    std::uint64_t value = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), value);
-    return value;
-  }
+  std::uint64_t number(const std::string& name) const { return text::leading_number(word(name)); }
   bool covers(std::uint64_t database, const std::string& prefix) const {
     return database < 16 && (number("excluded") >> database & 1) == 0 &&
            std::ranges::any_of(

@@ -6,6 +6,7 @@
 
 #include "api/forecast.h"
 #include "api/rules.h"
+#include "text/words.h"
 #include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -31,9 +32,7 @@ Outcome<std::string> read_document(const std::string& name) {
 }
 
 std::string list_of(const std::vector<std::string>& words) {
-  std::string list;
-  for (const auto& word : words) list += (list.empty() ? "" : "; ") + escaped(word);
-  return list;
+  return escaped(text::join(words, "; "));
 }
 
 Outcome<Received<api::Rules>> ask_rules(const Access& access) {

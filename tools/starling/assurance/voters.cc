@@ -3,10 +3,10 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <sstream>
 #include <thread>
 
 #include "api/votes.h"
+#include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
@@ -107,8 +107,7 @@ void show_proposed_changes(const api::ProposalDetails& details, Output& output) 
     print(escaped(change.topic) + ":");
     for (const auto& [side, sign] :
          {std::pair{change.before, "- "}, std::pair{change.after, "+ "}}) {
-      std::istringstream text{side};
-      for (std::string line; std::getline(text, line);) print(sign + escaped(line));
+      for (const auto line : text::split(side, '\n')) print(sign + escaped(line));
     }
   }
 }

@@ -272,7 +272,7 @@ std::string json_of(const Export& command, const Exporter::Totals& totals) {
   object["bytes"] = totals.bytes;
   object["left_out"] = totals.left_out;
   if (totals.left_out > 0) object["reasons"] = totals.reasons;
-  return object.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return api::dump(object);
 }
 
 std::string text_of(const Exporter::Totals& totals) {

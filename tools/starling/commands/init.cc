@@ -1,6 +1,7 @@
 // init: creates a configuration and a data directory for a node. It checks everything before it
 // writes, and never touches existing files. The daemon makes the node's key at its first start.
 
+#include <fmt/core.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -52,29 +53,26 @@ bool is_name(const std::string& name) {
 std::string quoted(const std::string& text) { return Json(text).dump(); }
 
 std::string configuration(const Init& command, const InitPaths& paths) {
-  return "# " + command.name +
-         ", a Starling node. All settings: starlingd --help\n"
-         "name = " +
-         quoted(command.name) +
-         "\n"
-         "data_dir = " +
-         quoted(paths.data) +
-         "\n\n"
-         "[resp]                                # for applications\n"
-         "socket = " +
-         quoted(paths.socket) +
-         "\nlisten = [\"127.0.0.1:7379\"]\n"
-         "\n"
-         "[admin]\n"
-         "listen = \"127.0.0.1:7380\"             # HTTP, read-only\n"
-         "\n"
-         "[peers]                               # encrypted; only members are accepted\n"
-         "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all IPv4 "
-         "addresses\n"
-         "# advertise = \"edge-a.example:7381\"  # address for peers, if they cannot detect it\n" +
-         (command.awaits_join
-              ? "await_join = true                     # never serve an empty data directory\n"
-              : "");
+  auto text =
+      fmt::format(R"(# {}, a Starling node. All settings: starlingd --help
+name = {}
+data_dir = {}
+
+[resp]                                # for applications
+socket = {}
+listen = ["127.0.0.1:7379"]
+
+[admin]
+listen = "127.0.0.1:7380"             # HTTP, read-only
+
+[peers]                               # encrypted; only members are accepted
+# listen = "10.0.0.1:7381"           # UDP and TCP; default: port 7381 of all IPv4 addresses
+# advertise = "edge-a.example:7381"  # address for peers, if they cannot detect it
+)",
+                  command.name, quoted(command.name), quoted(paths.data), quoted(paths.socket));
+  if (command.awaits_join)
+    text += "await_join = true                     # never serve an empty data directory\n";
+  return text;
 }
 
 Outcome<void> write_all(const Init& command, const InitPaths& paths) {

@@ -12,6 +12,7 @@
 #include "api/membership.h"
 #include "api/status.h"
 #include "api/votes.h"
+#include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
@@ -164,17 +165,15 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
 Outcome<Exit> list_invitations(Context context) {
   const auto list =
       STARLING_TRY(call<api::InvitationList>(context.access, {"STARLING", "INVITE", "LIST"}));
+  if (context.output.printed_json(list.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : list.invitations) {
-    std::string hosts;
-    for (const auto& host : one.hosts) hosts += (hosts.empty() ? "" : " ") + escaped(host);
+    const auto hosts = escaped(text::join(one.hosts, " "));
     const auto end = static_cast<std::uint64_t>(one.expires_ms);
     rows.push_back({escaped(one.id), escaped(one.state),
                     date_text(end) + " " + clock_text(end, false), grouped(one.uses_left), hosts});
   }
-  if (context.output.is_json()) {
-    context.output.line(list.line);
-  } else if (rows.empty()) {
+  if (rows.empty()) {
     context.output.note("this node has no unexpired invitations");
   } else {
     context.output.table({"ID", "STATE", "EXPIRES (UTC)", "USES LEFT", "USED BY"}, rows);

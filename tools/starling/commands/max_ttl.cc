@@ -7,6 +7,7 @@
 
 #include "api/json.h"
 #include "api/status.h"
+#include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
@@ -27,10 +28,7 @@ constexpr Milliseconds confirmation_poll{200};
 
 // The members that have not confirmed the raise of this limit; empty: no raise waits.
 std::string awaited_by(const api::MaxTtl& limit) {
-  std::string names;
-  if (!limit.waits_for) return names;
-  for (const auto& name : *limit.waits_for) names += (names.empty() ? "" : ", ") + escaped(name);
-  return names;
+  return limit.waits_for ? escaped(text::join(*limit.waits_for)) : "";
 }
 
 void show_limits(const Received<api::Status>& status, Output& output) {

@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "text/encoding.h"
+#include "text/words.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/json.h"
@@ -72,11 +73,7 @@ void show_reply(const std::string& name, const Reply& reply, Output& output) {
     if (name == "INFO" || name == "CLIENT") return show_text_lines(reply.text, output);
     return output.value(reply.text);
   }
-  if (is_subscription(name)) {
-    std::string row;
-    for (const auto& cell : reply_lines(reply, false)) row += (row.empty() ? "" : "\t") + cell;
-    return output.line(row);
-  }
+  if (is_subscription(name)) return output.line(text::join(reply_lines(reply, false), "\t"));
   const bool is_numbered = !output.is_plain() && isatty(STDOUT_FILENO) != 0;
   for (const auto& line : reply_lines(reply, is_numbered)) output.line(line);
 }

@@ -23,10 +23,7 @@ Outcome<Exit> run(const Set& command, Context context) {
   auto value = STARLING_TRY(command.is_from_stdin ? read_value_from_stdin()
                                                   : Outcome<std::string>{*command.value});
   std::vector<std::string> words{"SET", command.key, std::move(value)};
-  if (command.ttl) {
-    words.push_back("PX");
-    words.push_back(std::to_string(command.ttl->count()));
-  }
+  if (command.ttl) words.insert(words.end(), {"PX", std::to_string(command.ttl->count())});
   STARLING_TRY(ask(context.access, words));
   if (context.output.is_json()) context.output.line(R"({"type":"set","ok":true})");
   return Exit::yes;

@@ -6,6 +6,7 @@
 
 #include "api/membership.h"
 #include "text/encoding.h"
+#include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
@@ -41,15 +42,13 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
 Outcome<Exit> list_tokens(Context context) {
   const auto list =
       STARLING_TRY(call<api::TokenList>(context.access, {"STARLING", "TOKEN", "LIST"}));
+  if (context.output.printed_json(list.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : list.tokens) {
-    std::string hosts;
-    for (const auto& host : one.hosts) hosts += (hosts.empty() ? "" : " ") + escaped(host);
+    const auto hosts = escaped(text::join(one.hosts, " "));
     rows.push_back({escaped(one.id), escaped(one.state), one.configured ? "yes" : "no", hosts});
   }
-  if (context.output.is_json()) {
-    context.output.line(list.line);
-  } else if (rows.empty()) {
+  if (rows.empty()) {
     context.output.note("this cluster has no join tokens; see starling cluster token --help");
   } else {
     context.output.table({"ID", "STATE", "CONFIGURED HERE", "USED BY"}, rows);

@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/elements.h"
@@ -32,9 +33,7 @@ Outcome<Reply> ask_why(const Why& command, const Access& access) {
 
 // The reply to WHY says nothing about disks. The report is still useful if this request fails.
 void add_disk_problems(KeyReport& key_report, const Access& access) {
-  const auto reply = ask(access, {"STARLING", "MEMBERS"});
-  if (!reply) return;
-  const auto roster = parse_roster(reply->text);
+  const auto roster = call<api::Members>(access, {"STARLING", "MEMBERS"});
   if (!roster) return;
   for (const auto& member : roster->members) {
     if (auto problem = disk_problem(member); !problem.empty())
