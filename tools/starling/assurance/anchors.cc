@@ -25,7 +25,6 @@ namespace starling::cli {
 namespace {
 
 struct Anchors {
-  bool starts = false;  // Otherwise the hours are listed.
   // Each of these three stays as it is if it is empty.
   std::vector<std::string> prefixes{};
   std::vector<std::string> witnesses{};
@@ -33,7 +32,6 @@ struct Anchors {
   std::string specification{};  // Empty: the one that has [anchors], or else the sample.
   bool is_dry_run = false;
   bool has_yes = false;
-  std::size_t rows_max = 0;
 };
 
 constexpr const char* anchors_sample = "TIME_CRYSTAL_SYNC_V3";
@@ -106,7 +104,10 @@ void show_anchored_hours(const api::Anchors& anchors, std::size_t rows_max, Outp
   }
 }
 
-Exit list_anchors(const Anchors& command, const Received<api::Anchors>& anchors, Output& output) {
+Outcome<Exit> list_anchors(const std::size_t& rows_max, Context context) {
+  auto& output = context.output;
+  const auto anchors =
+      STARLING_TRY(call<api::Anchors>(context.access, {"STARLING", "ANCHORS", "HOURS"}));
   if (output.is_json()) {
     output.line(anchors.line);
   } else if (!anchors.state.on) {
@@ -114,7 +115,7 @@ Exit list_anchors(const Anchors& command, const Received<api::Anchors>& anchors,
         "anchors are off, because none of this node's specifications has an [anchors] section");
     output.next("starling audit anchors start --prefix P");
   } else {
-    show_anchored_hours(anchors, command.rows_max, output);
+    show_anchored_hours(anchors, rows_max, output);
     if (!anchors.problem.empty()) {
       output.note(escaped(anchors.problem));
       output.next(escaped(anchors.advice));
@@ -276,8 +277,9 @@ void await_anchors(Client& client, std::uint64_t since) {
   }
 }
 
-Outcome<Exit> start_anchors(const Anchors& command, const api::Anchors& anchors, Client& client,
-                            Context context) {
+Outcome<Exit> start_anchors(const Anchors& command, Context context) {
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto anchors = STARLING_TRY(call<api::Anchors>(client, {"STARLING", "ANCHORS", "HOURS"}));
   const auto& present = anchors.specification;
   const auto id = !command.specification.empty() ? command.specification
                   : !present.empty()             ? present
@@ -306,19 +308,9 @@ Outcome<Exit> start_anchors(const Anchors& command, const api::Anchors& anchors,
       fmt::format("witnesses: {}; they will sign the data as of {} and then on every hour; see "
                   "starling audit anchors",
                   names, moment_word(since * 1000)));
-  Spec apply;
-  apply.action = Spec::Action::apply;
-  apply.is_sure = command.has_yes;
-  const auto applied = apply_specification(apply, text, start_as_typed(command), context);
+  const auto applied = apply_specification(text, command.has_yes, start_as_typed(command), context);
   if (applied && *applied == Exit::yes) await_anchors(client, since);
   return applied;
-}
-
-Outcome<Exit> run(const Anchors& command, Context context) {
-  auto client = STARLING_TRY(Client::connect(context.access));
-  const auto anchors = STARLING_TRY(call<api::Anchors>(client, {"STARLING", "ANCHORS", "HOURS"}));
-  return command.starts ? start_anchors(command, anchors, client, context)
-                        : list_anchors(command, anchors, context.output);
 }
 
 Command declare_anchors_list() {
@@ -329,9 +321,9 @@ Command declare_anchors_list() {
 Exits with 1 if anchors are off, or if there is a problem with the latest hour that can be
 evaluated.
 )"};
-  auto& options = command.runs<Anchors>(run);
-  auto& limit = command.add("--limit N", options.rows_max,
-                            "Show at most N hours; --json and --plain show all");
+  auto& rows_max = command.runs<std::size_t>(list_anchors);
+  auto& limit =
+      command.add("--limit N", rows_max, "Show at most N hours; --json and --plain show all");
   limit.default_value = "10";
   return command;
 }
@@ -343,8 +335,7 @@ Command declare_anchors_start() {
 
 This applies a specification. To stop the anchors, remove it with starling policy spec remove.
 )"};
-  auto& options = command.runs<Anchors>(run);
-  options.starts = true;
+  auto& options = command.runs<Anchors>(start_anchors);
   command.add("--prefix PREFIX", options.prefixes,
               "Sign keys with this prefix in all databases; initially all keys");
   command.add("--witness MEMBER", options.witnesses, "A member that signs; choose two to five");

@@ -14,11 +14,6 @@
 namespace starling::cli {
 namespace {
 
-struct Pairs {
-  bool is_plan = false;
-  std::optional<std::size_t> count;
-};
-
 constexpr std::size_t pair_problems_shown_max = 20;
 
 struct PairedMember {
@@ -109,10 +104,11 @@ std::vector<std::string> pair_problems(const std::vector<PairedMember>& members)
   return lines;
 }
 
-Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
+Outcome<Exit> list_pairs(Context context) {
+  const auto members = STARLING_TRY(survey_pairs(context.access));
+  auto& output = context.output;
   if (output.is_json()) {
-    output.line(
-        escaped_json(api::Json{{"type", "pairs"}, {"members", pairs_json(members)}}.dump()));
+    output.line(api::Json{{"type", "pairs"}, {"members", pairs_json(members)}}.dump());
   } else {
     std::vector<std::vector<std::string>> rows;
     for (const auto& member : members) rows.push_back(pair_row(member, output.is_plain()));
@@ -134,8 +130,9 @@ std::string busiest_partner(const std::vector<PairedMember>& members) {
   return "; " + escaped(most->first) + " is the busiest partner, serving " + grouped(most->second);
 }
 
-Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::size_t> count,
-                Output& output) {
+Outcome<Exit> plan_pairs(const std::optional<std::size_t>& count, Context context) {
+  const auto members = STARLING_TRY(survey_pairs(context.access));
+  auto& output = context.output;
   std::size_t paired = 0;
   std::size_t remote = 0;
   for (const auto& member : members) {
@@ -148,7 +145,7 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
     const api::Json plan{{"type", "pairs_plan"},    {"with_partner", paired},
                          {"at_other_site", remote}, {"needed", needed},
                          {"enough", is_enough},     {"members", pairs_json(members)}};
-    output.line(escaped_json(plan.dump()));
+    output.line(plan.dump());
   } else {
     auto text = grouped(paired) + " of " + plural(members.size(), "member has", "members have") +
                 " a partner, " + grouped(remote) + " at another site" + busiest_partner(members);
@@ -164,12 +161,6 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
   return is_enough ? Exit::yes : Exit::no;
 }
 
-Outcome<Exit> run(const Pairs& command, Context context) {
-  const auto members = STARLING_TRY(survey_pairs(context.access));
-  return command.is_plan ? plan_pairs(members, command.count, context.output)
-                         : list_pairs(members, context.output);
-}
-
 Command declare_pairs_list() {
   Command command{"list", "List each member's partner, with statistics for the last 24 hours", R"(
   starling cluster pairs list
@@ -177,8 +168,7 @@ Command declare_pairs_list() {
 Coherence is the share of writes that reached a second node in time. Exits with 1 unless every
 member is known to have a partner.
 )"};
-  auto& options = command.runs<Pairs>(run);
-  options.is_plan = false;
+  command.run = list_pairs;
   return command;
 }
 
@@ -189,9 +179,8 @@ Command declare_pairs_plan() {
 
 Exits with 1 if too few members have a partner. Without --count, every member needs one.
 )"};
-  auto& options = command.runs<Pairs>(run);
-  options.is_plan = true;
-  command.add("--count N", options.count, "The number of pairs required").range = {1, 1'000'000};
+  auto& count = command.runs<std::optional<std::size_t>>(plan_pairs);
+  command.add("--count N", count, "The number of pairs required").range = {1, 1'000'000};
   return command;
 }
 

@@ -19,6 +19,13 @@ namespace {
 
 using api::CheckResult;
 
+struct Spec {
+  std::string name;  // An id; for test and apply: a file.
+  std::optional<std::uint64_t> version;
+  bool lists_versions = false;
+  bool has_yes = false;
+};
+
 constexpr std::size_t document_bytes_max = 64 * 1024;
 
 // A file, or the id of a sample.
@@ -122,7 +129,7 @@ Outcome<Exit> show(const Spec& command, Context context) {
     return Exit::no;
   }
   if (context.output.printed_json(found->json)) return Exit::yes;
-  if (command.action == Spec::Action::history) {
+  if (command.lists_versions) {
     std::vector<std::vector<std::string>> rows;
     const auto* const suffix = context.output.is_plain() ? " + 0" : " UTC";  // --plain is stable.
     for (const auto& [version, written_ms, by, text] : found->versions) {
@@ -176,26 +183,38 @@ Outcome<Exit> diff(const Spec& command, Context context) {
   return lines.empty() ? Exit::yes : Exit::no;
 }
 
-void show_trial(const api::Trial& trial, Output& output) {
+// Asks every member whether it would comply. Shows the answers, unless the output is JSON.
+Outcome<Received<api::Trial>> run_trial(const std::string& text, Context context) {
+  auto trial = call<api::Trial>(context.access, {"STARLING", "SPECIFY", "TEST", text});
+  if (!trial && trial.error().remedy.empty()) trial.error().remedy = "starling policy spec checks";
+  if (!trial || context.output.is_json()) return trial;
   std::vector<std::vector<std::string>> rows;
-  for (const auto& member : trial.members) {
+  for (const auto& member : trial->members) {
     rows.push_back({escaped(member.name), share_text(member.score),
                     !member.answered  ? "no response"
                     : member.complies ? "would comply"
                                       : "would reject it: " + list_of(member.failing)});
   }
-  output.table({"MEMBER", "SCORE", "RESULT"}, rows);
+  context.output.table({"MEMBER", "SCORE", "RESULT"}, rows);
+  return trial;
+}
+
+Outcome<Exit> test(const Spec& command, Context context) {
+  const auto text = STARLING_TRY(read_document(command.name));
+  const auto trial = STARLING_TRY(run_trial(text, context));
+  context.output.printed_json(trial.line);
+  return std::ranges::all_of(trial.members, &api::MemberTrial::complies) ? Exit::yes : Exit::no;
 }
 
 Outcome<Exit> apply(const Spec& command, Context context) {
   const auto text = STARLING_TRY(read_document(command.name));
-  return apply_specification(command, text,
+  return apply_specification(text, command.has_yes,
                              "starling policy spec apply " + shell_word(command.name), context);
 }
 
 Outcome<Exit> remove(const Spec& command, Context context) {
   const auto is_agreed = STARLING_TRY(
-      agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
+      agreed(command.has_yes, "This removes all versions of " + escaped(command.name) + ".",
              "starling policy spec remove " + shell_word(command.name)));
   if (!is_agreed) return Exit::no;
   const auto reply =
@@ -284,7 +303,6 @@ Command declare_spec_show() {
   starling policy spec show EDGE_SYNC_SPEC_V2
 )"};
   auto& options = command.runs<Spec>(show);
-  options.action = Spec::Action::show;
   command.add("ID", options.name, "The specification to show");
   command.add("--version N", options.version, "Show this version");
   return command;
@@ -295,7 +313,7 @@ Command declare_spec_history() {
   starling policy spec history EDGE_SYNC_SPEC_V2
 )"};
   auto& options = command.runs<Spec>(show);
-  options.action = Spec::Action::history;
+  options.lists_versions = true;
   command.add("ID", options.name, "The specification to show");
   return command;
 }
@@ -319,8 +337,7 @@ Command declare_spec_test() {
 
 Changes nothing. Exits with 1 unless all members would comply.
 )"};
-  auto& options = command.runs<Spec>(apply);
-  options.action = Spec::Action::test;
+  auto& options = command.runs<Spec>(test);
   command.add("FILE", options.name, "A TOML file, or the id of a built-in sample");
   return command;
 }
@@ -334,9 +351,8 @@ Each member tries out the new version first. A member that would not comply keep
 version, and you can see the reason from any member.
 )"};
   auto& options = command.runs<Spec>(apply);
-  options.action = Spec::Action::apply;
   command.add("FILE", options.name, "A TOML file, or the id of a built-in sample");
-  command.add_yes(options.is_sure);
+  command.add_yes(options.has_yes);
   return command;
 }
 
@@ -346,28 +362,18 @@ Command declare_spec_remove() {
 )"};
   auto& options = command.runs<Spec>(remove);
   command.add("ID", options.name, "The specification to remove");
-  command.add_yes(options.is_sure);
+  command.add_yes(options.has_yes);
   return command;
 }
 
 }
 
-Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
-                                  const std::string& typed, Context context) {
-  const auto trial = call<api::Trial>(context.access, {"STARLING", "SPECIFY", "TEST", text});
-  if (!trial) {
-    auto why = trial.error();
-    if (why.remedy.empty()) why.remedy = "starling policy spec checks";
-    return std::unexpected(std::move(why));
-  }
-  const bool is_test = command.action == Spec::Action::test;
-  if (is_test) context.output.printed_json(trial->line);
-  if (!context.output.is_json()) show_trial(*trial, context.output);
-  const bool do_all_comply = std::ranges::all_of(trial->members, &api::MemberTrial::complies);
-  if (is_test) return do_all_comply ? Exit::yes : Exit::no;
-  if (!do_all_comply) {
+Outcome<Exit> apply_specification(const std::string& text, bool has_yes, const std::string& typed,
+                                  Context context) {
+  const auto trial = STARLING_TRY(run_trial(text, context));
+  if (!std::ranges::all_of(trial.members, &api::MemberTrial::complies)) {
     const auto is_agreed = STARLING_TRY(agreed(
-        command.is_sure,
+        has_yes,
         "Some members would not follow this specification and would keep their current rules.",
         typed));
     if (!is_agreed) return Exit::no;
@@ -377,7 +383,7 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
   if (show_if_proposal(reply, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(
-        Json{{"type", "apply"}, {"text", reply.text}, {"trial", api::parse_json(trial->line)}}
+        Json{{"type", "apply"}, {"text", reply.text}, {"trial", api::parse_json(trial.line)}}
             .dump());
     return Exit::yes;
   }

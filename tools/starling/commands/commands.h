@@ -76,14 +76,6 @@ struct Health {
   bool is_ahead = false;                     // As expected in an hour.
 };
 
-struct Spec {
-  enum class Action { show, history, test, apply };
-  Action action = Action::show;
-  std::string name;  // An id; for test and apply: a file.
-  std::optional<std::uint64_t> version;
-  bool is_sure = false;
-};
-
 struct ConflictRule {
   std::string word;  // The rule to add or test, or the id to revoke.
   std::optional<std::string> prefix;
@@ -116,9 +108,9 @@ Outcome<Exit> initialise(const Init& command, Context context);
 void add_change_filter(Command& command, ChangeFilter& filter);
 // conflict_rules.cc
 Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context);
-// spec.cc: tests or applies this text. `typed` is the command that takes --yes.
-Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
-                                  const std::string& typed, Context context);
+// spec.cc: tests this text, and then applies it. `typed` is the command that takes --yes.
+Outcome<Exit> apply_specification(const std::string& text, bool has_yes, const std::string& typed,
+                                  Context context);
 // spec.cc: `starling health --spec`.
 Outcome<Exit> health_by_rules(const Health& command, Context context);
 
