@@ -28,10 +28,6 @@ struct Forget {
   bool is_expulsion = false;  // Also if the member is alive.
 };
 
-struct Meet {
-  std::string address;
-};
-
 struct FollowClock {
   std::string member;
   bool is_sure = false;
@@ -111,8 +107,8 @@ Outcome<Exit> rotate_key(Context context) {
   return carry_out(context, {"STARLING", "ROTATEKEY"}, "rotate-key", "starling members");
 }
 
-Outcome<Exit> run(const Meet& command, Context context) {
-  return carry_out(context, {"STARLING", "MEET", command.address}, "meet", "starling members");
+Outcome<Exit> meet_member(const std::string& address, Context context) {
+  return carry_out(context, {"STARLING", "MEET", address}, "meet", "starling members");
 }
 
 Outcome<Exit> run(const FollowClock& command, Context context) {
@@ -218,8 +214,8 @@ Command declare_meet() {
 If members cannot find each other after their addresses changed, run this on each host with the
 current address of one member. It changes nothing else.
 )"};
-  auto& options = command.runs<Meet>(run);
-  command.add("ADDRESS", options.address, "The member's peer address, as HOST:PORT");
+  auto& address = command.runs<std::string>(meet_member);
+  command.add("ADDRESS", address, "The member's peer address, as HOST:PORT");
   command.add("--yes", "Ignored; scripts for older releases pass it").is_hidden = true;
   return command;
 }

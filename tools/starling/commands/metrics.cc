@@ -11,14 +11,11 @@
 namespace starling::cli {
 namespace {
 
-struct Metrics {
-  std::string word;  // Only metrics whose name contains it.
-};
-
-Outcome<Exit> run(const Metrics& command, Context context) {
+// Lists only the metrics whose name contains `word`.
+Outcome<Exit> list_metrics(const std::string& word, Context context) {
   const auto list = STARLING_TRY(call<api::MetricList>(context.access, {"STARLING", "METRICS"}));
   const auto is_chosen = [&](const api::DescribedMetric& metric) {
-    return escaped(metric.name).contains(command.word);
+    return escaped(metric.name).contains(word);
   };
   const auto* const unknown = context.output.is_plain() ? "" : "–";
   std::vector<std::vector<std::string>> rows;
@@ -36,7 +33,7 @@ Outcome<Exit> run(const Metrics& command, Context context) {
     context.output.table({"NAME", "VALUE", "MEANING"}, rows);
   }
   if (!rows.empty()) return Exit::yes;
-  context.output.note("no metric has \"" + escaped(command.word) + "\" in its name");
+  context.output.note("no metric has \"" + escaped(word) + "\" in its name");
   return Exit::no;
 }
 
@@ -50,8 +47,8 @@ Command declare_metrics() {
 
 Durations are in milliseconds. Prometheus can read the same metrics from /metrics.
 )"};
-  auto& options = command.runs<Metrics>(run);
-  command.add("[WORD]", options.word, "Only metrics whose name contains this word");
+  auto& word = command.runs<std::string>(list_metrics);
+  command.add("[WORD]", word, "Only metrics whose name contains this word");
   return command;
 }
 

@@ -15,10 +15,6 @@ struct Set {
   std::optional<Milliseconds> ttl;
 };
 
-struct Del {
-  std::vector<std::string> keys;
-};
-
 Outcome<Exit> run(const Set& command, Context context) {
   auto value = STARLING_TRY(command.is_from_stdin ? read_value_from_stdin()
                                                   : Outcome<std::string>{*command.value});
@@ -29,9 +25,9 @@ Outcome<Exit> run(const Set& command, Context context) {
   return Exit::yes;
 }
 
-Outcome<Exit> run(const Del& command, Context context) {
+Outcome<Exit> delete_keys(const std::vector<std::string>& keys, Context context) {
   std::vector<std::string> words{"DEL"};
-  words.insert(words.end(), command.keys.begin(), command.keys.end());
+  words.insert(words.end(), keys.begin(), keys.end());
   const auto reply = STARLING_TRY(ask(context.access, words));
   const auto deleted = static_cast<std::uint64_t>(reply.integer);
   if (context.output.is_json()) {
@@ -71,8 +67,8 @@ Command declare_del() {
 
 Exits with 1 if none of the keys existed. To bring a key back, see starling history.
 )"};
-  auto& options = command.runs<Del>(run);
-  command.add("KEY...", options.keys, "The keys to delete");
+  auto& keys = command.runs<std::vector<std::string>>(delete_keys);
+  command.add("KEY...", keys, "The keys to delete");
   return command;
 }
 

@@ -16,10 +16,6 @@
 namespace starling::cli {
 namespace {
 
-struct Streams {
-  std::string prefix;
-};
-
 struct StreamGroup {
   api::Binary name{};
   std::string owner{};
@@ -81,7 +77,7 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
           grouped(undelivered) + (undelivered == 0 ? "" : ", since " + moment_word(since_ms))};
 }
 
-Outcome<Exit> run(const Streams& command, Context context) {
+Outcome<Exit> list_streams(const std::string& prefix, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   // A user may be allowed to read streams, but not the status.
   const auto now_ms = ask_node_time(client).value_or(unix_time_ms());
@@ -97,7 +93,7 @@ Outcome<Exit> run(const Streams& command, Context context) {
     }
     return {};
   };
-  STARLING_TRY(scan_keys(client, command.prefix, take, &stream_type));
+  STARLING_TRY(scan_keys(client, prefix, take, &stream_type));
   if (!rows.empty()) {
     output.table(
         {"STREAM", "ENTRIES", "OLDEST", "WAITING FOR ORDER", "GROUPS", "NOT YET ON ALL MEMBERS"},
@@ -124,8 +120,8 @@ this host's entries that some member has not confirmed yet.
 The columns of --plain are key, entries, oldest, waiting, groups, unconfirmed and since. Times
 are in Unix milliseconds.
 )"};
-  auto& options = command.runs<Streams>(run);
-  command.add("--prefix PREFIX", options.prefix, "Only keys with this prefix");
+  auto& prefix = command.runs<std::string>(list_streams);
+  command.add("--prefix PREFIX", prefix, "Only keys with this prefix");
   return command;
 }
 
