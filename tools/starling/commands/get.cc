@@ -27,11 +27,11 @@ void show_collection(const KeyPart& whole, Output& output) {
     object["elements"] = Json::parse(elements_json(whole));
     return output.line(object.dump());
   }
-  const bool habsolute =
+  const bool has_ttls =
       std::ranges::any_of(whole.elements, [](const Element& one) { return one.ttl.has_value(); });
   std::vector<std::string> header{upper_case(type.element)};
   if (!type.value.empty()) header.push_back(upper_case(type.value));
-  if (habsolute) header.emplace_back("EXPIRES");
+  if (has_ttls) header.emplace_back("EXPIRES");
   std::vector<std::vector<std::string>> rows;
   for (const auto& element : whole.elements) {
     const auto& [name, value, end] = element;

@@ -118,7 +118,8 @@ class HistoryView {
     if (newest.changes.empty()) return Exit::no;
     const auto& last = newest.changes.begin()->second;
     const auto ms = last.until_ms.value_or(0);
-    suggest({selection_.scope, ms - 1000, ms, {last.origin_id}});
+    output_.next(past_.undo_command({selection_.scope, ms - 1000, ms, {last.origin_id}}) +
+                 " --dry-run");
     return Exit::yes;
   }
 
@@ -316,9 +317,6 @@ class HistoryView {
   }
   std::string name_cell(const std::string& name) const {
     return output_.is_plain() ? escaped(name) : shortened(name, key_columns_max);
-  }
-  void suggest(const Selection& selection) {
-    output_.next(past_.undo_command(selection) + " --dry-run");
   }
 
   void add_row(const std::string& json, std::vector<std::string> cells) {

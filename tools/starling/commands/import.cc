@@ -491,7 +491,7 @@ class Importer {
 // Makes the databases of the node hold what those of a server hold.
 class Mirror {
  public:
-  Mirror(Importer& importer, bool overwrites) : importer_{importer}, overwrites_{overwrites} {}
+  explicit Mirror(Importer& importer) : importer_{importer} {}
 
   // Fails at a database that has keys of its own, unless these may be replaced.
   Outcome<void> enter(unsigned database) {
@@ -500,7 +500,7 @@ class Mirror {
     database_ = database;
     if (!written_.try_emplace(database).second) return {};
     const auto keys = STARLING_TRY(importer_.count_keys());
-    if (keys.integer == 0 || overwrites_) return {};
+    if (keys.integer == 0 || importer_.overwrites()) return {};
     return failure(
         "database " + std::to_string(database) + " on this node already contains keys",
         "the same command with --overwrite, which replaces existing keys that have the same name");
@@ -521,7 +521,7 @@ class Mirror {
     if (!is_known || found.ttl == Milliseconds{0}) {
       return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
     }
-    const bool may_exist = !written.insert(hash).second || overwrites_;
+    const bool may_exist = !written.insert(hash).second || importer_.overwrites();
     if (found.part) return importer_.write_part(*std::move(found.part), may_exist);
     Deadlines::Time ttl;
     if (found.ttl) ttl = static_cast<std::uint64_t>(found.ttl->count());
@@ -532,7 +532,6 @@ class Mirror {
   static constexpr unsigned database_max = 15;
 
   Importer& importer_;
-  const bool overwrites_;
   std::optional<unsigned> database_;
   // By database: hashes of the keys that this import has copied. It deletes no others.
   std::map<unsigned, std::unordered_set<std::size_t>> written_;
@@ -568,7 +567,7 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
       STARLING_TRY(RedisSource::connect(url, command.certificate_file, context.access.timeout));
   importer.expect(source.keys());
   importer.set_between_parts([&] { return source.hear_messages(); });
-  Mirror mirror{importer, importer.overwrites()};
+  Mirror mirror{importer};
   for (const auto database : source.databases()) {
     STARLING_TRY(mirror.enter(database));
   }

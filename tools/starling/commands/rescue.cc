@@ -98,7 +98,6 @@ class Round {
       context_.output.line("only the first " + grouped(shown_) +
                            " are shown; use --limit N to show more");
   }
-  std::uint64_t seen() const { return seen_; }
 
  private:
   // Returns true for the last item.

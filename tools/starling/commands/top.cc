@@ -8,7 +8,6 @@
 #include <clocale>
 #include <condition_variable>
 #include <cstdlib>
-#include <deque>
 #include <ftxui/component/component.hpp>
 #include <ftxui/component/screen_interactive.hpp>
 #include <ftxui/screen/terminal.hpp>
@@ -95,9 +94,9 @@ class Refresher {
   }
 
   void handle_reply(api::Monitor reply) {
-    differing_.push_back(reply.difference ? static_cast<int>(reply.difference->keys) : 0);
-    if (differing_.size() > refreshes_kept) differing_.pop_front();
-    view_.differing.assign(differing_.begin(), differing_.end());
+    auto& differing = view_.differing;
+    differing.push_back(reply.difference ? static_cast<int>(reply.difference->keys) : 0);
+    if (differing.size() > refreshes_kept) differing.erase(differing.begin());
     view_.reply = std::move(reply);
     view_.failure.clear();
     const auto members = view_.reply.members.worst.size();
@@ -121,7 +120,6 @@ class Refresher {
   std::condition_variable wake_;
   bool is_over_ = false;
   View view_;
-  std::deque<int> differing_;
   std::thread thread_;
 };
 

@@ -539,7 +539,6 @@ class Watcher {
     } else {
       saved_ = state;
     }
-    has_state_ = true;
   }
 
   // The wait before one run of the command.
