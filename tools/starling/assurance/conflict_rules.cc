@@ -110,12 +110,9 @@ Outcome<Exit> test(const ConflictRule& command, Context context) {
       }
     }
   } while (!next.empty());
-  if (context.output.is_json()) {
-    context.output.line(Json{
-        {"type", "summary"}, {"different", rows.size()}, {"tested", tested}, {"unknown", unknown}}
-                            .dump());
-    return Exit::yes;
-  }
+  const Json result{
+      {"type", "summary"}, {"different", rows.size()}, {"tested", tested}, {"unknown", unknown}};
+  if (context.output.printed_json(api::dump(result))) return Exit::yes;
   if (!rows.empty()) context.output.table({"KEY", "LATER WRITE", "EARLIER WRITE"}, rows);
   context.output.note(fmt::format(
       "{} of {} in this node's journal would be resolved differently{}",
@@ -208,10 +205,8 @@ current value, write it again first. To change a rule, add the new one without r
 Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
   const auto reply = STARLING_TRY(ask_with_code(context.access, words_of("ADD", command)));
   if (show_if_proposal(reply, context.output)) return Exit::no;
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "conflict_rule"}, {"id", reply.text}}.dump());
-    return Exit::yes;
-  }
+  const Json result{{"type", "conflict_rule"}, {"id", reply.text}};
+  if (context.output.printed_json(api::dump(result))) return Exit::yes;
   context.output.line("conflict rule " + escaped(reply.text) + ": concurrent writes to " +
                       (command.prefix.value_or("").empty()
                            ? std::string{"all keys"}

@@ -41,15 +41,14 @@ api::Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
 }
 
 void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
-  api::Json object{{"type", "check"},
-                   {"equal", verdict.is_equal()},
-                   {"members", verdict.members},
-                   {"members_equal", verdict.equal},
-                   {"cut", verdict.cut ? api::Json(*verdict.cut) : api::Json()},
-                   {"took_ms", took.count()},
-                   {"unequal", doubts_of(verdict.doubts)},
-                   {"ignored", doubts_of(verdict.ignored)}};
-  output.line(api::dump(object));
+  output.line(api::dump({{"type", "check"},
+                         {"equal", verdict.is_equal()},
+                         {"members", verdict.members},
+                         {"members_equal", verdict.equal},
+                         {"cut", verdict.cut ? api::Json(*verdict.cut) : api::Json()},
+                         {"took_ms", took.count()},
+                         {"unequal", doubts_of(verdict.doubts)},
+                         {"ignored", doubts_of(verdict.ignored)}}));
 }
 
 void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
@@ -230,11 +229,10 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
   const auto blockers = upgrade_blockers(command, checked);
   const auto exit = blockers.empty() ? Exit::yes : Exit::no;
   if (output.is_json()) {
-    api::Json object{{"type", "upgrade"},
-                     {"allowed", blockers.empty()},
-                     {"releases", releases_of(checked)},
-                     {"reasons", doubts_of(blockers)}};
-    output.line(api::dump(object));
+    output.line(api::dump({{"type", "upgrade"},
+                           {"allowed", blockers.empty()},
+                           {"releases", releases_of(checked)},
+                           {"reasons", doubts_of(blockers)}}));
     return exit;
   }
   for (const auto& [release, members] : releases_of(checked)) {

@@ -191,12 +191,11 @@ Outcome<Exit> run(const Expose& command, Context context) {
   const auto certificate = own.empty() ? present["data_dir"] + "/clients.crt" : own;
   auto& output = context.output;
   if (output.is_json()) {
-    output.line(Json{{"type", "expose"},
-                     {"changed", changes},
-                     {"needs_restart", needs_restart},
-                     {"password_file", password.native()},
-                     {"certificate_file", certificate}}
-                    .dump());
+    output.line(api::dump({{"type", "expose"},
+                           {"changed", changes},
+                           {"needs_restart", needs_restart},
+                           {"password_file", password.native()},
+                           {"certificate_file", certificate}}));
     return Exit::yes;
   }
   output.line(std::string{!changes        ? "nothing was changed: "

@@ -19,11 +19,9 @@ Outcome<Exit> run(const Freeze& command, Context context) {
   const auto* const self = roster.self();
   const auto name = self != nullptr ? escaped(self->name) : "this node";
   if (context.output.is_json()) {
-    context.output.line(api::Json{
-        {"type", command.is_on ? "freeze" : "thaw"},
-        {"name", self != nullptr ? self->name : ""},
-        {"frozen",
-         command.is_on}}.dump());
+    context.output.line(api::dump({{"type", command.is_on ? "freeze" : "thaw"},
+                                   {"name", self != nullptr ? self->name : ""},
+                                   {"frozen", command.is_on}}));
   } else if (command.is_on) {
     context.output.line(name +
                         " is frozen: replication and repair are paused, even across restarts; "

@@ -617,17 +617,16 @@ Outcome<void> copy_export(const InputFile& file, Importer& importer, Output& out
 }
 
 std::string json_of(const Importer::Totals& totals, bool is_complete) {
-  return Json{{"type", "import"},
-              {"complete", is_complete},
-              {"written", totals.written},
-              {"bytes", totals.bytes},
-              {"unchanged", totals.unchanged},
-              {"kept", totals.kept},
-              {"expired", totals.expired},
-              {"left_out", totals.left_out},
-              {"hyperloglogs", totals.hyperloglogs},
-              {"deleted", totals.deleted}}
-      .dump();
+  return api::dump({{"type", "import"},
+                    {"complete", is_complete},
+                    {"written", totals.written},
+                    {"bytes", totals.bytes},
+                    {"unchanged", totals.unchanged},
+                    {"kept", totals.kept},
+                    {"expired", totals.expired},
+                    {"left_out", totals.left_out},
+                    {"hyperloglogs", totals.hyperloglogs},
+                    {"deleted", totals.deleted}});
 }
 
 std::string text_of(const Importer::Totals& totals) {

@@ -136,13 +136,12 @@ Outcome<Exit> initialise(const Init& command, Context context) {
   const auto is_new = STARLING_TRY(create(command, paths));
 
   if (context.output.is_json()) {
-    context.output.line(Json{
-        {"type", "init"},
-        {"name", command.name},
-        {"config", paths.config.native()},
-        {"data_dir", paths.data.native()},
-        {"socket", paths.socket.native()},
-        {"changed", is_new}}.dump());
+    context.output.line(api::dump({{"type", "init"},
+                                   {"name", command.name},
+                                   {"config", paths.config.native()},
+                                   {"data_dir", paths.data.native()},
+                                   {"socket", paths.socket.native()},
+                                   {"changed", is_new}}));
     return Exit::yes;
   }
   if (!is_new) {

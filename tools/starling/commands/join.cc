@@ -192,10 +192,8 @@ Outcome<Exit> run(const Invite& command, Context context) {
   const auto reply =
       STARLING_TRY(ask(context.access, {"STARLING", "INVITE", "USES", std::to_string(command.uses),
                                         "SECONDS", std::to_string(seconds)}));
-  if (context.output.is_json()) {
-    context.output.line(Json{{"type", "invite"}, {"invitation", reply.text}}.dump());
-    return Exit::yes;
-  }
+  const Json result{{"type", "invite"}, {"invitation", reply.text}};
+  if (context.output.printed_json(api::dump(result))) return Exit::yes;
   context.output.line(escaped(reply.text));
   if (reply.text.contains("@127.")) {
     context.output.note("other hosts cannot reach that address: set [peers] advertise");

@@ -189,19 +189,17 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   const auto totals = STARLING_TRY(
       is_list ? round.list() : round.change(command.is_all ? waiting : command.keys.size()));
   if (context.output.is_json()) {
-    context.output.line(Json{
-        {"type", "summary"},
-        {"dry_run", command.is_dry_run},
-        {"shown", totals.shown},
-        {"written", totals.written},
-        {"discarded", totals.discarded},
-        {"newer_here", totals.newer_here},
-        {"kept", totals.kept},
-        {"not_listed", totals.not_listed},
-        {"left", totals.left},
-        {"left_unmarked", totals.left_unmarked},
-        {"failure",
-         totals.failure}}.dump());
+    context.output.line(api::dump({{"type", "summary"},
+                                   {"dry_run", command.is_dry_run},
+                                   {"shown", totals.shown},
+                                   {"written", totals.written},
+                                   {"discarded", totals.discarded},
+                                   {"newer_here", totals.newer_here},
+                                   {"kept", totals.kept},
+                                   {"not_listed", totals.not_listed},
+                                   {"left", totals.left},
+                                   {"left_unmarked", totals.left_unmarked},
+                                   {"failure", totals.failure}}));
   } else if (context.output.shape() == Shape::people) {
     round.show_kept();
     if (is_list) {
