@@ -3,7 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <chrono>
 #include <sstream>
 #include <string>
@@ -13,7 +12,6 @@
 #include "api/rules.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
-#include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

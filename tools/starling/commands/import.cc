@@ -3,7 +3,6 @@
 // Keys that may replace others are collected in batches and compared with those of the node first.
 
 #include <algorithm>
-#include <chrono>
 #include <csignal>
 #include <deque>
 #include <functional>

@@ -27,7 +27,6 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
 #include "tools/starling/format/watched.h"
 
