@@ -115,6 +115,14 @@ def main(folder):
             equal(rules(c)[ID]["here"]["version"], 3)
             contains(a.cli("policy", "spec", "history", ID).stdout, "edge-a", "edge-b")
 
+        with checks.case("spec diff compares a version with the one before it, however large its number is"):
+            done = a.cli("policy", "spec", "diff", ID)
+            equal(done.returncode, 1, done.stderr)
+            contains(done.stdout, "- version = 2", "+ version = 3")
+            done = a.cli("policy", "spec", "diff", ID, "--version", str(2**64 - 1))
+            equal(done.returncode, 1, done.stderr)
+            contains(done.stdout, "- version = 3")
+
         with checks.case("a report can be verified without a node; one changed byte breaks it"):
             for form in ("text", "json", "html"):
                 file = folder / f"report.{form}"

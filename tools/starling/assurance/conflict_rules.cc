@@ -30,13 +30,13 @@ std::string state_text(const api::ConflictRule& rule) {
 }
 
 std::string rule_text(const api::ConflictRule& rule) {
-  auto text = rule.rule;
+  auto text = escaped(rule.rule);
   for (const auto& member : rule.prefer) text += " " + escaped(member);
   return text;
 }
 
 std::string command_for(const api::SuggestedRule& advice) {
-  const auto& rule = advice.rule;
+  const auto rule = escaped(advice.rule);
   return fmt::format("starling {}conflicts rules add {} --prefix {}{}",
                      advice.database == 0 ? "" : fmt::format("--db {} ", advice.database),
                      rule.substr(0, rule.find(' ')), shell_word(advice.prefix.value_or("")),
@@ -49,8 +49,8 @@ Outcome<Exit> list(Context context) {
   if (context.output.printed_json(reply.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : reply.rules) {
-    rows.push_back({one.id, scope_text(one.database, one.prefix), rule_text(one), state_text(one),
-                    date_text(one.approved_ms) + " on " + escaped(one.approved_on),
+    rows.push_back({escaped(one.id), scope_text(one.database, one.prefix), rule_text(one),
+                    state_text(one), date_text(one.approved_ms) + " on " + escaped(one.approved_on),
                     escaped(one.after.value_or(""))});
   }
   if (rows.empty()) {
@@ -62,7 +62,7 @@ Outcome<Exit> list(Context context) {
     context.output.note(targeted(fmt::format(
         "in {} of {} conflicts under {} you chose the same value as \"{}\". To make that the rule, "
         "run: {}",
-        one.hits, one.decisions, scope_text(one.database, one.prefix), one.rule,
+        one.hits, one.decisions, scope_text(one.database, one.prefix), escaped(one.rule),
         command_for(one))));
   }
   return Exit::yes;
@@ -213,7 +213,7 @@ Outcome<Exit> add_conflict_rule(const ConflictRule& command, Context context) {
   context.output.note(
       "the rule applies to strings only; hashes, sets and sorted sets are merged element by "
       "element");
-  context.output.next("starling conflicts rules revoke " + reply.text);
+  context.output.next("starling conflicts rules revoke " + escaped(reply.text));
   return Exit::yes;
 }
 

@@ -42,6 +42,18 @@ std::string list_of(const std::vector<std::string>& words) {
   return escaped(text::join(words, "; "));
 }
 
+// Like `escaped`, but keeps the line endings, tabs and backslashes of a document.
+std::string escaped_document(std::string_view text) {
+  std::string shown;
+  for (;;) {
+    const auto kept = std::min(text.find_first_of("\n\t\\"), text.find("\r\n"));
+    shown += escaped(text.substr(0, kept));
+    if (kept == std::string_view::npos) return shown;
+    shown += text[kept];
+    text.remove_prefix(kept + 1);
+  }
+}
+
 Outcome<Received<api::Rules>> ask_rules(const Access& access) {
   return call<api::Rules>(access, {"STARLING", "SPEC", "LIST"});
 }
@@ -76,7 +88,7 @@ void show_members(const api::Specification& specification, Output& output) {
 void show_checks(const api::Compliance& compliance, Output& output) {
   std::vector<std::vector<std::string>> rows;
   for (const auto& check : compliance.checks) {
-    rows.push_back({check.name, check.result.text, escaped(check.evidence),
+    rows.push_back({escaped(check.name), escaped(check.result.text), escaped(check.evidence),
                     check.since_ms ? age_text(Milliseconds{*check.since_ms}) : "–"});
   }
   output.table({"CHECK", "RESULT", "EVIDENCE", "FOR"}, rows);
@@ -112,8 +124,8 @@ Outcome<Exit> checks(Context context) {
   if (context.output.printed_json(reply.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
   for (const auto& check : reply.checks) {
-    rows.push_back({fmt::format("[check.{}]", check.name),
-                    fmt::format("{} = {}", check.bound, check.standard), check.meaning});
+    rows.push_back({fmt::format("[check.{}]", escaped(check.name)),
+                    escaped(check.bound + " = " + check.standard), escaped(check.meaning)});
   }
   context.output.table({"CHECK", "DEFAULT", "MEANING"}, rows);
   if (!context.output.is_plain())
@@ -142,7 +154,8 @@ Outcome<Exit> show(const Spec& command, Context context) {
     return Exit::yes;
   }
   for (const auto& one : found->versions) {
-    if (one.version == command.version.value_or(found->newest)) context.output.line(one.text);
+    if (one.version == command.version.value_or(found->newest))
+      context.output.line(escaped_document(one.text));
   }
   show_members(*found, context.output);
   return Exit::yes;
@@ -163,8 +176,8 @@ Outcome<Exit> diff(const Spec& command, Context context) {
   if (const auto* const known = find_specification(rules, command.name)) {
     const auto newer = command.version.value_or(known->newest);
     after = text_of_version(*known, newer);
-    for (auto older = newer; before.empty() && older > 1;) {
-      before = text_of_version(*known, --older);
+    for (const auto& one : known->versions) {
+      if (one.version < newer) before = one.text;
     }
   } else {
     after = STARLING_TRY(read_document(command.name));
@@ -236,8 +249,9 @@ void show_standing(const api::RulesSummary& here, Output& output) {
   show_checks(compliance, output);
   for (const auto& act : here.corrections) {
     output.line(fmt::format("{} {}: {}{}; before: {}; after: {}",
-                            clock_text(static_cast<std::uint64_t>(act.at_ms), false), act.check,
-                            act.action, act.dry_run ? " (dry run)" : "", escaped(act.before),
+                            clock_text(static_cast<std::uint64_t>(act.at_ms), false),
+                            escaped(act.check), escaped(act.action),
+                            act.dry_run ? " (dry run)" : "", escaped(act.before),
                             escaped(act.after)));
   }
 }

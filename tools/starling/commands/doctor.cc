@@ -178,9 +178,10 @@ Outcome<Exit> show_findings(const Findings& lines, Output& output) {
     return exit;
   }
   std::vector<std::vector<std::string>> rows;
-  for (const auto& [topic, level, text, fix] : lines) {
+  for (const auto& [raw_topic, level, text, fix] : lines) {
+    const auto topic = escaped(raw_topic);
     if (output.is_plain()) {
-      rows.push_back({level.text, topic, escaped(text), escaped(fix)});
+      rows.push_back({escaped(level.text), topic, escaped(text), escaped(fix)});
     } else {
       output.line(shown(output, level) + std::string(level == Level::ok ? 4 : 2, ' ') + topic +
                   std::string(13 - std::min<std::size_t>(topic.size(), 12), ' ') + escaped(text));

@@ -40,7 +40,7 @@ std::vector<std::string> plain_row_of(const Member& member) {
   const auto number_of = [](const auto& value) { return value ? std::to_string(*value) : ""; };
   const auto& traffic = member.traffic;
   return {escaped(member.name),
-          member.id,
+          escaped(member.id),
           escaped(member.state.text),
           escaped(member.address),
           member.self      ? "self"
