@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <ranges>
+#include <string_view>
 
 #include "core/hybrid_clock.h"
 #include "core/key.h"
@@ -22,7 +23,7 @@ using node::MemberStatus;
 using node::Status;
 using policy::Check;
 using policy::Facts;
-using Findings = std::vector<HealthFinding>;
+using Findings = std::vector<Finding>;
 
 // Of one topic. A large cluster must not fill the screen; `starling members` lists all.
 constexpr std::size_t rows_max = 8;
@@ -58,7 +59,7 @@ std::string called(const MemberStatus& member, const Status& status) {
   return namesakes == 1 && is_word ? member.name : core::to_text(member.id);
 }
 
-HealthFinding writes(const Status& status) {
+Finding writes(const Status& status) {
   if (status.awaits_cluster()) {
     return {"node", Level::failure, status.name + " is " + status.first_sync_text(),
             "start an existing member, or all founders of a new cluster; check that [peers] token, "
@@ -342,7 +343,7 @@ bool is_implied(membership::Condition flag, const MemberStatus& member) {
 
 // What the members say about themselves. data() has those that differ.
 void conditions(const Status& status, Findings& findings) {
-  for (const auto& [flag, words] : problem_names) {
+  for (const auto& [flag, problem] : problem_codes) {
     if (flag == membership::condition::differs || flag == membership::condition::uncompared)
       continue;
     const auto names = names_of_those(status, [&](const MemberStatus& member) {
@@ -352,7 +353,7 @@ void conditions(const Status& status, Findings& findings) {
     if (names.empty()) continue;
     const bool is_rescue = flag == membership::condition::has_unsent_rescued;
     findings.push_back({"member", Level::warning,
-                        names + " reported a problem: " + std::string{words},
+                        names + " reported a problem: " + api::Code{problem}.text,
                         is_rescue ? "on that host: starling conflicts rescue list"
                                   : "on that host: starling doctor"});
   }
@@ -411,7 +412,7 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   return member.differs ? diff : there + "starling doctor";
 }
 
-HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sights& sights) {
+Finding unequal(const MemberStatus& member, const Facts& facts, const Sights& sights) {
   auto text = called(member, facts.node) +
               (member.differs ? " differs"
                               : " has not been compared for " + span_text(member.unproven_for));
@@ -486,9 +487,7 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
 }
 
 void refused(const Status& status, Findings& findings) {
-  std::size_t shown = 0;
-  for (const auto& peer : status.refused_peers) {
-    if (++shown > rows_max) break;
+  for (const auto& peer : status.refused_peers | std::views::take(rows_max)) {
     const auto name = peer.name.empty() ? "" : peer.name + " at ";
     // This node needs no link to a host that has left or was removed.
     const bool is_forgotten = peer.code == node::LinkRefusal::forgotten && !peer.is_by_peer;
@@ -501,7 +500,8 @@ void refused(const Status& status, Findings& findings) {
              ? "wait; if this lasts, run starling doctor on a member to see what blocks the purge"
              : "fix the cause given in this message"});
   }
-  if (shown == 0) findings.push_back({"refused", Level::ok, "no peers have been refused"});
+  if (status.refused_peers.empty())
+    findings.push_back({"refused", Level::ok, "no peers have been refused"});
 }
 
 // "400 ms ahead of", "9 h behind"
@@ -551,18 +551,18 @@ std::string assumed_error_text(const Status& status) {
          " ahead, as it was earlier; if it is not, new TTLs end that much early";
 }
 
-std::optional<HealthFinding> clock(const Facts& facts) {
+std::optional<Finding> clock(const Facts& facts) {
   const auto& status = facts.node;
   if (const auto* const member = status.member_apart()) {
     const auto& gap = *member->clock_gap;
     const auto name = called(*member, status);
     const auto where = gap.is_ours ? "" : " on " + name;
     if (!gap.ends_by_itself()) {
-      return HealthFinding{"clock", Level::failure, gap.text(name),
-                           "run timedatectl status on both hosts and correct whichever date is "
-                           "wrong; if the times still differ: starling node clock --help"};
+      return Finding{"clock", Level::failure, gap.text(name),
+                     "run timedatectl status on both hosts and correct whichever date is "
+                     "wrong; if the times still differ: starling node clock --help"};
     }
-    return HealthFinding{
+    return Finding{
         "clock", gap.is_ours ? Level::failure : Level::warning, gap.text(name),
         "wait; its writes will arrive then. Meanwhile, new keys with a short TTL look expired on "
         "that "
@@ -570,15 +570,15 @@ std::optional<HealthFinding> clock(const Facts& facts) {
             where + " shows \"RTC in local TZ: yes\", run timedatectl set-local-rtc 0 there"};
   }
   if (status.date_lead_ms > core::limits::clock_jump_ms)
-    return HealthFinding{"clock", Level::warning, lead_text(status),
-                         "wait; TTLs that were set earlier last longer until then"};
+    return Finding{"clock", Level::warning, lead_text(status),
+                   "wait; TTLs that were set earlier last longer until then"};
   if (auto text = assumed_error_text(status); !text.empty()) {
-    return HealthFinding{"clock", Level::warning, std::move(text),
-                         "let this host reach its time server, or a member that has one"};
+    return Finding{"clock", Level::warning, std::move(text),
+                   "let this host reach its time server, or a member that has one"};
   }
   const auto judged = judge(Check::clock, facts);
   if (status.members.size() <= 1)
-    return HealthFinding{"clock", Level::ok, "no other clock to compare with"};
+    return Finding{"clock", Level::ok, "no other clock to compare with"};
   if (!judged.about) return std::nullopt;
   const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);
   const auto offset = *farthest->offset_ms;
@@ -589,21 +589,19 @@ std::optional<HealthFinding> clock(const Facts& facts) {
       return !member.is_self && member.state == MemberState::alive && member.offset_ms;
     });
     if (!is_recent) return std::nullopt;
-    return HealthFinding{"clock", Level::ok,
-                         "largest offset " + std::to_string(offset) + " ms, to " + name};
+    return Finding{"clock", Level::ok,
+                   "largest offset " + std::to_string(offset) + " ms, to " + name};
   }
   if (const auto ours = wall_error_ms(status)) {
     const auto theirs = offset + *ours;
     const bool is_ours = std::abs(*ours) > std::abs(theirs);
     const auto error_ms = is_ours ? *ours : theirs;
-    return HealthFinding{"clock", Level::warning,
-                         wall_error_text(is_ours ? "this host" : name, error_ms),
-                         advice_about_wall_error(error_ms)};
+    return Finding{"clock", Level::warning, wall_error_text(is_ours ? "this host" : name, error_ms),
+                   advice_about_wall_error(error_ms)};
   }
-  return HealthFinding{
-      "clock", Level::warning,
-      "the clock on " + name + " is " + offset_text(offset) + " this host's",
-      "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
+  return Finding{"clock", Level::warning,
+                 "the clock on " + name + " is " + offset_text(offset) + " this host's",
+                 "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
 // If not, live data or another program has filled the disk, however many records are dead.
@@ -631,7 +629,7 @@ std::string advice_about_disk(const Status& status) {
 }
 
 // What the store needs decides the level, not the share that is free.
-std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_dir) {
+std::optional<Finding> disk(const Facts& facts, const std::string& data_dir) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
   if (judged.result == policy::Result::unknown) return std::nullopt;
@@ -639,23 +637,23 @@ std::optional<HealthFinding> disk(const Facts& facts, const std::string& data_di
   const auto fix = advice_about_disk(status);
   const auto path = data_dir.empty() ? "" : " (data_dir is " + data_dir + ")";
   if (status.is_disk_full)
-    return HealthFinding{"disk", Level::failure, text + ": writes are refused" + path, fix};
+    return Finding{"disk", Level::failure, text + ": writes are refused" + path, fix};
   if (status.is_disk_low)
-    return HealthFinding{"disk", Level::warning,
-                         text + ": repair fetches only the records that fit" + path, fix};
-  return HealthFinding{"disk", Level::ok, text};
+    return Finding{"disk", Level::warning,
+                   text + ": repair fetches only the records that fit" + path, fix};
+  return Finding{"disk", Level::ok, text};
 }
 
-std::optional<HealthFinding> data_permissions(const Measurements& from) {
+std::optional<Finding> data_permissions(const Measurements& from) {
   if (!from.daemon.is_data_dir_exposed) return std::nullopt;
   const auto& path = from.daemon.data_dir;
-  return HealthFinding{
-      "data", Level::failure, path + " is accessible to all users, and the node cannot restrict it",
-      "chown " + std::to_string(from.daemon.user) + " " + path + " && chmod o= " + path};
+  return Finding{"data", Level::failure,
+                 path + " is accessible to all users, and the node cannot restrict it",
+                 "chown " + std::to_string(from.daemon.user) + " " + path + " && chmod o= " + path};
 }
 
 // Of the clients' connections.
-HealthFinding certificate(const Measurements& from, core::Now now) {
+Finding certificate(const Measurements& from, core::Now now) {
   constexpr std::int64_t day_ms = 24 * 60 * 60 * 1000;
   const auto& ends = from.daemon.certificate_ends;
   if (!ends) return {"certificate", Level::ok, "no TLS certificate is needed for clients"};
@@ -677,7 +675,7 @@ HealthFinding certificate(const Measurements& from, core::Now now) {
           fix};
 }
 
-HealthFinding memory(const Facts& facts) {
+Finding memory(const Facts& facts) {
   const auto text = "the process is using " + std::to_string(facts.resident_bytes >> 20) +
                     " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
   if (!fails(Check::memory, facts)) return {"memory", Level::ok, text};
@@ -686,7 +684,7 @@ HealthFinding memory(const Facts& facts) {
           "client list"};
 }
 
-HealthFinding horizon(const Measurements& from) {
+Finding horizon(const Measurements& from) {
   const auto& status = from.node;
   const auto& held = status.held_by;
   if (status.is_joiner) {
@@ -711,7 +709,7 @@ HealthFinding horizon(const Measurements& from) {
               ", and until all members have them"};
 }
 
-HealthFinding sync_state(const Status& status) {
+Finding sync_state(const Status& status) {
   if (status.stall && status.stall->reason == node::SyncProblem::no_space) {
     return {"sync", Level::failure, "this node " + status.stall_text(),
             "delete other files from the disk that holds data_dir, or enlarge it"};
@@ -733,13 +731,13 @@ HealthFinding sync_state(const Status& status) {
           "wait for the other members; only if no up-to-date member remains: starling node adopt"};
 }
 
-HealthFinding frozen(const Status& status) {
+Finding frozen(const Status& status) {
   if (!status.is_frozen) return {"replication", Level::ok, "replication is enabled on this node"};
   return {"replication", Level::warning, "replication is paused because this node is frozen",
           "starling node thaw"};
 }
 
-HealthFinding rescue(const Status& status) {
+Finding rescue(const Status& status) {
   if (status.rescued_records == 0)
     return {"rescue", Level::ok, "no records are waiting for a decision"};
   return {"rescue", Level::warning,
@@ -748,14 +746,14 @@ HealthFinding rescue(const Status& status) {
           "starling conflicts rescue list"};
 }
 
-HealthFinding conflicts(const Status& status) {
+Finding conflicts(const Status& status) {
   const auto text = plural(status.conflicts_last_hour, "write", "writes") +
                     " lost to a concurrent write in the last hour";
   if (!fails(Check::conflicts, {status})) return {"conflicts", Level::ok, text};
   return {"conflicts", Level::warning, text, "starling conflicts list --since 1h"};
 }
 
-HealthFinding integrity(const Measurements& from) {
+Finding integrity(const Measurements& from) {
   const auto& counters = from.node.counters;
   if (counters.corrupt_records > 0) {
     return {"integrity", Level::warning,
@@ -785,7 +783,7 @@ HealthFinding integrity(const Measurements& from) {
   return {"integrity", Level::ok, "no damage was found"};
 }
 
-HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
+Finding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
   const auto alive = "voters with weight " + std::to_string(metrics.alive) + " of " +
                      std::to_string(metrics.total) + " are alive, and a decision needs " +
                      std::to_string(metrics.needed);
@@ -811,7 +809,7 @@ HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
 }
 
 // Some libraries hide the error, so the application may fail in silence.
-HealthFinding unsupported_commands(const Named& commands) {
+Finding unsupported_commands(const Named& commands) {
   std::string list;
   for (const auto& [name, count] : commands)
     list += (list.empty() ? "" : ", ") + name + " (" + plural(count, "time", "times") + ")";
@@ -833,7 +831,7 @@ void add_proxy_finding(const Measurements& from, Findings& findings) {
   }
 }
 
-HealthFinding identity(const Measurements& from) {
+Finding identity(const Measurements& from) {
   const auto& status = from.node;
   if (from.daemon.is_restored) {
     return {"identity", Level::warning,
@@ -944,8 +942,7 @@ std::vector<core::Cut> lost_points(const node::HistoryStatus& status) {
   return lost;
 }
 
-std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
-                                       core::Now now) {
+std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
   const auto& status = from.node;
   const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};
@@ -967,11 +964,9 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
        {clock(facts), disk(facts, from.daemon.data_dir), data_permissions(from)}) {
     if (finding) findings.push_back(*finding);
   }
-  for (auto& finding :
-       {memory(facts), horizon(from), sync_state(status), frozen(status), certificate(from, now),
-        rescue(status), conflicts(status), integrity(from)}) {
-    findings.push_back(finding);
-  }
+  findings.insert(findings.end(),
+                  {memory(facts), horizon(from), sync_state(status), frozen(status),
+                   certificate(from, now), rescue(status), conflicts(status), integrity(from)});
   if (!from.daemon.is_restored) findings.push_back(identity(from));
   if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
   if (from.daemon.precedents != nullptr)

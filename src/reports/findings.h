@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <map>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,31 +14,23 @@
 
 namespace starling::reports {
 
+using api::Finding;
 using api::Level;
-
-struct HealthFinding {
-  std::string_view topic;  // One stable word.
-  Level level = Level::ok;
-  std::string text;
-  std::string fix{};  // Empty if all is well.
-
-  friend bool operator==(const HealthFinding&, const HealthFinding&) = default;
-};
 
 // A clause about a clock that is wrong, or was until recently; empty if this node knows of none.
 std::string clock_problem_text(const node::Status& status);
 
-// The names of the conditions that a member of a large cluster reports about itself.
-inline constexpr std::pair<membership::Condition, std::string_view> problem_names[] = {
-    {membership::condition::refuses_writes, "refuses writes"},
-    {membership::condition::disk_low, "low on disk space"},
-    {membership::condition::disk_full, "disk full"},
-    {membership::condition::clock_off, "clock off"},
-    {membership::condition::frozen, "frozen"},
-    {membership::condition::behind, "behind"},
-    {membership::condition::has_unsent_rescued, "unsent writes on its rescue list"},
-    {membership::condition::differs, "differs from its neighbours"},
-    {membership::condition::uncompared, "not compared with its neighbours"}};
+// The conditions that a member of a large cluster reports about itself, and their codes.
+inline constexpr std::pair<membership::Condition, api::MemberProblem> problem_codes[] = {
+    {membership::condition::refuses_writes, api::MemberProblem::refuses_writes},
+    {membership::condition::disk_low, api::MemberProblem::disk_low},
+    {membership::condition::disk_full, api::MemberProblem::disk_full},
+    {membership::condition::clock_off, api::MemberProblem::clock_off},
+    {membership::condition::frozen, api::MemberProblem::frozen},
+    {membership::condition::behind, api::MemberProblem::behind},
+    {membership::condition::has_unsent_rescued, api::MemberProblem::has_unsent_rescued},
+    {membership::condition::differs, api::MemberProblem::differs},
+    {membership::condition::uncompared, api::MemberProblem::uncompared}};
 
 // For a node that was restored from a backup, and has not joined its cluster yet.
 inline constexpr auto restored_advice =
@@ -65,19 +56,18 @@ std::string advice_about_holder(const node::Status& status);
 std::vector<core::Cut> lost_points(const node::HistoryStatus& status);
 
 // One finding "rules" for each specification, and "forecast" if the disk may soon be full.
-void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& findings);
+void add_findings(const policy::Outlook& outlook, std::vector<Finding>& findings);
 
 // Job queues (queue_findings.cc). The first fills in Daemon::pop_overlaps and
 // Daemon::member_for_refused_pop.
 void compare_pop_permissions(const std::map<core::NodeId, policy::PopPermissions>& published,
                              Measurements& measured);
 void add_queue_findings(const Measurements& from, core::Instant now,
-                        std::vector<HealthFinding>& findings);
+                        std::vector<Finding>& findings);
 
 // Returns one finding per topic, always in the same order. The topics "refused", "member",
 // "network" and "data" have one per affected member or peer, up to a limit. "history" appears only
 // if a restore point is lost.
-std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
-                                       core::Now now);
+std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now);
 
 }

@@ -110,7 +110,7 @@ api::Member member_of(const node::MemberStatus& member) {
                   .role = api::Code<api::MemberRole>{membership::name_of(member.role)},
                   .heard_ago_ms = member.heard_ago.transform(ms_of),
                   .offset_ms = member.offset_ms};
-  for (const auto& [flag, problem] : problem_names) {
+  for (const auto& [flag, problem] : problem_codes) {
     if ((member.condition & flag) != 0) row.problems.emplace_back(problem);
   }
   if (member.inviter) row.invited_by = core::to_text(member.inviter);

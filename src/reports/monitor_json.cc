@@ -180,6 +180,7 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
                                .frozen = node.is_frozen,
                                .current = node.is_current,
                                .refuses_writes = node.refuses_writes},
+                      .findings = findings_of(from, sights, now),
                       .members = monitored_members(from, sights, now),
                       .horizon_held_by = holder_of(node),
                       .rejoining = node.is_joiner,
@@ -187,9 +188,6 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
                       .conflicts = recent_conflicts(sights, names_of(node)),
                       .assurance = assurance_lines(from)};
   report.difference = largest_difference(report.members, sights);
-  for (const auto& [topic, level, text, fix] : findings_of(from, sights, now))
-    report.findings.push_back(
-        {.topic = std::string{topic}, .level = level, .text = text, .fix = fix});
   if (sights.rules != nullptr) report.rules = rules_summary(*sights.rules, now.instant);
   if (names == KeyNames::hidden) {
     report.conflicts.clear();

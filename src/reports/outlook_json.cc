@@ -125,7 +125,7 @@ std::vector<api::AssuranceLine> assurance_lines(const Measurements& from) {
   return lines;
 }
 
-void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& findings) {
+void add_findings(const policy::Outlook& outlook, std::vector<Finding>& findings) {
   using enum policy::Result;
   for (const auto& standing : outlook.standings) {
     const auto& id = standing.specification.id;

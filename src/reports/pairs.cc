@@ -21,11 +21,11 @@ PairCause cause_of(node::PairProblem problem) {
           "confirmed)"};
 }
 
-HealthFinding finding_of_alone(const node::Status& status, const node::PairStatus::Level& level,
-                               bool needs_site) {
+Finding finding_of_alone(const node::Status& status, const node::PairStatus::Level& level,
+                         bool needs_site) {
   const auto state = level.state;
   const auto because = [&](const std::string& why, const char* fix) {
-    return HealthFinding{
+    return Finding{
         "pairs", Level::failure,
         std::string{"writes that require a second "} + (needs_site ? "site" : "node") + " are " +
             (status.pairs.answers_alone ? "acknowledged without one: " : "refused: ") + why,
@@ -72,7 +72,7 @@ policy::Measured coherence_check(const node::PairStatus& status) {
           status.partner};
 }
 
-std::optional<HealthFinding> pairs_finding(const node::Status& status) {
+std::optional<Finding> pairs_finding(const node::Status& status) {
   const auto& pairs = status.pairs;
   for (const auto* const level : {&pairs.two_hosts, &pairs.two_sites}) {
     if (level->was_asked && level->state != PairState::ready) {
@@ -82,24 +82,24 @@ std::optional<HealthFinding> pairs_finding(const node::Status& status) {
   for (const auto& level : {pairs.two_hosts, pairs.two_sites}) {
     if (level.was_asked && level.problem != node::PairProblem::none) {
       const auto [why, fix] = cause_of(level.problem);
-      return HealthFinding{"pairs", Level::warning,
-                           std::string{"writes may stay unconfirmed: "} + why, fix};
+      return Finding{"pairs", Level::warning, std::string{"writes may stay unconfirmed: "} + why,
+                     fix};
     }
     if (level.was_late) {
-      return HealthFinding{"pairs", Level::warning,
-                           "in the last minute, a write was confirmed only after its timeout",
-                           "starling cluster pairs; on a slow link, raise [resp] ack_timeout"};
+      return Finding{"pairs", Level::warning,
+                     "in the last minute, a write was confirmed only after its timeout",
+                     "starling cluster pairs; on a slow link, raise [resp] ack_timeout"};
     }
   }
   if (!pairs.is_in_use()) return std::nullopt;
   const auto partner = std::ranges::find(status.members, pairs.partner, &node::MemberStatus::id);
   if (partner == status.members.end()) {
-    return HealthFinding{"pairs", Level::warning,
-                         "this node has no partner because every connected member is unresponsive, "
-                         "frozen or low on disk space",
-                         "starling members"};
+    return Finding{"pairs", Level::warning,
+                   "this node has no partner because every connected member is unresponsive, "
+                   "frozen or low on disk space",
+                   "starling members"};
   }
-  return HealthFinding{"pairs", Level::ok, "this node's partner is " + partner->name};
+  return Finding{"pairs", Level::ok, "this node's partner is " + partner->name};
 }
 
 FleetPairs fleet_pairs_of(const node::MetricsReport& report) {

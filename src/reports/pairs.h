@@ -8,7 +8,7 @@ namespace starling::reports {
 
 policy::Measured coherence_check(const node::PairStatus& status);
 // Returns nullopt unless the configuration or a client has requested a second node.
-std::optional<HealthFinding> pairs_finding(const node::Status& status);
+std::optional<Finding> pairs_finding(const node::Status& status);
 FleetPairs fleet_pairs_of(const node::MetricsReport& report);
 
 }

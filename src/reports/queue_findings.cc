@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t poppers_compared_max = 8;
 constexpr std::size_t poppers_named_max = 8;
 
-HealthFinding overlap_finding(const std::vector<std::string>& names) {
+Finding overlap_finding(const std::vector<std::string>& names) {
   auto list = names.front();
   for (std::size_t at = 1; at < std::min(names.size(), poppers_named_max); ++at)
     list += (at + 1 == names.size() ? " and " : ", ") + names[at];
@@ -28,7 +28,7 @@ HealthFinding overlap_finding(const std::vector<std::string>& names) {
       "twice"};
 }
 
-HealthFinding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::string& member) {
+Finding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::string& member) {
   // A worker also moves delayed jobs into the queue, which needs no pop.
   return {"pops", Level::warning,
           "refused in the last hour, because allow_pops does not cover the key: " + pop.command +
@@ -69,7 +69,7 @@ void compare_pop_permissions(const std::map<core::NodeId, policy::PopPermissions
 }
 
 void add_queue_findings(const Measurements& from, core::Instant now,
-                        std::vector<HealthFinding>& findings) {
+                        std::vector<Finding>& findings) {
   const auto& daemon = from.daemon;
   const auto& [refused, dramatiq_at] = daemon.queues;
   constexpr std::chrono::hours shown_for{1};

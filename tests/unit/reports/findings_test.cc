@@ -56,11 +56,14 @@ Measurements healthy() {
   return from;
 }
 
-HealthFinding worst_of(const Measurements& from, std::string_view topic) {
+Finding worst_of(const Measurements& from, std::string_view topic) {
   auto findings = findings_of(from, {}, now);
-  std::erase_if(findings, [&](const HealthFinding& finding) { return finding.topic != topic; });
+  std::erase_if(findings, [&](const Finding& finding) { return finding.topic != topic; });
   REQUIRE_FALSE(findings.empty());
-  return *std::ranges::max_element(findings, {}, &HealthFinding::level);
+  const auto severity = [](const Finding& finding) {
+    return finding.level == Level::failure ? 2 : finding.level == Level::warning ? 1 : 0;
+  };
+  return *std::ranges::max_element(findings, {}, severity);
 }
 
 // The topics in which something is wrong. Those of a healthy node have none.
@@ -70,7 +73,7 @@ std::string changed_by(const std::function<void(Measurements&)>& plant) {
   std::string topics;
   for (const auto& finding : findings_of(from, {}, now)) {
     if (finding.level == Level::ok) continue;
-    topics += (topics.empty() ? "" : " ") + std::string{finding.topic};
+    topics += (topics.empty() ? "" : " ") + finding.topic;
     CHECK_FALSE(finding.fix.empty());
   }
   return topics;
@@ -166,7 +169,7 @@ TEST_CASE("a stopped member is reported unless it may just be restarting") {
 TEST_CASE("a check that has no evidence is omitted instead of passing") {
   auto from = healthy();
   const auto has = [&](std::string_view topic) {
-    return std::ranges::contains(findings_of(from, {}, now), topic, &HealthFinding::topic);
+    return std::ranges::contains(findings_of(from, {}, now), topic, &Finding::topic);
   };
   for (const auto* topic : {"network", "data", "clock", "disk"}) CHECK(has(topic));
   from.node.members[2].is_linked = false;
@@ -230,12 +233,12 @@ TEST_CASE("a command names a member by its id if its name cannot be pasted into 
   from.node.members[1].name = "x;id #$(reboot)";
   from.node.members[1].differs = true;
   const auto findings = findings_of(from, {}, now);
-  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
+  const auto data = std::ranges::find(findings, "data", &Finding::topic);
   CHECK(data->fix == "starling diff 0000000000000002");
 }
 
 bool is_told_to_forget(const Measurements& from) {
-  return std::ranges::any_of(findings_of(from, {}, now), [](const HealthFinding& finding) {
+  return std::ranges::any_of(findings_of(from, {}, now), [](const Finding& finding) {
     return finding.fix.contains("starling cluster forget edge-c");
   });
 }
@@ -298,7 +301,7 @@ TEST_CASE("doctor warns before the list of forgotten ids is full") {
     auto from = healthy();
     from.node.forgotten_ids = ids;
     const auto findings = findings_of(from, {}, now);
-    const auto found = std::ranges::find(findings, "roster", &HealthFinding::topic);
+    const auto found = std::ranges::find(findings, "roster", &Finding::topic);
     return found == findings.end() ? Level::ok : found->level;
   };
   CHECK(level(8'447) == Level::ok);
@@ -338,7 +341,7 @@ TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
   auto from = healthy();
   const auto network = [&] {
     const auto findings = findings_of(from, {}, now);
-    return *std::ranges::find(findings, "network", &HealthFinding::topic);
+    return *std::ranges::find(findings, "network", &Finding::topic);
   };
   from.node.members[1].is_udp_blocked = true;
   CHECK(network().level == Level::ok);
@@ -368,7 +371,7 @@ TEST_CASE("a disk that dead records have filled needs room for their purge, not 
   from.node.live_records[0] = 1000;
   const auto fix = [&] {
     const auto findings = findings_of(from, {}, now);
-    return std::ranges::find(findings, "disk", &HealthFinding::topic)->fix;
+    return std::ranges::find(findings, "disk", &Finding::topic)->fix;
   };
   CHECK(fix().contains("starling del"));
 
@@ -399,7 +402,7 @@ TEST_CASE("a member that differs is named with its keys and for how long") {
   Sights sights;
   sights.differences[{2}].keys = 41;
   const auto findings = findings_of(from, sights, now);
-  const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
+  const auto data = std::ranges::find(findings, "data", &Finding::topic);
   CHECK(data->text == "edge-b differs in 41 keys, out of sync for 2 min");
   CHECK(data->fix == "starling diff edge-b");
 }

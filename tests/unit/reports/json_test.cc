@@ -37,9 +37,8 @@ TEST_CASE("a status is read with its state, gauges and counters") {
   CHECK(status.counters.exchanged_in == 7);
 }
 
-TEST_CASE("every problem that a member can report has a code") {
-  for (const auto& [flag, words] : problem_names)
-    CHECK(std::ranges::contains(spellings(api::MemberProblem{}), words));
+TEST_CASE("every code of a problem belongs to a condition") {
+  CHECK(std::size(problem_codes) == spellings(api::MemberProblem{}).size());
 }
 
 TEST_CASE("a survey has no metrics for a member that has not answered") {
