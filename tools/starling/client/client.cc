@@ -188,13 +188,10 @@ Outcome<Client> Client::connect(const Access& access) {
     STARLING_TRY(access.user.empty() ? client.ask({"AUTH", password})
                                      : client.ask({"AUTH", access.user, password}));
   } else if (!access.user.empty()) {
-    if (auto answer = client.ask({"AUTH", access.user, ""}); !answer)
-      return std::unexpected(answer.error());
+    STARLING_TRY(client.ask({"AUTH", access.user, ""}));
   }
   if (access.database.value_or(0) != 0) {
-    if (auto answer = client.ask({"SELECT", std::to_string(*access.database)}); !answer) {
-      return std::unexpected(answer.error());
-    }
+    STARLING_TRY(client.ask({"SELECT", std::to_string(*access.database)}));
   }
   return client;
 }
@@ -218,8 +215,7 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
       STARLING_TRY(send(commands[end]));
     }
     while (replies.size() < end) {
-      auto reply = STARLING_TRY(receive());
-      replies.push_back(std::move(reply));
+      replies.push_back(STARLING_TRY(receive()));
     }
   }
   return replies;

@@ -80,13 +80,13 @@ class ServerConnection {
     const auto visit_all = [&](std::vector<std::string> names) -> Outcome<void> {
       for (auto& name : names) {
         if (!filter.admits(database, name)) continue;
-        if (auto taken = take({database, std::move(name)}); !taken) return taken;
+        STARLING_TRY(take({database, std::move(name)}));
       }
       return {};
     };
     if (filter.prefixes.empty()) return scan_keys(client_, "", visit_all);
     for (const auto& prefix : filter.prefixes) {
-      if (auto done = scan_keys(client_, prefix, visit_all); !done) return done;
+      STARLING_TRY(scan_keys(client_, prefix, visit_all));
     }
     return {};
   }
@@ -96,8 +96,7 @@ class ServerConnection {
     for (const auto& key : keys) {
       for (const auto* const command :
            {"GET", ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL"}) {
-        if (auto sent = client_.send({command, key.name}); !sent)
-          return std::unexpected(sent.error());
+        STARLING_TRY(client_.send({command, key.name}));
       }
     }
     std::vector<std::size_t> others;
@@ -136,8 +135,7 @@ class ServerConnection {
     };
     ElementReader reader{client_, ttl_form_};
     for (const auto some : collections | std::views::chunk(collections_per_batch)) {
-      if (auto done = reader.read({some.begin(), some.end()}, {on_part, on_miss}); !done)
-        return done;
+      STARLING_TRY(reader.read({some.begin(), some.end()}, {on_part, on_miss}));
     }
     return {};
   }

@@ -75,7 +75,7 @@ Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart
       if (is_full && !part.elements.empty()) break;
       part.elements.push_back(std::move(*next));
     }
-    if (auto taken = take(std::move(part)); !taken) return taken;
+    STARLING_TRY(take(std::move(part)));
   }
   return {};
 }
@@ -151,22 +151,22 @@ Outcome<void> ElementReader::read(std::vector<KeyPart> keys, const Takers& taker
   for (auto& key : keys) {
     pages.push_back({std::move(key)});
     if (pages.back().part.type != &stream_type) continue;
-    if (auto asked = ask_groups(pages.back()); !asked) return asked;
+    STARLING_TRY(ask_groups(pages.back()));
   }
-  if (auto scanned = scan(pages); !scanned) return scanned;
+  STARLING_TRY(scan(pages));
   for (auto& page : pages) {
-    if (auto done = read_to_end(page, takers); !done) return done;
+    STARLING_TRY(read_to_end(page, takers));
   }
   return {};
 }
 
 Outcome<void> ElementReader::read_to_end(Page& page, const Takers& takers) {
   while (!page.miss) {
-    if (auto taken = hand_over(page.part, takers.part); !taken) return taken;
+    STARLING_TRY(hand_over(page.part, takers.part));
     if (page.is_done) {
       return page.part.is_first ? takers.miss(page.part.key, "") : Outcome<void>{};
     }
-    if (auto scanned = scan({&page, 1}); !scanned) return scanned;
+    STARLING_TRY(scan({&page, 1}));
   }
   return takers.miss(page.part.key, *page.miss);
 }
@@ -242,7 +242,7 @@ Outcome<void> scan_keys(Client& client, const std::string& prefix,
     cursor = reply.elements[0].text;
     std::vector<std::string> keys;
     for (auto& key : reply.elements[1].elements) keys.push_back(std::move(key.text));
-    if (auto taken = take(std::move(keys)); !taken) return taken;
+    STARLING_TRY(take(std::move(keys)));
   } while (cursor != "0");
   return {};
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <memory>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -51,13 +52,10 @@ class KeyUpdater {
       }
       ++reply;
     }
-    if (auto done = compare_strings(strings); !done) return done;
-    for (Keys rest = collections; !rest.empty();) {
-      const auto some = rest.first(std::min(rest.size(), compared_collections_max));
-      if (auto done = compare_collections(some); !done) return done;
-      rest = rest.subspan(some.size());
-    }
-    if (auto sent = send_patches(); !sent) return sent;
+    STARLING_TRY(compare_strings(strings));
+    for (const auto some : collections | std::views::chunk(compared_collections_max))
+      STARLING_TRY(compare_collections(some));
+    STARLING_TRY(send_patches());
     return verify(keys);
   }
 
@@ -89,7 +87,7 @@ class KeyUpdater {
       const auto& value = *reply++;
       if (value.kind != Reply::Kind::text || value.text != key->wanted.value) continue;
       key->state = State::unchanged;
-      if (auto done = patch_ttl(*key, deadlines_.from_ttl(ttl_in(ttl))); !done) return done;
+      STARLING_TRY(patch_ttl(*key, deadlines_.from_ttl(ttl_in(ttl))));
     }
     return {};
   }
@@ -104,7 +102,7 @@ class KeyUpdater {
       return patch_collection(**next, *whole);
     };
     const auto on_part = [&](KeyPart part) -> Outcome<void> {
-      if (auto done = part.is_first ? end_key() : between_parts_(); !done) return done;
+      STARLING_TRY(part.is_first ? end_key() : between_parts_());
       if (!held) held = std::make_unique<WholeKey>();
       deadlines_.add(std::move(part), *held);
       return {};
@@ -115,9 +113,9 @@ class KeyUpdater {
     };
     std::vector<KeyPart> names;
     for (const auto* const key : keys) names.push_back({key->wanted.key, key->wanted.type});
-    const auto done =
-        ElementReader{client_, deadlines_.form}.read(std::move(names), {on_part, on_miss});
-    return done ? end_key() : done;
+    STARLING_TRY(
+        ElementReader{client_, deadlines_.form}.read(std::move(names), {on_part, on_miss}));
+    return end_key();
   }
 
   Outcome<void> patch_collection(KeyUpdate& key, WholeKey& held) {
@@ -152,8 +150,8 @@ class KeyUpdater {
                       patches_.back().elements + step.elements <= patch_elements_max &&
                       patches_.back().bytes + bytes <= patch_bytes_max;
     if (!fits && unsent_bytes_ >= part_bytes_max) {
-      if (auto sent = send_patches(); !sent) return sent;
-      if (auto done = between_parts_(); !done) return done;
+      STARLING_TRY(send_patches());
+      STARLING_TRY(between_parts_());
     }
     if (key.state == State::needs_rewrite) return {};
     if (!fits) patches_.push_back({&key});

@@ -162,13 +162,11 @@ Outcome<RedisSource> RedisSource::connect(const RedisUrl& url, const std::string
 }
 
 Outcome<void> RedisSource::begin_tracking() {
-  if (auto whole = check_has_all_keys(reader_); !whole) return whole;
+  STARLING_TRY(check_has_all_keys(reader_));
   const auto id = STARLING_TRY(ask_server(listener_, {{"CLIENT", "ID"}}));
-  auto done = ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}});
-  if (done)
-    done = ask_server(
-        reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id.integer)}});
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(ask_server(listener_, {{"SUBSCRIBE", "__redis__:invalidate"}}));
+  STARLING_TRY(ask_server(
+      reader_, {{"CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", std::to_string(id.integer)}}));
   return {};
 }
 
@@ -185,7 +183,7 @@ Outcome<void> RedisSource::look_at_databases() {
 
 // Changes the selected database of `reader_`.
 Outcome<void> RedisSource::hear_changes() {
-  if (auto heard = hear_messages(); !heard) return heard;
+  STARLING_TRY(hear_messages());
   while (since_flush_) {
     const auto flushes = flushes_;
     for (const auto database : read_from_) {
@@ -237,7 +235,7 @@ Outcome<void> RedisSource::hear_messages() {
 Outcome<void> RedisSource::read(unsigned database, std::vector<std::string> keys,
                                 const Take& take) {
   for (int tries = 0; tries < reads_of_a_key_max && !keys.empty(); ++tries) {
-    if (auto done = read_once(database, keys, take); !done) return done;
+    STARLING_TRY(read_once(database, keys, take));
     keys = std::exchange(retyped_, {});
   }
   return {};
@@ -258,14 +256,14 @@ Outcome<void> RedisSource::read_once(unsigned database, const std::vector<std::s
         strings.push_back(key);
       } else if (const auto* type = collection_type(name)) {
         collections.push_back({key, type});
-      } else if (auto taken = take({database, key, name}); !taken) {
-        return taken;
+      } else {
+        STARLING_TRY(take({database, key, name}));
       }
     }
-    if (auto done = read_strings(database, std::move(strings), take); !done) return done;
-    if (auto done = read_collections(database, std::move(collections), take); !done) return done;
+    STARLING_TRY(read_strings(database, std::move(strings), take));
+    STARLING_TRY(read_collections(database, std::move(collections), take));
     // A server disconnects a listener that leaves too much unread.
-    if (auto heard = hear_changes(); !heard) return heard;
+    STARLING_TRY(hear_changes());
   }
   return {};
 }
@@ -291,7 +289,7 @@ Outcome<void> RedisSource::read_strings(unsigned database, std::vector<std::stri
     }
     SourceKey found{database, std::move(keys[at]), "string", std::move(value.text)};
     if (const auto ms = replies[1 + at].integer; ms >= 0) found.ttl = Milliseconds{ms};
-    if (auto taken = take(std::move(found)); !taken) return taken;
+    STARLING_TRY(take(std::move(found)));
   }
   return {};
 }
@@ -300,7 +298,7 @@ Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPa
                                             const Take& take) {
   const auto on_part = [&](KeyPart part) -> Outcome<void> {
     // Reading a large key takes long, and the server's messages must not pile up meanwhile.
-    if (auto heard = part.is_first ? Outcome<void>{} : hear_messages(); !heard) return heard;
+    if (!part.is_first) STARLING_TRY(hear_messages());
     return take({database, part.key, std::string{part.type->name}, {}, {}, std::move(part)});
   };
   const auto on_miss = [&](const std::string& key, const std::string& error) -> Outcome<void> {
@@ -325,9 +323,8 @@ Outcome<void> RedisSource::read_all(const Take& take) {
         if (const auto found = changed_.find(key); found != changed_.end())
           found->second = database;
       }
-      if (auto done = read(database, keys, take); !done) return done;
-      if (changed_.size() <= changed_keys_max) continue;
-      STARLING_TRY(read_changed(take));
+      STARLING_TRY(read(database, keys, take));
+      if (changed_.size() > changed_keys_max) STARLING_TRY(read_changed(take));
     } while (cursor != "0");
   }
   return {};

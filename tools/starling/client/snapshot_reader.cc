@@ -57,9 +57,8 @@ return {kind, redis.call('PEXPIRETIME', key), all, more, redis.pcall('STARLING',
 Outcome<Reply> receive_transaction(Client& client, int commands) {
   Reply result;
   for (int at = 0; at < commands + 2; ++at) {
-    auto reply = client.receive();
-    if (!reply) return reply;
-    if (result.kind != Reply::Kind::error) result = *std::move(reply);
+    auto reply = STARLING_TRY(client.receive());
+    if (result.kind != Reply::Kind::error) result = std::move(reply);
   }
   for (const auto& reply : result.elements) {
     if (reply.kind == Reply::Kind::error) return reply;
@@ -81,7 +80,7 @@ bool SnapshotReader::Key::may_be_mixed(const Reply& arriving) {
 Outcome<void> SnapshotReader::read(std::vector<std::string> names) {
   std::vector<Key> keys;
   for (auto& name : names) keys.push_back({std::move(name)});
-  if (auto done = read_once(std::move(keys)); !done) return done;
+  STARLING_TRY(read_once(std::move(keys)));
   return postponed_.size() > postponed_keys_max ? finish() : Outcome<void>{};
 }
 
@@ -95,7 +94,7 @@ Outcome<void> SnapshotReader::finish() {
     }
     std::this_thread::sleep_for(retry_pause);
     const auto before = postponed_.size();
-    if (auto done = read_once(std::exchange(postponed_, {})); !done) return done;
+    STARLING_TRY(read_once(std::exchange(postponed_, {})));
     if (postponed_.size() < before) deadline = std::chrono::steady_clock::now() + retry_timeout;
   }
   for (const auto& key : std::exchange(postponed_, {})) {
@@ -120,11 +119,10 @@ Outcome<void> SnapshotReader::read_once(std::vector<Key> keys) {
       bytes += next->name.size();
       some.push_back(std::move(*next));
     }
-    auto rest = read_strings(std::move(some));
-    if (rest) rest = read_by_script(*std::move(rest));
-    if (!rest) return std::unexpected(rest.error());
-    for (auto& key : *rest) {
-      if (auto done = read_in_parts(std::move(key)); !done) return done;
+    auto collections = STARLING_TRY(read_strings(std::move(some)));
+    auto rest = STARLING_TRY(read_by_script(std::move(collections)));
+    for (auto& key : rest) {
+      STARLING_TRY(read_in_parts(std::move(key)));
     }
   }
   return {};
@@ -229,9 +227,7 @@ Outcome<void> SnapshotReader::read_in_parts(Key key) {
           miss = error;
           return {};
         }};
-    if (auto done = ElementReader{client_, TtlForm::absolute}.read({{key.name, type}}, takers);
-        !done)
-      return done;
+    STARLING_TRY(ElementReader{client_, TtlForm::absolute}.read({{key.name, type}}, takers));
   }
   // WATCH misses a key that is created and emptied again.
   const auto after = STARLING_TRY(client_.ask_all({{"MULTI"}, {"EXISTS", key.name}, {"EXEC"}}));

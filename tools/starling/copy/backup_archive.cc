@@ -78,7 +78,7 @@ Outcome<void> BackupArchive::open(const std::filesystem::path& folder) {
   std::error_code error;
   for (std::filesystem::directory_iterator entry{folder / "store", error}, end;
        !error && entry != end; entry.increment(error)) {
-    if (auto added = add(store, "store" / entry->path().filename()); !added) return added;
+    STARLING_TRY(add(store, "store" / entry->path().filename()));
   }
   if (error) return failure("cannot list " + escaped(folder.string()) + ": " + error.message());
   // The daemon removes the manifest first. If it still exists, no file was missed.
@@ -121,13 +121,13 @@ Outcome<std::uint64_t> BackupArchive::write() {
 }
 
 Outcome<void> BackupArchive::put_file(const File& file) {
-  if (auto done = put(tar_header(file.name, file.bytes, file.modified)); !done) return done;
+  STARLING_TRY(put(tar_header(file.name, file.bytes, file.modified)));
   std::array<char, 64 * 1024> part;
   for (auto left = file.bytes; left > 0;) {
     const auto size = read(file.descriptor, part.data(), std::min(left, part.size()));
     if (size < 0) return archive_failure("read " + file.name);
     if (size == 0) return failure(escaped(file.name) + " was truncated during the backup");
-    if (auto done = put({part.data(), static_cast<std::size_t>(size)}); !done) return done;
+    STARLING_TRY(put({part.data(), static_cast<std::size_t>(size)}));
     left -= static_cast<std::size_t>(size);
   }
   return put(std::string((tar_block_bytes - file.bytes % tar_block_bytes) % tar_block_bytes, '\0'));

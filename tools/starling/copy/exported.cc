@@ -138,8 +138,7 @@ Outcome<std::vector<std::string>> ExportReader::read_command() {
   const auto count = STARLING_TRY(read_number('*'));
   std::vector<std::string> words;
   while (words.size() < count) {
-    auto word = STARLING_TRY(read_word());
-    words.push_back(std::move(word));
+    words.push_back(STARLING_TRY(read_word()));
     if (count > words_max(words.front()) || position() - begin_ > command_bytes_max) {
       return refused(words);
     }
@@ -152,8 +151,7 @@ Outcome<std::vector<std::string>> ExportReader::read_command() {
 Outcome<ExportedItem> ExportReader::read_part() {
   KeyPart part{.key = open_key_.value_or(""), .is_first = false};
   for (;;) {
-    auto taken = STARLING_TRY(read_command());
-    auto& words = taken;
+    auto words = STARLING_TRY(read_command());
     const bool has_elements = part.type != nullptr;
     if (has_elements && words.size() == 1 && words[0] == "EXEC") break;
     if (!has_elements && !part.is_first && words.size() == 2 && words[0] == "DEL") {

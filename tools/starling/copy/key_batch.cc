@@ -163,8 +163,7 @@ Outcome<std::vector<KeyVerdict>> compare_batches(KeyBatch& a, KeyBatch& b,
     verdicts.push_back(KeyComparison{terms}.run(a, b, index));
   }
   for (const auto* const batch : {&a, &b}) {
-    if (const auto& status = batch->elements.status(); !status)
-      return std::unexpected(status.error());
+    STARLING_TRY(batch->elements.status());
   }
   return verdicts;
 }

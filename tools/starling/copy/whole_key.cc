@@ -48,7 +48,7 @@ Outcome<void> ElementSpool::split(KeyPart part, const std::function<Outcome<void
     const auto more = element.name.size() + element.value.size();
     if (index > 0 && (part.elements.size() == part_elements_max || bytes + more > part_bytes_max)) {
       KeyPart next{part.key, part.type, false, {}, part.ttl};
-      if (auto taken = take(std::exchange(part, std::move(next))); !taken) return taken;
+      STARLING_TRY(take(std::exchange(part, std::move(next))));
       bytes = 0;
     }
     bytes += more;

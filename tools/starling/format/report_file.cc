@@ -320,8 +320,7 @@ std::string report_file(const SignedReport& report, ReportFormat format) {
 
 Outcome<std::string> verify_report(std::string_view file) {
   const auto report = STARLING_TRY(find_report(file));
-  auto signer = signer_of(report);
-  if (!signer) return signer;
+  const auto signer = STARLING_TRY(signer_of(report));
   const auto format = file.starts_with(data_begin) ? ReportFormat::json
                       : file.starts_with("<")      ? ReportFormat::html
                                                    : ReportFormat::text;
