@@ -7,6 +7,7 @@
 #include <optional>
 #include <ranges>
 #include <utility>
+#include <vector>
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/redis_source.h"
@@ -34,7 +35,7 @@ class ServerConnection {
   ServerConnection(Client client, TtlForm ttl_form)
       : client_{std::move(client)}, ttl_form_{ttl_form} {}
 
-  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Dataset::Take& take) {
+  Outcome<void> list(const KeyFilter& filter, const Dataset::Take& take) {
     const auto counts = STARLING_TRY(count_keys_by_database(client_));
     if (const auto beyond = counts.lower_bound(node_databases);
         beyond != counts.end() && !filter.database) {
@@ -155,7 +156,7 @@ class ServerDataset final : public Dataset {
   ServerDataset(Connect connect, TtlForm ttl_form)
       : connect_{std::move(connect)}, ttl_form_{ttl_form} {}
 
-  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+  Outcome<void> list(const KeyFilter& filter, const Take& take) override {
     auto connection = STARLING_TRY(take_connection());
     return connection.list(filter, take);
   }
@@ -199,7 +200,7 @@ class FileDataset final : public Dataset {
  public:
   explicit FileDataset(InputFile file) : file_{file} {}
 
-  Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) override {
+  Outcome<void> list(const KeyFilter& filter, const Take& take) override {
     ExportReader reader{std::bind_front(&InputFile::read, file_), [this](std::string_view bytes) {
                           if (!file_.is_regular()) copy_.append(bytes);
                         }};

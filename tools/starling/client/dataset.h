@@ -5,7 +5,6 @@
 #include <memory>
 #include <span>
 #include <string>
-#include <vector>
 
 #include "tools/starling/client/client.h"
 #include "tools/starling/copy/key_batch.h"
@@ -29,8 +28,7 @@ class Dataset {
   virtual ~Dataset() = default;
 
   // Calls `take` at least once for each key that matches the filter. Call it once, before read().
-  // Returns notes to show to the user.
-  virtual Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) = 0;
+  virtual Outcome<void> list(const KeyFilter& filter, const Take& take) = 0;
   // Reads keys from one database. They must be sorted by name, but need not exist. Their names may
   // total about 16 KiB, so that the requests fit in the socket buffers. Safe to call concurrently.
   virtual Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) = 0;

@@ -66,16 +66,15 @@ class OutsideComparison {
  private:
   Outcome<void> list(NamedDataset& side, const KeyFilter& filter) {
     std::uint64_t listed = 0;
-    const auto notes = side.keys->list(filter, [&](const ListedKey& key) {
+    const auto done = side.keys->list(filter, [&](const ListedKey& key) {
       const std::lock_guard lock{listing_};
       if (++listed % 10'000 == 0)
         printer_.progress(grouped(listed) + " keys listed on " + escaped(side.name));
       add_pending(key, 0);
       return pending_->status();
     });
-    if (!notes) return side.failed(notes.error());
+    if (!done) return side.failed(done.error());
     const std::lock_guard lock{listing_};
-    end_.notes.insert(end_.notes.end(), notes->begin(), notes->end());
     expected_ = std::max(expected_, listed);
     return {};
   }
