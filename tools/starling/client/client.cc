@@ -17,6 +17,7 @@
 
 #include "api/legacy.h"
 #include "tools/starling/client/daemon.h"
+#include "tools/starling/copy/exported.h"
 
 namespace starling::cli {
 namespace {
@@ -224,14 +225,7 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
 Outcome<void> Client::send(const std::vector<std::string>& words) {
   auto* const context = opened(context_.get());
   // hiredis formats each length with sprintf, which slows down an import.
-  auto request = "*" + std::to_string(words.size()) + "\r\n";
-  for (const auto& word : words) {
-    request.append("$")
-        .append(std::to_string(word.size()))
-        .append("\r\n")
-        .append(word)
-        .append("\r\n");
-  }
+  const auto request = command_of_words(words);
   if (redisAppendFormattedCommand(context, request.data(), request.size()) != REDIS_OK)
     return broken();
   return {};

@@ -7,11 +7,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <csignal>
 #include <filesystem>
 
+#include "text/words.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -105,10 +105,8 @@ Settings settings_in(const std::string& config) {
   const auto printed = run_program({daemon_program(), "--config", config, "--print-config"}).output;
   Settings settings;
   std::string section;
-  for (std::size_t at = 0; at < printed.size();) {
-    const auto end = std::min(printed.find('\n', at), printed.size());
-    auto line = printed.substr(at, end - at);
-    at = end + 1;
+  for (const auto piece : text::split(printed, '\n')) {
+    const std::string line{piece};
     if (line.starts_with('[')) section = line.substr(1, line.find(']') - 1) + ".";
     const auto equals = line.find(" = ");
     if (equals == std::string::npos) continue;

@@ -1,7 +1,6 @@
 #include "tools/starling/copy/exported.h"
 
 #include <algorithm>
-#include <initializer_list>
 #include <utility>
 #include <vector>
 
@@ -37,16 +36,6 @@ std::size_t words_max(std::string_view name) {
   constexpr std::string_view others[] = {"SET",  "SELECT",    "ECHO",       "MULTI", "DEL",
                                          "EXEC", "PEXPIREAT", "HPEXPIREAT", "XGROUP"};
   return std::ranges::contains(others, name) ? 6 : 0;
-}
-
-template <typename Words = std::initializer_list<std::string_view>>
-std::string command_of_words(const Words& words) {
-  std::string command = "*" + std::to_string(words.size()) + "\r\n";
-  for (const auto& word : words) {
-    command.append("$").append(std::to_string(word.size())).append("\r\n");
-    command.append(word).append("\r\n");
-  }
-  return command;
 }
 
 std::string text_of_end(std::uint64_t keys) {

@@ -16,9 +16,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -40,6 +42,17 @@ struct ExportedKey {
 struct ExportCheck {};
 struct ExportEnd {};
 using ExportedItem = std::variant<ExportedDatabase, ExportedKey, KeyPart, ExportCheck, ExportEnd>;
+
+// One command in the Redis protocol.
+template <typename Words = std::initializer_list<std::string_view>>
+std::string command_of_words(const Words& words) {
+  std::string command = "*" + std::to_string(words.size()) + "\r\n";
+  for (const auto& word : words) {
+    command.append("$").append(std::to_string(word.size())).append("\r\n");
+    command.append(word).append("\r\n");
+  }
+  return command;
+}
 
 std::string command_of(const ExportedDatabase& database);
 std::string command_of(const ExportedKey& key);

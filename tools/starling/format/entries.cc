@@ -1,8 +1,9 @@
 #include "tools/starling/format/entries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
+
+#include "text/numbers.h"
 
 namespace starling::cli {
 namespace {
@@ -23,8 +24,7 @@ void add_word(Element& entry, std::string_view word) {
 std::vector<std::string> words_of_entry(const Element& entry) {
   std::vector<std::string> words;
   for (std::string_view rest = entry.value; rest.contains(':');) {
-    std::size_t size = 0;
-    std::from_chars(rest.data(), rest.data() + rest.size(), size);
+    const auto size = text::leading_number<std::size_t>(rest);
     rest.remove_prefix(rest.find(':') + 1);
     if (size >= rest.size()) break;
     words.emplace_back(rest.substr(0, size));

@@ -112,9 +112,8 @@ std::string s_of(const std::vector<const Holder*>& subjects, const char* one, co
   return names_of(subjects) + (subjects.size() == 1 ? one : many);
 }
 
-const Holder* winner_of(const KeyReport& key_report) {
-  const auto found = std::ranges::find(key_report.members, WhyVerdict::wins, &Holder::verdict);
-  return found == key_report.members.end() ? nullptr : &*found;
+std::vector<const Holder*> winners_of(const KeyReport& key_report) {
+  return those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::wins; });
 }
 
 bool differs_under_rule(const KeyReport& key_report) {
@@ -128,17 +127,17 @@ std::string headline(const KeyReport& key_report) {
                : "rule: a conflict rule decides between concurrent writes; otherwise the later "
                  "write wins.";
   }
-  const auto* winner = winner_of(key_report);
+  const auto winners = winners_of(key_report);
   if (key_report.rule == MergeRule::deleted) {
     return "rule: the key was deleted or replaced later, which removes this element.";
   }
-  if (key_report.has_elements() && (winner == nullptr || winner->record.tombstone)) {
-    if (winner != nullptr) return "rule: the latest delete wins and removes all older elements.";
+  if (key_report.has_elements() && (winners.empty() || winners.front()->record.tombstone)) {
+    if (!winners.empty()) return "rule: the latest delete wins and removes all older elements.";
     return those(key_report, is_counter).empty()
                ? "rule: a collection combines the elements written on all members."
                : "rule: a counter is the sum of the increments made on all members.";
   }
-  if (winner == nullptr) {
+  if (winners.empty()) {
     const std::string what = key_report.subject.key_type ? "a record of this element" : "this key";
     const auto& holders = key_report.members;
     const auto silent = std::ranges::count(holders, WhyVerdict::unknown, &Holder::verdict);
@@ -153,7 +152,7 @@ std::string headline(const KeyReport& key_report) {
            "(hash, flags, expiry) wins.";
   }
   if (key_report.equal) {
-    const auto& record = winner->record;
+    const auto& record = winners.front()->record;
     return fmt::format("All members agree; {} {} ago by {}.",
                        record.tombstone ? "deleted" : "written",
                        age_text(Milliseconds{record.age_ms}), escaped(record.origin));
@@ -172,8 +171,7 @@ bool cannot_receive(const Holder& holder, const KeyReport& key_report) {
 
 // The members that hold the winning record, if all of them are frozen.
 std::vector<const Holder*> frozen_sources(const KeyReport& key_report) {
-  auto winners =
-      those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::wins; });
+  auto winners = winners_of(key_report);
   if (!std::ranges::all_of(winners, [](const Holder* one) { return one->state.frozen; }))
     winners.clear();
   return winners;
@@ -187,8 +185,7 @@ bool may_need_repair(const Holder& holder, const KeyReport& key_report) {
 // A node that is behind sends no records from below the horizon. True if only such nodes hold the
 // winning record.
 bool is_stuck_below_horizon(const KeyReport& key_report) {
-  const auto winners =
-      those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::wins; });
+  const auto winners = winners_of(key_report);
   return key_report.below_horizon && !winners.empty() &&
          std::ranges::all_of(winners, [](const Holder* one) { return one->state.behind; });
 }
@@ -253,7 +250,7 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   const auto unknown =
       those(key_report, [](const Holder& one) { return one.verdict == WhyVerdict::unknown; });
   const auto rescued = those(key_report, is_rescued);
-  const bool has_winner = winner_of(key_report) != nullptr || key_report.rule == MergeRule::deleted;
+  const bool has_winner = !winners_of(key_report).empty() || key_report.rule == MergeRule::deleted;
   if (is_stuck_below_horizon(key_report) && !key_report.equal) {
     lines.push_back(
         "This record is not replicated, because it is older than the horizon and every member that "
@@ -262,8 +259,7 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
     lines.push_back(s_of(sources, " is", " are") +
                     " frozen and cannot send it until you run `starling node thaw`.");
   } else if (has_winner && !takers.empty()) {
-    lines.front() += " " + s_of(takers, " will receive it in the next repair.",
-                                " will receive it in the next repair.");
+    lines.front() += " " + names_of(takers) + " will receive it in the next repair.";
   }
   if ((has_winner || key_report.has_elements() || differs_under_rule(key_report)) &&
       !frozen.empty()) {
@@ -299,15 +295,6 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
 
 std::string next_step(const KeyReport& key_report) {
   if (std::ranges::any_of(key_report.members, is_rescued)) return "starling conflicts rescue list";
-  const auto* differs = [&]() -> const Holder* {
-    for (const auto& holder : key_report.members) {
-      if (holder.verdict == WhyVerdict::ruled) continue;
-      if (!holder.self && holder.verdict != WhyVerdict::wins &&
-          holder.verdict != WhyVerdict::agrees)
-        return &holder;
-    }
-    return nullptr;
-  }();
   if (key_report.equal) return "";
   const bool is_blocked =
       !frozen_sources(key_report).empty() ||
@@ -323,7 +310,12 @@ std::string next_step(const KeyReport& key_report) {
            (is_blocked ? "        starling doctor" : "");
   }
   if (is_blocked) return "starling doctor";
-  if (differs == nullptr) return "starling check --all --within 30s";  // This node differs.
+  const auto differs = std::ranges::find_if(key_report.members, [](const Holder& one) {
+    return !one.self && one.verdict != WhyVerdict::ruled && one.verdict != WhyVerdict::wins &&
+           one.verdict != WhyVerdict::agrees;
+  });
+  if (differs == key_report.members.end())
+    return "starling check --all --within 30s";  // This node differs.
   if (differs->verdict == WhyVerdict::unknown) return "starling members";
   return "starling check --all --within 30s        starling diff " + shell_word(differs->name) +
          database;

@@ -1,5 +1,6 @@
 #include "tools/starling/format/output.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -89,7 +90,7 @@ std::string Output::painted(Paint paint, std::string_view text) const {
                            : paint == Paint::bad ? "31"
                            : paint == Paint::dim ? "2"
                                                  : "1";
-  return std::string{"\033["}.append(code).append("m").append(text).append("\033[0m");
+  return fmt::format("\033[{}m{}\033[0m", code, text);
 }
 
 void Output::bytes(std::string_view data) {

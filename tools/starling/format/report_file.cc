@@ -217,15 +217,7 @@ std::string html_of(std::string_view text) {
 
 std::string html_row(const Row& row, const char* cell) {
   std::string html = "<tr>";
-  for (const auto& text : row) {
-    html.append("<")
-        .append(cell)
-        .append(">")
-        .append(html_of(text))
-        .append("</")
-        .append(cell)
-        .append(">");
-  }
+  for (const auto& text : row) html += fmt::format("<{0}>{1}</{0}>", cell, html_of(text));
   return html + "</tr>\n";
 }
 
