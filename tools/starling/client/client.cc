@@ -38,8 +38,6 @@ constexpr std::size_t password_bytes_max = 1024;
 constexpr std::size_t unanswered_request_bytes_max = 32 << 10;
 constexpr std::size_t framing_bytes = 8;  // Of one word.
 
-redisContext* opened(void* context) { return static_cast<redisContext*>(context); }
-
 timeval timeval_of(Milliseconds time) {
   timeval value{};
   value.tv_sec = time.count() / 1000;
@@ -141,9 +139,10 @@ Outcome<void> secure(redisContext* context, const Access& access) {
 
 }
 
-void Client::Close::operator()(void* context) const { redisFree(opened(context)); }
+void Client::Close::operator()(redisContext* context) const { redisFree(context); }
 
-Client::Client(void* context, Access access) : context_{context}, access_{std::move(access)} {}
+Client::Client(redisContext* context, Access access)
+    : context_{context}, access_{std::move(access)} {}
 
 std::string node_options(const Access& access) {
   return option_text("--addr", access.address.to_text(), "STARLING_ADDR", standard_address) +
@@ -223,10 +222,9 @@ Outcome<std::vector<Reply>> Client::ask_all(const std::vector<std::vector<std::s
 }
 
 Outcome<void> Client::send(const std::vector<std::string>& words) {
-  auto* const context = opened(context_.get());
   // hiredis formats each length with sprintf, which slows down an import.
   const auto request = command_of_words(words);
-  if (redisAppendFormattedCommand(context, request.data(), request.size()) != REDIS_OK)
+  if (redisAppendFormattedCommand(context_.get(), request.data(), request.size()) != REDIS_OK)
     return broken();
   return {};
 }
@@ -241,7 +239,7 @@ Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
 
 Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
                                                      const std::function<void()>& while_waiting) {
-  auto* const context = opened(context_.get());
+  auto* const context = context_.get();
   for (int is_sent = 0; is_sent == 0;) {
     if (redisBufferWrite(context, &is_sent) != REDIS_OK) return broken();
   }
@@ -264,10 +262,10 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
 
 std::unexpected<Failure> Client::broken() const {
   const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
-  return failure("the connection to " + access_.address.to_text() +
-                     " was lost: " + opened(context_.get())->errstr,
-                 may_want_tls ? "--cacert FILE, if that address requires TLS"
-                              : "starling status   (shows whether the node is still running)");
+  return failure(
+      "the connection to " + access_.address.to_text() + " was lost: " + context_->errstr,
+      may_want_tls ? "--cacert FILE, if that address requires TLS"
+                   : "starling status   (shows whether the node is still running)");
 }
 
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {

@@ -13,6 +13,8 @@
 #include "tools/starling/format/failure.h"
 #include "tools/starling/format/text.h"
 
+struct redisContext;
+
 namespace starling::cli {
 
 struct Reply {
@@ -58,13 +60,13 @@ class Client {
 
  private:
   struct Close {
-    void operator()(void* context) const;
+    void operator()(redisContext* context) const;
   };
 
-  Client(void* context, Access access);
+  Client(redisContext* context, Access access);
   std::unexpected<Failure> broken() const;
 
-  std::unique_ptr<void, Close> context_;
+  std::unique_ptr<redisContext, Close> context_;
   Access access_;
 };
 

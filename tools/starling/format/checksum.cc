@@ -10,8 +10,6 @@
 namespace starling::cli {
 namespace {
 
-EVP_MD_CTX* digest_of(void* context) { return static_cast<EVP_MD_CTX*>(context); }
-
 // These calls fail only if memory runs out.
 void demand_success(int result) {
   if (result != 1) std::abort();
@@ -19,20 +17,20 @@ void demand_success(int result) {
 
 }
 
-void Checksum::Free::operator()(void* context) const { EVP_MD_CTX_free(digest_of(context)); }
+void Checksum::Free::operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
 
 Checksum::Checksum() : context_{EVP_MD_CTX_new()} {
-  demand_success(EVP_DigestInit_ex(digest_of(context_.get()), EVP_sha256(), nullptr));
+  demand_success(EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr));
 }
 
 void Checksum::add(std::string_view bytes) {
-  demand_success(EVP_DigestUpdate(digest_of(context_.get()), bytes.data(), bytes.size()));
+  demand_success(EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()));
 }
 
 std::string Checksum::text() const {
-  const std::unique_ptr<void, Free> copy{EVP_MD_CTX_dup(digest_of(context_.get()))};
+  const std::unique_ptr<EVP_MD_CTX, Free> copy{EVP_MD_CTX_dup(context_.get())};
   std::array<unsigned char, 32> digest{};
-  demand_success(EVP_DigestFinal_ex(digest_of(copy.get()), digest.data(), nullptr));
+  demand_success(EVP_DigestFinal_ex(copy.get(), digest.data(), nullptr));
   return text::to_hex(std::string{digest.begin(), digest.end()});
 }
 

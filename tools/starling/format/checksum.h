@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+struct evp_md_ctx_st;
+
 namespace starling::cli {
 
 class Checksum {
@@ -17,9 +19,9 @@ class Checksum {
 
  private:
   struct Free {
-    void operator()(void* context) const;
+    void operator()(evp_md_ctx_st* context) const;
   };
-  std::unique_ptr<void, Free> context_;
+  std::unique_ptr<evp_md_ctx_st, Free> context_;
 };
 
 }
