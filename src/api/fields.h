@@ -21,7 +21,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 namespace starling::api {
 
@@ -58,12 +57,6 @@ struct Verbatim : T {
 
   Verbatim() = default;
   Verbatim(T fields) : T{std::move(fields)} {}
-};
-
-// An object whose names are data, in their order.
-template <typename T>
-struct Named : std::vector<std::pair<std::string, T>> {
-  using std::vector<std::pair<std::string, T>>::vector;
 };
 
 // A reason, state or outcome on which a program may act. It is one of a fixed set of strings, which

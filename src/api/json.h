@@ -115,10 +115,6 @@ Json encode(const T& value) {
     auto array = Json::array();
     for (const auto& element : value) array.push_back(encode(element));
     return array;
-  } else if constexpr (detail::is_a<T, Named>) {
-    auto object = Json::object();
-    for (const auto& [name, field] : value) object[name] = encode(field);
-    return object;
   } else {
     auto object = Json::object();
     value.each_field([&](std::string_view names, const auto&... fields) {
@@ -158,12 +154,6 @@ std::optional<T> decode(const Json& json) {
     if (!json.is_array()) return std::nullopt;
     for (const auto& element : json) {
       if (auto one = decode<typename T::value_type>(element)) value.push_back(*std::move(one));
-    }
-  } else if constexpr (detail::is_a<T, Named>) {
-    if (!json.is_object()) return std::nullopt;
-    for (const auto& [name, field] : json.get_ref<const Json::object_t&>()) {
-      if (auto one = decode<typename T::value_type::second_type>(field))
-        value.emplace_back(name, *std::move(one));
     }
   } else {
     if (!json.is_object()) return std::nullopt;

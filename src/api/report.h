@@ -88,13 +88,22 @@ struct ReportedVerification {
   STARLING_FIELDS(sound, ended_ms, records, corrupt, leaves_wrong, counts_wrong)
 };
 
+// How many older rows are missing from each list.
+struct OmittedRows {
+  std::uint64_t violations = 0;
+  std::uint64_t corrections = 0;
+  std::uint64_t events = 0;
+  std::uint64_t hours = 0;
+  STARLING_FIELDS(violations, corrections, events, hours)
+};
+
 // The later fields of the signed line. The daemon appends them one by one.
 struct ReportedLog {
   std::vector<ReportedViolation> violations{};
   std::vector<Correction> corrections{};
   std::vector<ReportedEvent> events{};
   std::vector<ReportedHour> hours{};
-  Named<std::uint64_t> omitted{};  // How many older rows are missing from each of these lists.
+  OmittedRows omitted{};
   Omittable<ReportedVerification> verification{};
   STARLING_FIELDS(violations, corrections, events, hours, omitted, verification)
 };

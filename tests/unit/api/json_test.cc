@@ -29,13 +29,13 @@ struct Outer {
   std::optional<std::int64_t> offset{};
   Code<Colour> colour{};
   std::vector<Inner> list{};
-  Named<std::variant<std::monostate, bool, std::int64_t, double>> values{};
+  std::vector<std::variant<std::monostate, bool, std::int64_t, double>> values{};
   STARLING_FIELDS(type, inner, default_, small, offset, colour, list, values)
 };
 
 TEST_CASE("fields appear in their order, and empty ones are null or left out") {
   CHECK(to_line(Outer{}) == R"({"type":"outer","default":true,"small":7,"offset":null,)"
-                            R"("colour":"","list":[],"values":{}})");
+                            R"("colour":"","list":[],"values":[]})");
 }
 
 TEST_CASE("a report survives encoding and decoding") {
@@ -44,10 +44,10 @@ TEST_CASE("a report survives encoding and decoding") {
                     .offset = -5,
                     .colour = Colour::dark_blue,
                     .list = {{.key = "é"}},
-                    .values = {{"z", 0.5}, {"a", std::int64_t{2}}, {"n", {}}}};
+                    .values = {0.5, std::int64_t{2}, std::monostate{}}};
   const std::string line =
       R"({"type":"outer","key_b64":"/w==","space":"db1","default":false,"small":7,"offset":-5,)"
-      R"("colour":"dark blue","list":[{"key":"é"}],"values":{"z":0.5,"a":2,"n":null}})";
+      R"("colour":"dark blue","list":[{"key":"é"}],"values":[0.5,2,null]})";
   CHECK(to_line(outer) == line);
   CHECK(to_line(parse<Outer>(line).value()) == line);
 }

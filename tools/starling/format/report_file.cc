@@ -148,14 +148,16 @@ Table logged_gaps(const api::AuditReport& report, const api::ReportedLog& log) {
     known_ms = std::max(known_ms, at_least_zero(one.until_ms));
   }
   add_until(at_least_zero(report.end_ms));
-  for (const std::string list : {"violations", "corrections", "events", "hours"}) {
-    const auto omitted =
-        std::ranges::find(log.omitted, list, [](const auto& one) { return one.first; });
-    if (omitted == log.omitted.end() || omitted->second == 0) continue;
-    table.rows.push_back({when(report.begin_ms), "–",
-                          fmt::format("{} older {}, omitted to limit the size of the report",
-                                      grouped(omitted->second), list)});
-  }
+  const auto add_omitted = [&](const char* list, std::uint64_t rows) {
+    if (rows == 0) return;
+    table.rows.push_back(
+        {when(report.begin_ms), "–",
+         fmt::format("{} older {}, omitted to limit the size of the report", grouped(rows), list)});
+  };
+  add_omitted("violations", log.omitted.violations);
+  add_omitted("corrections", log.omitted.corrections);
+  add_omitted("events", log.omitted.events);
+  add_omitted("hours", log.omitted.hours);
   return table;
 }
 
