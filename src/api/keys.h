@@ -3,7 +3,6 @@
 // as "<milliseconds>+<logical>". An origin is a member's name, or its id if the name is unknown.
 
 #include <array>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>

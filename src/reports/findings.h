@@ -2,7 +2,6 @@
 // Health findings for operators. Each finding describes one topic in a sentence and, if something
 // is wrong, says how to fix it. They appear in `starling doctor`, `starling top` and the live page.
 
-#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>

@@ -5,7 +5,6 @@
 #include <limits>
 #include <string_view>
 
-#include "core/assert.h"
 #include "reports/catalogue.h"
 #include "reports/json_parts.h"
 

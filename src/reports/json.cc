@@ -1,8 +1,6 @@
 #include "reports/json.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <cmath>
 #include <optional>
 #include <string_view>

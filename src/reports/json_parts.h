@@ -16,8 +16,6 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "core/time.h"
-#include "policy/documents.h"
-#include "policy/enforcer.h"
 #include "reports/json.h"
 
 namespace starling::reports {

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "core/bytes.h"
 #include "core/ids.h"
 #include "core/time.h"
 #include "diff/result.h"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "node/api/local_api.h"
-#include "reports/json.h"
+#include "node/api/status.h"
 
 namespace starling::reports {
 

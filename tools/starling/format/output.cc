@@ -85,7 +85,7 @@ bool is_set(const char* variable) {
 }
 
 std::string Output::painted(Paint paint, std::string_view text) const {
-  if (!options_.has_color || paint == Paint::none) return std::string{text};
+  if (!options_.has_color) return std::string{text};
   const char* const code = paint == Paint::good  ? "32"
                            : paint == Paint::bad ? "31"
                            : paint == Paint::dim ? "2"

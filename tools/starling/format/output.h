@@ -11,7 +11,7 @@
 namespace starling::cli {
 
 enum class Shape : std::uint8_t { people, plain, json };
-enum class Paint : std::uint8_t { none, good, bad, dim, strong };
+enum class Paint : std::uint8_t { good, bad, dim, strong };
 
 class Output {
  public:

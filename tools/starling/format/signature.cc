@@ -6,7 +6,6 @@
 #include <openssl/params.h>
 
 #include <array>
-#include <cstddef>
 #include <memory>
 
 #include "tools/starling/format/checksum.h"

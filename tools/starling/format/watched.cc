@@ -7,7 +7,6 @@
 
 #include "text/encoding.h"
 #include "tools/starling/format/json.h"
-#include "tools/starling/format/text.h"
 
 namespace starling::cli {
 namespace {
