@@ -1,6 +1,6 @@
 #pragma once
-// Requests a JSON object from a node. Include this only from source files, because the JSON library
-// is slow to compile.
+// Requests a report from a node. Include this only from source files, because the JSON library is
+// slow to compile.
 
 #include <string>
 #include <utility>

@@ -1,6 +1,7 @@
 #pragma once
 // Reads a node's history page by page, and explains what to do when a period is unavailable. Times
-// are in milliseconds of node time. Like fields.h, include this only from source files.
+// are in milliseconds of node time. Include this only from source files, because the JSON library
+// is slow to compile.
 
 #include <functional>
 #include <optional>
