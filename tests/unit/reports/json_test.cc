@@ -44,7 +44,7 @@ TEST_CASE("every code of a problem belongs to a condition") {
 TEST_CASE("a survey has no metrics for a member that has not answered") {
   node::MetricsReport report;
   report.members = {{1}, {2}};
-  report.answers.push_back({.place = 1, .keys = 5});
+  report.answers.push_back({.roster_index = 1, .keys = 5});
   const auto json = api::parse_json(survey_json(report, {}));
   CHECK(json.at("members").at(0).size() == 3);
   const auto member = api::decode<api::Survey>(json).value().members.at(1);
