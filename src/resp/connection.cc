@@ -97,12 +97,6 @@ std::size_t memory_to_lock(const Request& request) {
   return bytes;
 }
 
-core::Bytes encoded_error(core::BytesView text) {
-  Reply reply{Protocol::resp2};
-  reply.error(text);
-  return reply.take();
-}
-
 // A large reply keeps its buffer if the earlier output fits in, so that it is not in memory twice.
 void append_reply(core::Bytes& output, core::Bytes&& reply) {
   const bool has_capacity = output.size() <= reply.capacity() - reply.size();

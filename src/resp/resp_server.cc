@@ -176,9 +176,7 @@ struct RespServer::Impl {
     stream->start({.on_bytes = [](core::BytesView) {},
                    .on_drained = {},
                    .on_closed = [this, key](const std::string&) { refusals.erase(key); }});
-    Reply reply{Protocol::resp2};
-    reply.error(texts::too_many_clients);
-    if (stream->write(reply.take())) stream->finish(farewell_timeout);
+    if (stream->write(encoded_error(texts::too_many_clients))) stream->finish(farewell_timeout);
     refusals.emplace(key, std::move(stream));
   }
 

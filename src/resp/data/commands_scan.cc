@@ -104,8 +104,7 @@ class ScanOperation final : public ListingOperation {
     }
     reply.array(2);
     reply.bulk(std::to_string(cursor));
-    reply.array(keys_.size());
-    for (const auto& key : keys_) reply.bulk(key);
+    reply.bulks(keys_);
     return Step::done;
   }
 
@@ -141,8 +140,7 @@ class KeysOperation final : public ListingOperation {
     }
     rest_ = std::move(scanned->rest);
     if (!rest_.is_empty()) return Step::ask;
-    reply.array(keys_.size());
-    for (const auto& key : keys_) reply.bulk(key);
+    reply.bulks(keys_);
     return Step::done;
   }
 
@@ -336,8 +334,7 @@ void reply_existing(DataCall& call, const ScanOptions& options,
     const bool is_wanted = type != crdt::Type::none && type == options.type.value_or(type);
     if (is_wanted || call.records.has_cache_misses()) names.push_back(std::move(name));
   }
-  call.reply.array(names.size());
-  for (const auto& name : names) call.reply.bulk(name);
+  call.reply.bulks(names);
 }
 
 void keys_in_script(DataCall& call) {

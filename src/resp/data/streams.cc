@@ -129,8 +129,7 @@ void reply_entry(Reply& reply, const Stream::Entry& entry) {
   const auto fields = crdt::fields_of(entry.payload);
   reply.array(2);
   reply.bulk(entry.id.text());
-  reply.array(fields.size());
-  for (const auto field : fields) reply.bulk(field);
+  reply.bulks(fields);
 }
 
 void reply_entries(Reply& reply, Stream& stream, const IdRange& range, core::Direction direction,

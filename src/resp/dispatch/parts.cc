@@ -63,11 +63,7 @@ class CommandsInParts {
   node::CallPart operator()(node::RecordAccess& records, core::BytesView progress,
                             std::optional<node::Refused> refused) {
     auto at = PartsProgress::decode(progress);
-    if (refused) {
-      Reply error{Protocol::resp2};
-      error.error(text_of(*refused));
-      return after_failure(std::move(at), error.take());
-    }
+    if (refused) return after_failure(std::move(at), encoded_error(text_of(*refused)));
     const auto messages = service_.subscriptions.held();
     auto part = run_part(records, at);
     if (!part || records.has_cache_misses()) service_.subscriptions.drop(messages);

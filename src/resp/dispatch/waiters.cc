@@ -80,11 +80,7 @@ bool Waiters::end(node::ClientId client, core::BytesView error) {
   if (found == by_client_.end() || found->second->is_over) return false;
   auto& waiter = *found->second;
   waiter.is_over = true;
-  if (!error.empty()) {
-    Reply reply{waiter.request.protocol};
-    reply.error(error);
-    waiter.last_reply = reply.take();
-  }
+  if (!error.empty()) waiter.last_reply = encoded_error(error);
   if (!waiter.is_running) due_.emplace(waiter.arrival, &waiter);
   return true;
 }

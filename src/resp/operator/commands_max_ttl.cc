@@ -37,24 +37,21 @@ std::string not_empty_text(core::Space database, std::uint64_t keys) {
 }
 
 node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::TtlWrite> writes,
-                                  bool must_be_empty, const Reply& reply) {
+                                  bool must_be_empty) {
   node::LocalCall call;
   call.is_write = true;
   call.ack = node::Ack::durable;
   for (const auto& one : writes)
     call.keys.push_back(replica::max_ttl_document(database, one.document));
-  call.body = [=, protocol = reply.protocol()](node::RecordAccess& records) {
-    Reply answer{protocol};
+  call.body = [=](node::RecordAccess& records) {
     if (const auto keys = records.live_records(database); must_be_empty && keys > 0) {
-      answer.error(not_empty_text(database, keys));
-      return answer.take();
+      return encoded_error(not_empty_text(database, keys));
     }
     for (const auto& [document, mark] : writes) {
       records.put(replica::max_ttl_document(database, document),
                   core::Bytes{replica::value_of(mark)}, 0);
     }
-    answer.ok();
-    return answer.take();
+    return core::Bytes{"+OK\r\n"};
   };
   return call;
 }
@@ -108,7 +105,7 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
                                : reply.error("ERR " + text);
     return std::nullopt;
   }
-  return make_max_ttl_call(request.database, std::move(change->writes), change->shortens, reply);
+  return make_max_ttl_call(request.database, std::move(change->writes), change->shortens);
 }
 
 std::unique_ptr<Operation> starling_propose_ttl(Caller caller, Request& request, Reply& reply) {

@@ -93,8 +93,7 @@ class PastOperation final : public AskingOperation {
     }
     session_.written = std::max(session_.written, past->written);
     const auto lines = reports::past_json(*past, service_.world.status(), lists_);
-    reply.array(lines.size());
-    for (const auto& line : lines) reply.bulk(line);
+    reply.bulks(lines);
     return Step::done;
   }
 

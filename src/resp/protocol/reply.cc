@@ -110,4 +110,10 @@ void Reply::line(char type, std::int64_t number) {
   out_.append(text.data(), put_line(text.data(), type, number));
 }
 
+core::Bytes encoded_error(core::BytesView text) {
+  Reply reply{Protocol::resp2};
+  reply.error(text);
+  return reply.take();
+}
+
 }

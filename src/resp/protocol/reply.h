@@ -40,6 +40,12 @@ class Reply {
   void array(std::size_t count);
   void map(std::size_t count);
   void set(std::size_t count);
+  // A whole array of bulk strings.
+  template <typename Items>
+  void bulks(const Items& items) {
+    array(items.size());
+    for (const auto& item : items) bulk(item);
+  }
   // Writes the key of a map's entry. The caller writes its value next.
   Reply& field(core::BytesView name) {
     bulk(name);
@@ -82,5 +88,8 @@ class Reply {
   std::size_t begin_;
   core::Bytes out_;
 };
+
+// A complete error reply, which is the same in both protocol versions.
+core::Bytes encoded_error(core::BytesView text);
 
 }

@@ -19,11 +19,6 @@
 namespace starling::resp::commands {
 namespace {
 
-void reply_each(Reply& reply, const auto& words) {
-  reply.array(words.size());
-  for (const auto& word : words) reply.bulk(word);
-}
-
 void reply_denial(Reply& reply, const DenialLog::Entry& entry, core::WallTime now) {
   // In the order of Denial::Reason.
   constexpr std::string_view reasons[] = {"command", "key",      "command",
@@ -66,8 +61,7 @@ void acl_getuser(Caller caller, const Request& request, Reply& reply) {
   reply.field("flags").set(user->needs_password ? 1 : 2);
   reply.bulk(user->is_on ? "on" : "off");
   if (!user->needs_password) reply.bulk("nopass");
-  reply.bulk("passwords");
-  reply_each(reply, user->password_hashes);
+  reply.field("passwords").bulks(user->password_hashes);
   reply.field("commands").bulk(user->command_rules);
   reply.field("keys").bulk(user->key_rules());
   reply.field("channels").bulk(user->channel_rules());
@@ -77,7 +71,7 @@ void acl_getuser(Caller caller, const Request& request, Reply& reply) {
 void acl_cat(Caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   if (words.size() > 3) return reply.error(texts::syntax);
-  if (words.size() == 2) return reply_each(reply, all_categories());
+  if (words.size() == 2) return reply.bulks(all_categories());
   auto category = words[2].substr(0, 128);
   std::ranges::transform(category, category.begin(), core::to_lower);
   if (!is_category(category)) return reply.error("ERR Unknown category '" + category + "'");
@@ -85,7 +79,7 @@ void acl_cat(Caller, const Request& request, Reply& reply) {
   for (const auto& row : command_table()) {
     if (is_in_category(row, category)) names.push_back(row.name);
   }
-  reply_each(reply, names);
+  reply.bulks(names);
 }
 
 void acl_dryrun(Caller caller, const Request& request, Reply& reply) {

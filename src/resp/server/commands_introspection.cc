@@ -70,15 +70,11 @@ void write_docs(const Command& command, Reply& reply) {
   const auto subcommands = subcommands_of(command);
   reply.bulk(command.name);
   reply.map(subcommands.empty() ? 3 : 4);
-  reply.bulk("summary");
-  reply.bulk(summary_of(command));
-  reply.bulk("since");
-  reply.bulk(command.since);
-  reply.bulk("group");
-  reply.bulk(command.group);
+  reply.field("summary").bulk(summary_of(command));
+  reply.field("since").bulk(command.since);
+  reply.field("group").bulk(command.group);
   if (subcommands.empty()) return;
-  reply.bulk("subcommands");
-  reply.map(subcommands.size());
+  reply.field("subcommands").map(subcommands.size());
   for (const auto& subcommand : subcommands) write_docs(subcommand, reply);
 }
 
@@ -161,8 +157,7 @@ void command_getkeys(Caller, const Request& request, Reply& reply) {
   std::vector<core::BytesView> keys;
   for_each_key(*row, said, [&](std::size_t index) { keys.push_back(said[index]); });
   if (keys.empty()) return reply.error("ERR The command has no key arguments");
-  reply.array(keys.size());
-  for (const auto key : keys) reply.bulk(key);
+  reply.bulks(keys);
 }
 
 void container_help(Caller, const Request& request, Reply& reply) {

@@ -128,8 +128,7 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
     const auto& user = caller.session.user;
     if (*is_match && (!user || user->channels.matches(name))) names.push_back(name);
   }
-  reply.array(names.size());
-  for (const auto name : names) reply.bulk(name);
+  reply.bulks(names);
 }
 
 template <Kind kind>

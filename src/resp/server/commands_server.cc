@@ -58,10 +58,7 @@ void config_get(Caller caller, const Request& request, Reply& reply) {
         patterns, [&](const core::Bytes& pattern) { return matches_glob(pattern, setting.first); });
   });
   reply.map(settings.size());
-  for (const auto& [name, value] : settings) {
-    reply.bulk(name);
-    reply.bulk(value);
-  }
+  for (const auto& [name, value] : settings) reply.field(name).bulk(value);
 }
 
 void config_set(Caller caller, const Request& request, Reply& reply) {

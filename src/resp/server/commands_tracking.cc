@@ -165,8 +165,7 @@ void client_trackinginfo(Caller caller, const Request& request, Reply& reply) {
   for (const auto flag : flags) reply.bulk(flag);
   reply.bulk("redirect");
   client_getredir(caller, request, reply);
-  reply.field("prefixes").array(prefixes.size());
-  for (const auto& prefix : prefixes) reply.bulk(prefix);
+  reply.field("prefixes").bulks(prefixes);
 }
 
 Rows tracking_rows() {

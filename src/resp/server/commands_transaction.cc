@@ -195,8 +195,8 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     const auto is_same = [&](const auto& seen) {
       return records.last_change(seen.first) == seen.second;
     };
-    Reply aborted{chosen.protocol};
     if (watched && !std::ranges::all_of(watched->stamps, is_same)) {
+      Reply aborted{chosen.protocol};
       aborted.null_array();
       return aborted.take();
     }
@@ -216,16 +216,14 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     if (records.has_cache_misses()) return core::Bytes{};
     if (!answers) {
       records.drop();
-      aborted.error(answers.error());
-      return aborted.take();
+      return encoded_error(answers.error());
     }
     const bool has_published = service.subscriptions.held() > messages;
     if (has_published) records.keep_answer();
     if ((!may_run_again || has_published) && !service.holds_answer(client, answers->size())) {
       records.drop();
       service.subscriptions.drop(messages);
-      aborted.error(texts::out_of_memory);
-      return aborted.take();
+      return encoded_error(texts::out_of_memory);
     }
     keep_choices(service, client, chosen);
     return *std::move(answers);
