@@ -10,6 +10,7 @@
 #include "core/assert.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/refusals.h"
+#include "text/words.h"
 
 namespace starling::resp {
 namespace {
@@ -121,12 +122,8 @@ std::string unknown_subcommand(const Command& container, core::BytesView subcomm
   const auto whole = std::string{container.name} + "|" + std::string{subcommand.substr(0, 32)};
   if (auto refusal = why_unsupported(whole)) return *std::move(refusal);
   constexpr std::size_t shown_bytes_max = 128;
-  std::string name{container.name};
-  std::ranges::transform(name, name.begin(), [](char byte) {
-    return byte >= 'a' && byte <= 'z' ? static_cast<char>(byte - ('a' - 'A')) : byte;
-  });
   return fmt::format("ERR unknown subcommand '{}'. Try {} HELP.",
-                     subcommand.substr(0, shown_bytes_max), name);
+                     subcommand.substr(0, shown_bytes_max), text::upper_case(container.name));
 }
 
 std::string summary_of(const Command& command) {

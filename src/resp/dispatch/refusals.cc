@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "resp/limits.h"
+#include "resp/protocol/argument_reader.h"
 
 namespace starling::resp {
 namespace {
@@ -75,8 +76,7 @@ bool is_missing_command(std::string_view name) {
 }
 
 std::optional<std::string> why_unsupported(core::BytesView name) {
-  std::string lower{name.substr(0, 32)};  // Longer than any name in the lists.
-  std::ranges::transform(lower, lower.begin(), core::to_lower);
+  const auto lower = in_lower_case(name.substr(0, 32));  // Longer than any name in the lists.
   if (lower.empty()) return std::nullopt;
   if (is_among(cluster_commands, lower)) return "ERR This instance has cluster support disabled";
   if (is_among(other_types, lower)) {
@@ -91,8 +91,7 @@ std::optional<std::string> why_unsupported(core::BytesView name) {
 }
 
 void UnsupportedCommands::note(core::BytesView command, core::Instant now) {
-  std::string name{command.substr(0, 32)};
-  std::ranges::transform(name, name.begin(), core::to_lower);
+  auto name = in_lower_case(command.substr(0, 32));
   if (is_among(cluster_commands, name) || is_among(probes, name)) return;
   // Any other word may be a password that was typed in the wrong place.
   const auto dot = name.find('.');

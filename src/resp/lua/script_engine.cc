@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
@@ -18,6 +17,7 @@
 #include "resp/limits.h"
 #include "resp/lua/cpu_time.h"
 #include "resp/lua/script_library.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp {
@@ -49,12 +49,6 @@ struct Script {
   std::uint64_t used = 0;  // When: a running number.
   std::size_t weight = 0;  // See limits::scripts_bytes_max.
 };
-
-std::string in_lower_case(core::BytesView name) {
-  std::string lower{name};
-  std::ranges::transform(lower, lower.begin(), core::to_lower);
-  return lower;
-}
 
 // Whether a line such as "#!lua flags=no-writes,allow-oom" declares that the script only reads. The
 // other flags of Redis have no effect.
@@ -101,11 +95,9 @@ std::string text_of_error(lua_State* lua, const std::string& name) {
   }
   // As in "user_script:12: …".
   constexpr std::string_view source = "user_script:";
-  std::size_t end = where.starts_with(source) ? source.size() : 0;
-  while (end > 0 && end < where.size() && std::isdigit(static_cast<unsigned char>(where[end])) != 0)
-    ++end;
+  if (!where.starts_with(source)) where = "user_script";
   return fmt::format("{} script: {}, on @{}.", text, name,
-                     end == 0 ? "user_script" : where.substr(0, end));
+                     where.substr(0, where.find_first_not_of("0123456789", source.size())));
 }
 
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -15,6 +14,7 @@
 #include "resp/lua/lua_pattern.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
+#include "text/numbers.h"
 
 // Debian's packages of the four libraries that Redis gives to its scripts.
 extern "C" {
@@ -752,12 +752,6 @@ core::BytesView take_line(core::BytesView& encoded) {
   return line;
 }
 
-std::int64_t number_in(core::BytesView text) {
-  std::int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
 void push_field(lua_State* lua, const char* name, core::BytesView value) {
   lua_createtable(lua, 0, 1);
   set_field(lua, name, value);
@@ -769,17 +763,18 @@ void push_reply(lua_State* lua, core::BytesView& encoded) {
   work_of(lua).spend(lua, 1);
   const auto line = take_line(encoded);
   const auto rest = line.substr(1);
+  const auto number = [rest] { return text::leading_number<std::int64_t>(rest); };
   switch (line.front()) {
     case '+':
       return push_field(lua, "ok", rest);
     case '-':
       return push_field(lua, "err", rest);
     case ':':
-      return lua_pushnumber(lua, static_cast<lua_Number>(number_in(rest)));
+      return lua_pushnumber(lua, static_cast<lua_Number>(number()));
     case '_':
       return lua_pushnil(lua);
     case '$': {
-      const auto size = number_in(rest);
+      const auto size = number();
       if (size < 0) return lua_pushboolean(lua, 0);
       push(lua, encoded.substr(0, static_cast<std::size_t>(size)));
       return encoded.remove_prefix(static_cast<std::size_t>(size) + 2);
@@ -793,7 +788,7 @@ void push_reply(lua_State* lua, core::BytesView& encoded) {
       const bool is_map = line.front() == '%';
       lua_newtable(lua);
       lua_newtable(lua);
-      for (auto left = number_in(rest); left > 0; --left) {
+      for (auto left = number(); left > 0; --left) {
         push_reply(lua, encoded);
         is_map ? push_reply(lua, encoded) : lua_pushboolean(lua, 1);
         lua_rawset(lua, -3);
@@ -801,7 +796,7 @@ void push_reply(lua_State* lua, core::BytesView& encoded) {
       return lua_setfield(lua, -2, is_map ? "map" : "set");
     }
     default: {  // An array.
-      const auto count = number_in(rest);
+      const auto count = number();
       if (count < 0) return lua_pushboolean(lua, 0);
       lua_createtable(lua, static_cast<int>(count), 0);
       for (int index = 1; index <= count; ++index) {

@@ -25,7 +25,6 @@ class Section {
   void add(std::string_view name, std::string_view value) {
     out_.append(name).append(":").append(value).append("\r\n");
   }
-  void add(std::string_view name, const char* value) { add(name, std::string_view{value}); }
   template <std::integral Number>
   void add(std::string_view name, Number value) {
     add(name, std::string_view{std::to_string(value)});
