@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "core/limits.h"
+#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/expiry.h"
 #include "resp/dispatch/commands.h"
@@ -21,16 +22,13 @@ std::optional<ExpireConditions> parse_conditions(DataCall& call) {
   ExpireConditions conditions;
   for (std::size_t at = 3; at < call.arguments(); ++at) {
     if (conditions.parse_option(call.argument(at))) continue;
-    call.reply.error("ERR Unsupported option " + call.argument(at));
-    return std::nullopt;
+    return reply_error(call, "ERR Unsupported option " + call.argument(at));
   }
   if (conditions.if_none && (conditions.if_some || conditions.if_later || conditions.if_earlier)) {
-    call.reply.error("ERR NX and XX, GT or LT options at the same time are not compatible");
-    return std::nullopt;
+    return reply_error(call, "ERR NX and XX, GT or LT options at the same time are not compatible");
   }
   if (conditions.if_later && conditions.if_earlier) {
-    call.reply.error("ERR GT and LT options at the same time are not compatible");
-    return std::nullopt;
+    return reply_error(call, "ERR GT and LT options at the same time are not compatible");
   }
   return conditions;
 }
@@ -38,8 +36,8 @@ std::optional<ExpireConditions> parse_conditions(DataCall& call) {
 void set_expiry(DataCall& call, ExpiryForm form) {
   const auto conditions = parse_conditions(call);
   if (!conditions) return;
-  const auto amount = parse_integer(call.argument(2));
-  if (!amount) return call.reply.error(texts::not_an_integer);
+  const auto amount = integer_at(call, 2);
+  if (!amount) return;
   auto at = expiry_at(call, *amount, form);
   // Redis takes every number in PEXPIREAT. A record can expire until the year 10889.
   if (!at && form == at_ms) at = *amount < 0 ? 0 : core::limits::expiry_ms_max;

@@ -6,18 +6,6 @@
 #include "resp/dispatch/commands.h"
 
 namespace starling::resp::commands {
-namespace {
-
-// For each argument behind the key.
-void reply_memberships(DataCall& call) {
-  auto* members = call.open(1, Type::set);
-  for (std::size_t at = 2; members != nullptr && at < call.arguments(); ++at) {
-    call.reply.integer(members->find(Type::set, call.argument(at)) ? 1 : 0);
-  }
-}
-
-}
-
 void sadd(DataCall& call) {
   auto* members = call.open(1, Type::set);
   if (members == nullptr) return;
@@ -31,11 +19,17 @@ void sadd(DataCall& call) {
 void srem(DataCall& call) { erase_named(call, Type::set); }
 void scard(DataCall& call) { reply_size(call, Type::set); }
 void smembers(DataCall& call) { reply_all(call, Type::set, Shape::set); }
-void sismember(DataCall& call) { reply_memberships(call); }
+// Writes one integer for each argument behind the key.
+void sismember(DataCall& call) {
+  auto* members = call.open(1, Type::set);
+  for (std::size_t at = 2; members != nullptr && at < call.arguments(); ++at) {
+    call.reply.integer(members->find(Type::set, call.argument(at)) ? 1 : 0);
+  }
+}
 
 void smismember(DataCall& call) {
   call.reply.array(call.arguments() - 2);
-  reply_memberships(call);
+  sismember(call);
 }
 
 void smove(DataCall& call) {

@@ -64,15 +64,6 @@ void increment_score(DataCall& call, const ScoreRules& rules, std::size_t index)
   call.reply.number(zset->add_to_score(name, *amount));
 }
 
-// For each argument behind the key.
-void reply_scores(DataCall& call) {
-  auto* zset = call.open(1, Type::zset);
-  for (std::size_t at = 2; zset != nullptr && at < call.arguments(); ++at) {
-    const auto score = score_of(*zset, call.argument(at));
-    score ? call.reply.number(*score) : call.reply.null();
-  }
-}
-
 void reply_rank(DataCall& call, Direction direction) {
   if (call.arguments() > 4) return call.reply.error(texts::wrong_arity(call.request.command->name));
   const bool with_score = call.arguments() == 4;
@@ -145,11 +136,19 @@ void zadd(DataCall& call) {
 void zincrby(DataCall& call) { increment_score(call, {}, 2); }
 void zrem(DataCall& call) { erase_named(call, Type::zset); }
 void zcard(DataCall& call) { reply_size(call, Type::zset); }
-void zscore(DataCall& call) { reply_scores(call); }
+
+// Writes one score for each argument behind the key.
+void zscore(DataCall& call) {
+  auto* zset = call.open(1, Type::zset);
+  for (std::size_t at = 2; zset != nullptr && at < call.arguments(); ++at) {
+    const auto score = score_of(*zset, call.argument(at));
+    score ? call.reply.number(*score) : call.reply.null();
+  }
+}
 
 void zmscore(DataCall& call) {
   call.reply.array(call.arguments() - 2);
-  reply_scores(call);
+  zscore(call);
 }
 
 void zrank(DataCall& call) { reply_rank(call, Direction::forwards); }

@@ -240,7 +240,7 @@ void xrevrange(DataCall& call) { reply_id_range(call, core::Direction::backwards
 void xdel(DataCall& call) {
   auto stream = open_stream(call, 1);
   if (!stream || !stream->exists()) return call.reply.integer(0);
-  const auto ids = ids_in(call, 2, call.arguments());
+  const auto ids = ids_in(call, 2);
   if (!ids) return;
   call.reply.integer(std::ranges::count_if(*ids, [&](StreamId id) { return stream->erase(id); }));
 }

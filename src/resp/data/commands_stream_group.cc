@@ -145,8 +145,7 @@ void xack(DataCall& call) {
   auto stream = open_stream(call, 1);
   auto group = stream ? stream->group(call.argument(2)) : std::nullopt;
   if (!group) return call.reply.integer(0);
-  const auto ids =
-      check_owner(call, *stream, *group) ? ids_in(call, 3, call.arguments()) : std::nullopt;
+  const auto ids = check_owner(call, *stream, *group) ? ids_in(call, 3) : std::nullopt;
   if (!ids) return;
   call.reply.integer(
       std::ranges::count_if(*ids, [&](StreamId id) { return group->acknowledge(id); }));

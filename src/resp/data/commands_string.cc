@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
+#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/expiry.h"
 #include "resp/dispatch/commands.h"
-#include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -60,16 +60,11 @@ std::optional<WriteOptions> parse_options(const DataCall& call, std::size_t firs
 
 // Parses the expiry time in the argument at `index`. None: an error has been written.
 std::optional<std::uint64_t> parse_expiry(DataCall& call, std::size_t index, ExpiryForm form) {
-  const auto amount = parse_integer(call.argument(index));
-  if (!amount) {
-    call.reply.error(texts::not_an_integer);
-    return std::nullopt;
-  }
+  const auto amount = integer_at(call, index);
+  if (!amount) return std::nullopt;
   const auto at = expiry_at(call, *amount, form);
-  if (*amount <= 0 || !at) {
-    call.reply.error(invalid_expire_time(call.request.command->name));
-    return std::nullopt;
-  }
+  if (*amount <= 0 || !at)
+    return reply_error(call, invalid_expire_time(call.request.command->name));
   return static_cast<std::uint64_t>(*at);
 }
 
@@ -184,9 +179,9 @@ void append(DataCall& call) {
 }
 
 void getrange(DataCall& call) {
-  const auto first = parse_integer(call.argument(2));
-  const auto last = parse_integer(call.argument(3));
-  if (!first || !last) return call.reply.error(texts::not_an_integer);
+  const auto first = integer_at(call, 2);
+  const auto last = first ? integer_at(call, 3) : std::nullopt;
+  if (!last) return;
   const auto* record = call.find(1);
   if (record == nullptr) return call.reply.bulk("");
   const auto size = static_cast<std::int64_t>(record->value.size());
@@ -204,8 +199,8 @@ void getrange(DataCall& call) {
 }
 
 void setrange(DataCall& call) {
-  const auto offset = parse_integer(call.argument(2));
-  if (!offset) return call.reply.error(texts::not_an_integer);
+  const auto offset = integer_at(call, 2);
+  if (!offset) return;
   if (*offset < 0) return call.reply.error(texts::offset);
   const auto& patch = call.argument(3);
   const auto* record = call.find(1);

@@ -47,9 +47,9 @@ StreamId read_stream_id(ArgumentReader& in) {
   return id.value_or(StreamId{});
 }
 
-std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end) {
+std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin) {
   std::vector<StreamId> ids;
-  for (auto at = begin; at < end; ++at) {
+  for (auto at = begin; at < call.arguments(); ++at) {
     const auto id = id_of(call, call.argument(at));
     if (!id) return std::nullopt;
     ids.push_back(*id);

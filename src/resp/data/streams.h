@@ -24,7 +24,8 @@ std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequ
 std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence = 0);
 // Leaves any error in the reader.
 StreamId read_stream_id(ArgumentReader& in);
-std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end);
+// The arguments from `begin` on.
+std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin);
 // The ends may also be "-" and "+", or be excluded by "(".
 std::optional<IdRange> id_range_of(DataCall& call, core::BytesView first, core::BytesView last);
 

@@ -182,17 +182,12 @@ class CommandsOfScript final : public ScriptCommands {
 
 // The number of keys in a call; none: an error has been written.
 std::optional<std::size_t> parse_key_count(DataCall& call) {
-  const auto count = parse_integer(call.argument(2));
-  const auto behind = static_cast<std::int64_t>(call.arguments()) - 3;
-  if (!count) {
-    call.reply.error(texts::not_an_integer);
-  } else if (*count > behind) {
-    call.reply.error(texts::numkeys_too_large);
-  } else if (*count < 0) {
-    call.reply.error("ERR Number of keys can't be negative");
-  } else {
-    return static_cast<std::size_t>(*count);
-  }
+  ArgumentReader in{call.request.arguments, 2};
+  const auto count = in.integer();
+  in.require(std::cmp_less_equal(count, in.remaining()), texts::numkeys_too_large);
+  in.require(count >= 0, "ERR Number of keys can't be negative");
+  if (!in.has_failed()) return static_cast<std::size_t>(count);
+  call.reply.error(in.error());
   return std::nullopt;
 }
 
