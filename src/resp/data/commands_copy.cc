@@ -124,8 +124,7 @@ bool copy_key(DataCall& call, const node::KeyState& state, core::BytesView targe
   Gathered copies{call};
   if (state.size > core::limits::call_records_max ||
       gather_part(call, *source, state.type, {}, copies)) {
-    call.budget->has_more = true;
-    call.budget->progress = CopyProgress{}.encode();
+    continue_with(call, CopyProgress{}.encode());
     return false;
   }
   if (!copies.is_complete() || !replace_key(call, target, state.type, copies.elements))

@@ -79,21 +79,6 @@ std::optional<ListSection> open_section(DataCall& call) {
                      without_sign(size - 1 - last)};
 }
 
-// ---- parts; during those of LTRIM the key takes no records of peers -----------------------------
-
-// Empty in the first part.
-core::BytesView list_progress(const DataCall& call, std::size_t index) {
-  if (call.budget == nullptr || index >= call.budget->progress.size()) return {};
-  return call.budget->progress[index];
-}
-
-// False: the run will be dropped, so the handler need not change anything.
-bool continue_with(DataCall& call, std::vector<core::Bytes> progress) {
-  call.budget->has_more = true;
-  call.budget->progress = std::move(progress);
-  return call.budget->is_split;
-}
-
 // ---- pushes -------------------------------------------------------------------------------------
 
 void push_items(DataCall& call, ListEnd side) {
@@ -102,7 +87,7 @@ void push_items(DataCall& call, ListEnd side) {
   note_queue(call, 1);
   auto end = call.arguments();
   const auto begin =
-      std::clamp<std::size_t>(core::from_little_endian(list_progress(call, 0)), 2, end);
+      std::clamp<std::size_t>(core::from_little_endian(progress_of(call, 0)), 2, end);
   // In a transaction the items may replace the key, which peers must get in one piece.
   if (end > core::limits::slice_keys && call.budget != nullptr && call.budget->is_alone) {
     end = begin;
@@ -329,14 +314,15 @@ void linsert(DataCall& call) {
   call.reply.count(list->size());
 }
 
-// The progress is the number of items still to be removed at each end.
+// The progress is the number of items still to be removed at each end. Between the parts, the key
+// takes no records of peers.
 void ltrim(DataCall& call) {
   auto section = open_section(call);
   if (!section) return;
   auto& [list, before, within, behind] = *section;
-  if (!list_progress(call, 0).empty()) {
-    before = core::from_little_endian(list_progress(call, 0));
-    behind = core::from_little_endian(list_progress(call, 1));
+  if (!progress_of(call, 0).empty()) {
+    before = core::from_little_endian(progress_of(call, 0));
+    behind = core::from_little_endian(progress_of(call, 1));
   }
   Gathered trimmed{call};
   gather_trimmed(call, list, ListEnd::left, before, trimmed);
@@ -353,8 +339,8 @@ void lrem(DataCall& call) {
   const auto count = integer_at(call, 2);
   auto list = count ? open_list(call) : std::nullopt;
   if (!list) return;
-  auto removed = core::from_little_endian(list_progress(call, 0));
-  const auto from = list_progress(call, 1).substr(0, core::limits::short_name_bytes_max);
+  auto removed = core::from_little_endian(progress_of(call, 0));
+  const auto from = progress_of(call, 1).substr(0, core::limits::short_name_bytes_max);
   Gathered matches{call};
   std::optional<core::Bytes> next;
   list->each_from(end_by_sign(*count), from, [&](const Element& item) {

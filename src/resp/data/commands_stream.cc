@@ -125,11 +125,7 @@ bool run_trim(DataCall& call, Stream& stream, Trim& trim) {
   }
   trim.left -= names.size();
   trim.removed += names.size();
-  if (has_more) {
-    call.budget->has_more = true;
-    if (!call.budget->is_split) return false;
-    call.budget->progress = trim.encode();
-  }
+  if (has_more && !continue_with(call, trim.encode())) return false;
   for (const auto& name : names) stream.trim(name);
   return !has_more;
 }

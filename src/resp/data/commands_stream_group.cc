@@ -125,14 +125,8 @@ void xgroup_delconsumer(DataCall& call) {
     if (!has_more) ids.push_back(entry.id);
     return !has_more;
   });
-  const bool has_begun = call.budget != nullptr && !call.budget->progress.empty();
-  const auto dropped =
-      ids.size() + (has_begun ? core::from_little_endian(call.budget->progress[0]) : 0);
-  if (has_more) {
-    call.budget->has_more = true;
-    if (!call.budget->is_split) return;
-    call.budget->progress = {core::little_endian(dropped)};
-  }
+  const auto dropped = ids.size() + core::from_little_endian(progress_of(call, 0));
+  if (has_more && !continue_with(call, {core::little_endian(dropped)})) return;
   for (const auto id : ids) group->acknowledge(id);
   if (has_more) return;
   group->erase_consumer(name);

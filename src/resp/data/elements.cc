@@ -1,6 +1,7 @@
 #include "resp/data/elements.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -89,6 +90,17 @@ bool charge_change(DataCall& call, Type type, const Element& element) {
 bool charge_read(DataCall& call, const Element& element) {
   const auto bytes = call.argument(1).size() + element.name.size() + element.value.size();
   return call.budget == nullptr || charge_bytes(*call.budget, record_bytes / 2 + 4 * bytes);
+}
+
+core::BytesView progress_of(const DataCall& call, std::size_t index) {
+  if (call.budget == nullptr || index >= call.budget->progress.size()) return {};
+  return call.budget->progress[index];
+}
+
+bool continue_with(DataCall& call, std::vector<core::Bytes> progress) {
+  call.budget->has_more = true;
+  call.budget->progress = std::move(progress);
+  return call.budget->is_split;
 }
 
 void stop_call(DataCall& call, core::BytesView error) {

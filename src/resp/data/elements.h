@@ -79,6 +79,11 @@ class Gathered {
 bool charge_change(DataCall& call, Type type, const Element& element);
 // The same for an element that a search only reads.
 bool charge_read(DataCall& call, const Element& element);
+// An item of the progress that the previous part has left. Empty in the first part.
+core::BytesView progress_of(const DataCall& call, std::size_t index);
+// Asks for a further part. False: the run will be dropped, so the handler need not change anything.
+bool continue_with(DataCall& call, std::vector<core::Bytes> progress);
+
 // Aborts the call because it hit a limit. The handler must not have written a reply yet.
 void stop_call(DataCall& call, core::BytesView error);
 // False: one call cannot change this many elements, and is stopped.
