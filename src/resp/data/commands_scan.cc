@@ -24,24 +24,32 @@ struct ScanOptions {
   std::optional<crdt::Type> type;  // None: any.
 };
 
-// The scanned keys that match, decoded. If the matches take too long, it stops early: the scan then
-// continues at the next key, which becomes the begin of `scanned.rest`, and `was_slow` is set.
-std::vector<core::Bytes> matching(node::Scanned& scanned, core::BytesView pattern, bool& was_slow) {
-  std::vector<core::Bytes> keys;
-  std::size_t steps = 0;
-  for (const auto& [encoded, type] : scanned.live) {
-    if (steps > limits::match_steps_max) {
-      scanned.rest.begin = encoded;
-      was_slow = true;
-      break;
+// What the steps of SCAN or KEYS have found so far.
+struct MatchingKeys {
+  std::vector<core::Bytes> keys;  // Decoded.
+  std::size_t bytes = 0;
+  std::size_t looked_at = 0;
+
+  // Adds the scanned keys that match. If the matches take too long, it stops early and returns
+  // false. The scan then continues at the next key, which becomes the begin of `scanned.rest`.
+  bool add(node::Scanned& scanned, core::BytesView pattern) {
+    looked_at += scanned.looked_at;
+    std::size_t steps = 0;
+    for (const auto& [encoded, type] : scanned.live) {
+      if (steps > limits::match_steps_max) {
+        scanned.rest.begin = encoded;
+        return false;
+      }
+      auto key = core::decode_key(encoded);
+      if (!key) continue;
+      steps += pattern.size() * key->size();
+      if (pattern != "*" && !matches_glob(pattern, *key)) continue;
+      bytes += key->size() + sizeof(core::Bytes);
+      keys.push_back(std::move(*key));
     }
-    auto key = core::decode_key(encoded);
-    if (!key) continue;
-    steps += pattern.size() * key->size();
-    if (pattern == "*" || matches_glob(pattern, *key)) keys.push_back(std::move(*key));
+    return true;
   }
-  return keys;
-}
+};
 
 // An operation that shows names of keys to a client.
 class ListingOperation : public AskingOperation {
@@ -68,11 +76,11 @@ class ScanOperation final : public ListingOperation {
       : ListingOperation{caller}, options_{std::move(options)} {}
 
   void ask() override {
-    const auto left = options_.count - std::min(options_.count, keys_.size());
+    const auto left = options_.count - std::min(options_.count, found_.keys.size());
     ask_scan(options_.range, std::max<std::size_t>(left, 1), std::exchange(options_.cursor, 0));
   }
 
-  std::size_t held_bytes() const override { return held_by_scan(bytes_); }
+  std::size_t held_bytes() const override { return held_by_scan(found_.bytes); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = readable_part(answer);
@@ -80,18 +88,14 @@ class ScanOperation final : public ListingOperation {
     if (options_.type) {
       std::erase_if(scanned->live, [&](const auto& key) { return key.type != *options_.type; });
     }
-    bool was_slow = false;
-    for (auto& key : matching(*scanned, options_.pattern, was_slow)) {
-      bytes_ += key.size() + sizeof(key);
-      keys_.push_back(std::move(key));
-    }
-    looked_at_ += scanned->looked_at;
+    const bool was_slow = !found_.add(*scanned, options_.pattern);
     auto& rest = scanned->rest;
     // Other nodes can go on only at the begin of a leaf. One leaf may cover many deleted records
     // that are not purged yet.
-    const bool is_enough = keys_.size() >= options_.count || bytes_ >= scan_step_bytes ||
-                           looked_at_ >= limits::scan_looked_at_max;
-    const bool may_stop = scanned->cursor != 0 || looked_at_ >= limits::scan_in_leaf_max;
+    const bool is_enough = found_.keys.size() >= options_.count ||
+                           found_.bytes >= scan_step_bytes ||
+                           found_.looked_at >= limits::scan_looked_at_max;
+    const bool may_stop = scanned->cursor != 0 || found_.looked_at >= limits::scan_in_leaf_max;
     if (!rest.is_empty() && !was_slow && !(is_enough && may_stop)) {
       options_.range = std::move(rest);
       return Step::ask;
@@ -104,15 +108,13 @@ class ScanOperation final : public ListingOperation {
     }
     reply.array(2);
     reply.bulk(std::to_string(cursor));
-    reply.bulks(keys_);
+    reply.bulks(found_.keys);
     return Step::done;
   }
 
  private:
   ScanOptions options_;
-  std::vector<core::Bytes> keys_;
-  std::size_t bytes_ = 0;
-  std::size_t looked_at_ = 0;
+  MatchingKeys found_;
 };
 
 class KeysOperation final : public ListingOperation {
@@ -124,32 +126,26 @@ class KeysOperation final : public ListingOperation {
 
   void ask() override { ask_scan(rest_, core::limits::scan_records_max); }
 
-  std::size_t held_bytes() const override { return held_by_scan(bytes_); }
+  std::size_t held_bytes() const override { return held_by_scan(found_.bytes); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = readable_part(answer);
     if (scanned == nullptr) return fail(reply, failure_of(answer));
-    looked_at_ += scanned->looked_at;
-    bool was_slow = false;
-    for (auto& key : matching(*scanned, pattern_, was_slow)) {
-      bytes_ += key.size() + sizeof(key);
-      keys_.push_back(std::move(key));
-    }
-    if (looked_at_ > limits::keys_looked_at_max || bytes_ > service_.settings.reply_bytes_max()) {
+    found_.add(*scanned, pattern_);
+    if (found_.looked_at > limits::keys_looked_at_max ||
+        found_.bytes > service_.settings.reply_bytes_max()) {
       return fail(reply, "ERR there are too many keys for KEYS; use SCAN");
     }
     rest_ = std::move(scanned->rest);
     if (!rest_.is_empty()) return Step::ask;
-    reply.bulks(keys_);
+    reply.bulks(found_.keys);
     return Step::done;
   }
 
  private:
   core::Bytes pattern_;
   core::Range rest_;
-  std::vector<core::Bytes> keys_;
-  std::size_t bytes_ = 0;
-  std::size_t looked_at_ = 0;
+  MatchingKeys found_;
 };
 
 // Deletes every key of a range, in batches. The tombstones replicate like those of any other
