@@ -15,14 +15,10 @@ namespace {
 
 using policy::AnchorRequest;
 
-std::unique_ptr<Operation> ask_anchors(Caller caller, AnchorRequest request) {
-  return std::make_unique<TextOperation>(caller, request);
-}
-
 std::unique_ptr<Operation> starling_anchors(Caller caller, Request& request, Reply& reply) {
   ArgumentReader in{request.arguments, 2};
-  if (in.accept("keys")) return ask_anchors(caller, {AnchorRequest::Kind::keys});
-  if (in.accept("hours")) return ask_anchors(caller, {AnchorRequest::Kind::hours});
+  if (in.accept("keys")) return ask_daemon(caller, AnchorRequest{AnchorRequest::Kind::keys});
+  if (in.accept("hours")) return ask_daemon(caller, AnchorRequest{AnchorRequest::Kind::hours});
   return refuse(reply, texts::syntax);
 }
 
@@ -37,7 +33,7 @@ std::unique_ptr<Operation> starling_evidence(Caller caller, Request& request, Re
   if (!in.finish()) return refuse(reply, texts::syntax);
   if (wanted.prefix.size() > core::limits::key_bytes_max)
     return refuse(reply, "ERR the prefix exceeds the maximum key length");
-  return ask_anchors(caller, wanted);
+  return ask_daemon(caller, wanted);
 }
 
 }

@@ -12,7 +12,6 @@
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
 #include "resp/operator/text_operation.h"
-#include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -118,7 +117,7 @@ std::unique_ptr<Operation> starling_propose_ttl(Caller caller, Request& request,
     const auto key = core::decode_key(replica::max_ttl_document(request.database, document));
     order.documents[*key] = policy::GovernedDocument{core::Bytes{replica::value_of(mark)}};
   }
-  return make_vote_operation(caller, std::move(order));
+  return ask_daemon(caller, std::move(order));
 }
 
 }

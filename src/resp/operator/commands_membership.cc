@@ -14,8 +14,8 @@
 #include "reports/report_json.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/operator/decision_hash.h"
 #include "resp/operator/text_operation.h"
-#include "resp/operator/vote_operation.h"
 #include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 
@@ -170,7 +170,7 @@ std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Repl
                   "ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000], or LIST, or "
                   "REVOKE id");
   }
-  return std::make_unique<TextOperation>(caller, *wanted);
+  return ask_daemon(caller, *wanted);
 }
 
 std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply& reply) {
@@ -185,7 +185,7 @@ std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply
   } else if (!in.accept_last("list")) {
     return refuse(reply, "ERR usage: STARLING TOKEN ADD token, or LIST, or REVOKE id");
   }
-  return std::make_unique<TextOperation>(caller, command);
+  return ask_daemon(caller, command);
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
@@ -205,11 +205,11 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
   if (!invitation) return refuse(reply, "ERR " + invitation.error().detail);
   if (!in.finish())
     return refuse(reply, "ERR usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE] [VOTERS hash]");
-  return std::make_unique<TextOperation>(caller, JoinRequest{*std::move(invitation), options});
+  return ask_daemon(caller, JoinRequest{*std::move(invitation), options});
 }
 
 std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
-  return std::make_unique<TextOperation>(caller, KeyRotation{});
+  return ask_daemon(caller, KeyRotation{});
 }
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
@@ -237,13 +237,13 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   } else {
     return refuse(reply, precedent_usage);
   }
-  return std::make_unique<TextOperation>(caller, DocumentRequest{order, std::move(text)});
+  return ask_daemon(caller, DocumentRequest{order, std::move(text)});
 }
 
 std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Reply& reply) {
   ArgumentReader in{request.arguments, 2};
   const auto order = [&](policy::Action action) {
-    return std::make_unique<TextOperation>(caller, DocumentRequest{action, in.next()});
+    return ask_daemon(caller, DocumentRequest{action, in.next()});
   };
   if (in.accept("test")) return order(policy::Action::test);
   if (in.accept("apply")) return order(policy::Action::apply);
@@ -260,7 +260,7 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   ReportRequest report{minutes, is_full};
   if (const auto& verified = caller.session.verification; verified && verified->cursor == 0)
     report.verification = reports::verification_json(verified->totals, verified->at);
-  return std::make_unique<TextOperation>(caller, std::move(report));
+  return ask_daemon(caller, std::move(report));
 }
 
 std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
@@ -285,7 +285,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
                   "ERR a backup needs an absolute path to a directory that does not exist yet");
   }
   caller.session.needs_cancel = true;
-  return std::make_unique<TextOperation>(caller, BackupRequest{folder});
+  return ask_daemon(caller, BackupRequest{folder});
 }
 
 Rows membership_rows() {

@@ -21,11 +21,6 @@
 namespace starling::resp::commands {
 namespace {
 
-std::unique_ptr<Operation> change_history_rules(Caller caller, policy::Action action,
-                                                const std::string& text) {
-  return std::make_unique<TextOperation>(caller, DocumentRequest{action, text});
-}
-
 // Asks the members whether they hold a document.
 std::unique_ptr<Operation> why_document(Caller caller, const std::string& key) {
   return std::make_unique<WhyOperation>(caller, core::encode_key(key, core::documents));
@@ -46,7 +41,7 @@ std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Repl
   }
   const core::Cut cut{core::cut_of(status.hlc).second + policy::point_ahead_seconds};
   const policy::RestorePoint point{words[3], cut, (cut.second + seconds) * 1000};
-  return change_history_rules(caller, policy::Action::add_point, policy::encode(point));
+  return ask_daemon(caller, DocumentRequest{policy::Action::add_point, policy::encode(point)});
 }
 
 std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply& reply) {
@@ -66,7 +61,7 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
   }
   if (adds) return add_point(caller, words, reply);
   if (in.accept("remove"))
-    return change_history_rules(caller, policy::Action::remove_point, words[3]);
+    return ask_daemon(caller, DocumentRequest{policy::Action::remove_point, words[3]});
   if (!in.accept("why")) return refuse(reply, texts::syntax);
   return why_document(caller, policy::key_of_point(words[3]));
 }
@@ -75,7 +70,7 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
   const auto& words = request.arguments;
   ArgumentReader in{words, 2};
   if (in.accept_last("everything")) {
-    return change_history_rules(caller, policy::Action::erase_past, "");
+    return ask_daemon(caller, DocumentRequest{policy::Action::erase_past, ""});
   }
   if (in.accept_last("why", 1) && core::from_hex(in.next())) {
     return why_document(caller, policy::key_of_erasure(words[3]));
@@ -84,8 +79,9 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
   if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {
     return refuse(reply, "ERR the prefix to erase must be between 1 and 1024 bytes long");
   }
-  return change_history_rules(caller, policy::Action::erase_past,
-                              core::range_of_prefix(words[3], request.database).begin);
+  return ask_daemon(caller,
+                    DocumentRequest{policy::Action::erase_past,
+                                    core::range_of_prefix(words[3], request.database).begin});
 }
 
 }

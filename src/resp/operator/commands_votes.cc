@@ -9,8 +9,8 @@
 #include <algorithm>
 
 #include "resp/dispatch/commands.h"
+#include "resp/operator/decision_hash.h"
 #include "resp/operator/text_operation.h"
-#include "resp/operator/vote_operation.h"
 #include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
@@ -28,16 +28,16 @@ constexpr auto unsafe_hash =
 
 std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
-  if (words.size() == 2) return make_vote_operation(caller, {});
+  if (words.size() == 2) return ask_daemon(caller, VoteOrder{});
   if (words.size() > 3) return refuse(reply, texts::syntax);
   if (core::equals_ignoring_case(words[2], "plan"))
-    return make_vote_operation(caller, {VoteOrder::Act::plan});
+    return ask_daemon(caller, VoteOrder{VoteOrder::Act::plan});
   if (!is_decision_hash(words[2], policy::short_hash_digits)) {
     return refuse(reply,
                   "ERR specify at least 8 hexadecimal digits of the decision's hash; see starling "
                   "policy voters");
   }
-  return make_vote_operation(caller, {VoteOrder::Act::show, words[2]});
+  return ask_daemon(caller, VoteOrder{VoteOrder::Act::show, words[2]});
 }
 
 // Returns the error; empty: none.
@@ -82,7 +82,7 @@ std::unique_ptr<Operation> starling_propose(Caller caller, Request& request, Rep
     const auto error = add_to_proposal(order, words[at], words[at + 1]);
     if (!error.empty()) return refuse(reply, error);
   }
-  return make_vote_operation(caller, std::move(order));
+  return ask_daemon(caller, std::move(order));
 }
 
 std::unique_ptr<Operation> starling_approve(Caller caller, Request& request, Reply& reply) {
@@ -91,7 +91,7 @@ std::unique_ptr<Operation> starling_approve(Caller caller, Request& request, Rep
   const bool is_forced = in.accept("force");
   if (!in.finish()) return refuse(reply, in.error());
   if (!is_decision_hash(hash, policy::safe_hash_digits)) return refuse(reply, unsafe_hash);
-  return make_vote_operation(caller, {VoteOrder::Act::approve, hash, is_forced});
+  return ask_daemon(caller, VoteOrder{VoteOrder::Act::approve, hash, is_forced});
 }
 
 std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply& reply) {
@@ -106,18 +106,9 @@ std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply
                   "pass --force");
   if (!is_none && !is_decision_hash(hash, policy::safe_hash_digits))
     return refuse(reply, unsafe_hash);
-  return make_vote_operation(caller, {VoteOrder::Act::trust, hash, is_forced});
+  return ask_daemon(caller, VoteOrder{VoteOrder::Act::trust, hash, is_forced});
 }
 
-}
-
-std::unique_ptr<Operation> make_vote_operation(Caller caller, policy::VoteOrder order) {
-  return std::make_unique<TextOperation>(caller, std::move(order));
-}
-
-bool is_decision_hash(core::BytesView text, std::size_t digits_min) {
-  return text.size() >= digits_min && text.size() <= 64 &&
-         text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
 Rows votes_rows() {

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "api/reasons.h"
@@ -24,11 +25,6 @@ class TextOperation final : public AskingOperation {
       : AskingOperation{caller},
         submit_{std::move(submit)},
         wants_codes_{caller.session.wants_codes} {}
-  TextOperation(Caller caller, AdminRequest request)
-      : TextOperation{caller, [&to = caller.service.administration, request = std::move(request)](
-                                  World&, const node::ReplyTo& reply_to) {
-                        to.carry_out(reply_to, request);
-                      }} {}
 
   void ask() override { submit_(service_.world, reply_to_); }
   std::size_t held_bytes() const override { return sizeof *this; }
@@ -54,5 +50,11 @@ class TextOperation final : public AskingOperation {
   Submit submit_;
   bool wants_codes_;
 };
+
+inline std::unique_ptr<Operation> ask_daemon(Caller caller, AdminRequest request) {
+  return std::make_unique<TextOperation>(
+      caller, [&to = caller.service.administration, request = std::move(request)](
+                  World&, const node::ReplyTo& reply_to) { to.carry_out(reply_to, request); });
+}
 
 }
