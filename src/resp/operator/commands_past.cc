@@ -30,14 +30,11 @@ constexpr std::size_t past_cursor_bytes_max =
     2 * (core::limits::key_bytes_max + core::limits::sub_key_bytes_max) + 4096;
 
 struct PastOptions {
-  core::Bytes cursor;
-  std::optional<core::Cut> at, since, until, even_changed;
+  history::Query query{};  // PastOperation fills in the kind, the range and the selection.
+  std::optional<core::Cut> at, since, until;
   std::optional<core::Range> range;
   std::vector<core::NodeId> by;
   bool is_summary = false;
-  bool is_partial = false;
-  bool keeps_created = false;
-  bool restores_popped = false;
   bool allows_stale = false;
   bool is_dry_run = false;
   bool lists = false;
@@ -60,23 +57,17 @@ class PastOperation final : public AskingOperation {
   PastOperation(Caller caller, history::Query::Kind kind, const PastOptions& options)
       : AskingOperation{caller},
         session_{caller.session},
-        query_{kind,
-               *options.range,
-               {options.at ? *options.at : *options.since,
-                options.until.value_or(history::Ledger::never), options.by},
-               options.even_changed,
-               options.is_partial,
-               options.cursor,
-               options.keeps_created,
-               options.restores_popped,
-               make_queue_filter(service_)},
-        writes_{kind == history::Query::Kind::undo && !options.is_dry_run},
-        allows_stale_{options.allows_stale},
-        lists_{options.lists} {}
-
-  void ask() override {
-    service_.world.submit(node::LocalPast{reply_to_, query_, writes_, allows_stale_});
+        call_{reply_to_, options.query, kind == history::Query::Kind::undo && !options.is_dry_run,
+              options.allows_stale},
+        lists_{options.lists} {
+    call_.query.kind = kind;
+    call_.query.range = *options.range;
+    call_.query.selection = {options.at ? *options.at : *options.since,
+                             options.until.value_or(history::Ledger::never), options.by};
+    call_.query.is_popped_elsewhere = make_queue_filter(service_);
   }
+
+  void ask() override { service_.world.submit(call_); }
 
   // A page that is nearly full takes one more key, which may be as large and end with any value.
   std::size_t held_bytes() const override {
@@ -99,9 +90,7 @@ class PastOperation final : public AskingOperation {
 
  private:
   Session& session_;
-  const history::Query query_;
-  const bool writes_;
-  const bool allows_stale_;
+  node::LocalPast call_;
   const bool lists_;
 };
 
@@ -123,7 +112,7 @@ void read_past_value(ArgumentReader& in, core::Space database, PastOptions& opti
   if (in.accept("at")) return read_cut(in, options.at);
   if (in.accept("since")) return read_cut(in, options.since);
   if (in.accept("until")) return read_cut(in, options.until);
-  if (in.accept("evenchanged")) return read_cut(in, options.even_changed);
+  if (in.accept("evenchanged")) return read_cut(in, options.query.even_changed_until);
   if (!options.range && in.accept("key")) {
     options.range = core::range_beginning(core::encode_key(in.key(), database));
   } else if (!options.range && in.accept("prefix")) {
@@ -141,19 +130,19 @@ void read_past_value(ArgumentReader& in, core::Space database, PastOptions& opti
 
 PastOptions read_past_options(ArgumentReader& in, core::Space database) {
   PastOptions options;
-  read_past_cursor(in, options.cursor);
+  read_past_cursor(in, options.query.cursor);
   while (in.has_more()) {
     if (in.accept_flag("summary", options.is_summary)) continue;
-    if (in.accept_flag("partial", options.is_partial)) continue;
-    if (in.accept_flag("keepcreated", options.keeps_created)) continue;
-    if (in.accept_flag("popped", options.restores_popped)) continue;
+    if (in.accept_flag("partial", options.query.is_partial)) continue;
+    if (in.accept_flag("keepcreated", options.query.keeps_created)) continue;
+    if (in.accept_flag("popped", options.query.restores_popped)) continue;
     if (in.accept_flag("stale", options.allows_stale)) continue;
     if (in.accept_flag("dryrun", options.is_dry_run)) continue;
     if (in.accept_flag("list", options.lists)) continue;
     read_past_value(in, database, options);
   }
   if (options.until && options.until < options.since) in.fail("ERR UNTIL is earlier than SINCE");
-  if (options.even_changed && options.even_changed < options.until)
+  if (options.query.even_changed_until && options.query.even_changed_until < options.until)
     in.fail("ERR EVENCHANGED is earlier than UNTIL");
   return options;
 }
@@ -163,9 +152,9 @@ std::unique_ptr<Operation> starling_past(Caller caller, Request& request, Reply&
   ArgumentReader in{request.arguments, 2};
   auto options = read_past_options(in, request.database);
   if (in.has_failed()) return refuse(reply, in.error());
-  const bool is_for_undo = options.even_changed || options.is_partial || options.keeps_created ||
-                           options.restores_popped || options.allows_stale || options.is_dry_run ||
-                           options.lists;
+  const bool is_for_undo = options.query.even_changed_until || options.query.is_partial ||
+                           options.query.keeps_created || options.query.restores_popped ||
+                           options.allows_stale || options.is_dry_run || options.lists;
   const bool is_for_period =
       options.since || options.until || !options.by.empty() || options.is_summary;
   if (is_for_undo || (options.at ? is_for_period : !options.since))
