@@ -200,14 +200,12 @@ Rows key_rows() {
        "Returns an error, because access frequency is not tracked.", object_freq},
       {"object|idletime", 3, flag_readonly | flag_heads, after_subcommand, "generic", "2.2.3",
        "Returns 0, because access times are not tracked.", object_idletime},
-      {"object|help", 2, flags_anytime, no_keys, "generic", "6.2.0", "Lists the subcommands.",
-       container_help},
+      help_row("object|help", "generic", "6.2.0"),
       {"memory", -2, flag_container, no_keys, "server", "4.0.0",
        "Commands for inspecting memory usage."},
       {"memory|usage", -3, flags_looks, after_subcommand, "server", "4.0.0",
        "Returns the size of a key on disk, in bytes before compression.", memory_usage},
-      {"memory|help", 2, flags_anytime, no_keys, "server", "4.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("memory|help", "server", "4.0.0"),
   };
 }
 

@@ -354,8 +354,7 @@ Rows stream_group_rows() {
        "Adds a consumer to a group.", xgroup_createconsumer},
       {"xgroup|delconsumer", 5, flags_removes, after_subcommand, "stream", "5.0.0",
        "Removes a consumer and discards its list of pending entries.", xgroup_delconsumer},
-      {"xgroup|help", 2, flags_anytime, no_keys, "stream", "5.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("xgroup|help", "stream", "5.0.0"),
       {"xinfo", -2, flag_container, no_keys, "stream", "5.0.0", "Commands that describe a stream."},
       {"xinfo|stream", -3, flags_looks, after_subcommand, "stream", "5.0.0",
        "Describes a stream as seen from this node.", xinfo_stream},
@@ -363,8 +362,7 @@ Rows stream_group_rows() {
        "Lists the groups that belong to this node.", xinfo_groups},
       {"xinfo|consumers", 4, flags_looks, after_subcommand, "stream", "5.0.0",
        "Lists the consumers of a group.", xinfo_consumers},
-      {"xinfo|help", 2, flags_anytime, no_keys, "stream", "5.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("xinfo|help", "stream", "5.0.0"),
   };
 }
 

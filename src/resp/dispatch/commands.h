@@ -36,6 +36,7 @@ inline constexpr Flags flags_greets = flag_loading | flag_fast | flag_no_auth | 
 inline constexpr Flags flags_frames = flag_loading | flag_fast | flag_not_queued;
 inline constexpr Flags flags_tells = flag_loading | flag_readonly;
 inline constexpr Flags flags_steps = flag_no_multi;
+inline constexpr Flags flags_administers = flag_admin | flag_operator | flags_steps;
 inline constexpr Flags flags_listens =
     flag_loading | flag_no_multi | flag_listens | flag_subscribes;
 inline constexpr Flags flags_publishes = flag_loading | flag_fast | flag_heads | flag_publishes;
@@ -57,5 +58,11 @@ inline constexpr KeyPositions counted_keys{.count_at = 1};
 inline constexpr KeyPositions target_and_counted_keys{1, 1, 1, 2};
 inline constexpr KeyPositions keys_and_timeout{1, -2, 1};
 inline constexpr KeyPositions timeout_and_counted_keys{.count_at = 2};
+
+// The row of a container's subcommand HELP.
+inline Command help_row(std::string_view name, std::string_view group, std::string_view since,
+                        Flags flags = flags_anytime) {
+  return {name, 2, flags, no_keys, group, since, "Lists the subcommands.", container_help};
+}
 
 }

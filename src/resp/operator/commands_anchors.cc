@@ -43,8 +43,7 @@ Rows anchors_rows() {
       {"starling|anchors", 3, flag_admin | flags_steps, no_keys, "starling", "0.3.0",
        "HOURS: lists the anchors that this node has verified. KEYS: lists each member's key.",
        starling_anchors},
-      {"starling|evidence", -4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-       "0.3.0",
+      {"starling|evidence", -4, flags_administers, no_keys, "starling", "0.3.0",
        "Proves what the keys under a prefix held at an anchor: prefix, milliseconds or NEWEST, "
        "[NOVALUES].",
        starling_evidence},

@@ -129,9 +129,8 @@ Rows max_ttl_rows() {
            "database. Adding or shortening a limit requires an empty database. A longer limit "
            "takes effect once all members have confirmed it.",
            starling_max_ttl},
-          {"starling|proposettl", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-           "0.3.0", "Like STARLING MAXTTL, but proposes the change to the voters.",
-           starling_propose_ttl}};
+          {"starling|proposettl", -3, flags_administers, no_keys, "starling", "0.3.0",
+           "Like STARLING MAXTTL, but proposes the change to the voters.", starling_propose_ttl}};
 }
 
 }

@@ -181,11 +181,11 @@ std::unique_ptr<Operation> starling_undo(Caller caller, Request& request, Reply&
 
 Rows past_rows() {
   return {
-      {"starling|past", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+      {"starling|past", -5, flags_administers, no_keys, "starling", "0.3.0",
        "Reads the history one page at a time: CURSOR (AT ms | SINCE ms [UNTIL ms] [BY id] "
        "[SUMMARY]) [KEY k | PREFIX p].",
        starling_past},
-      {"starling|undo", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+      {"starling|undo", -5, flags_administers, no_keys, "starling", "0.3.0",
        "Undoes changes one page at a time: CURSOR SINCE ms UNTIL ms [BY id] (KEY k | PREFIX p) "
        "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [POPPED] [STALE] [DRYRUN] [LIST].",
        starling_undo},

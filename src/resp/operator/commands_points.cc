@@ -88,11 +88,11 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
 
 Rows points_rows() {
   return {
-      {"starling|point", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+      {"starling|point", -3, flags_administers, no_keys, "starling", "0.3.0",
        "Manages restore points: LIST, ADD name [seconds], REMOVE name. WHY name: shows which "
        "members have received the point.",
        starling_point},
-      {"starling|erase", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
+      {"starling|erase", -3, flags_administers, no_keys, "starling", "0.3.0",
        "Erases past values on all members and returns an id: PREFIX p, or EVERYTHING. WHY id: "
        "shows which members have received the erasure.",
        starling_erase},

@@ -189,8 +189,7 @@ std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Repl
 
 Rows rescue_rows() {
   return {
-      {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-       "0.1.0",
+      {"starling|rescue", -3, flags_administers, no_keys, "starling", "0.1.0",
        "Manages the records on the rescue list: LIST [ALL] [AFTER next] [COUNT n], APPLY or "
        "DISCARD (ALL | keys).",
        starling_rescue},

@@ -307,15 +307,13 @@ Rows starling_rows() {
        starling_diff},
       {"starling|diffnext", 2, flag_readonly | flags_steps | flag_loading, no_keys, "starling",
        "0.2.0", "Returns the next page of this connection's DIFF PAGED.", starling_diffnext},
-      {"starling|adopt", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0",
+      {"starling|adopt", 3, flags_administers | flag_loading, no_keys, "starling", "0.1.0",
        "YES: declares this node's data complete. Use it when no member with complete data is left.",
        starling_adopt},
-      {"starling|freeze", 2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0", "Pauses all replication on this node, including repair, until THAW.",
-       starling_freeze},
-      {"starling|thaw", 2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0", "Resumes replication after FREEZE.", starling_thaw},
+      {"starling|freeze", 2, flags_administers | flag_loading, no_keys, "starling", "0.1.0",
+       "Pauses all replication on this node, including repair, until THAW.", starling_freeze},
+      {"starling|thaw", 2, flags_administers | flag_loading, no_keys, "starling", "0.1.0",
+       "Resumes replication after FREEZE.", starling_thaw},
   };
 }
 

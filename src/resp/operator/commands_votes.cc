@@ -112,21 +112,20 @@ std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply
 }
 
 Rows votes_rows() {
-  constexpr auto flags = flag_admin | flag_operator | flags_steps;
   return {
-      {"starling|voters", -2, flags | flag_loading, no_keys, "starling", "0.3.0",
+      {"starling|voters", -2, flags_administers | flag_loading, no_keys, "starling", "0.3.0",
        "Returns the current decision and the open proposals, as JSON. PLAN: suggests voters. HASH: "
        "shows what that proposal changes.",
        starling_voters},
-      {"starling|propose", -2, flags, no_keys, "starling", "0.3.0",
+      {"starling|propose", -2, flags_administers, no_keys, "starling", "0.3.0",
        "[VOTER member[=weight]]... [GUARD command]... [PERMIT command] [ON member] [STARTOVER]: "
        "proposes a decision and records your approval.",
        starling_propose},
-      {"starling|approve", -3, flags, no_keys, "starling", "0.3.0",
+      {"starling|approve", -3, flags_administers, no_keys, "starling", "0.3.0",
        "HASH [FORCE]: approves a proposal. FORCE approves it even if this voter has signed a "
        "competing one.",
        starling_approve},
-      {"starling|trust", -3, flags | flag_loading, no_keys, "starling", "0.3.0",
+      {"starling|trust", -3, flags_administers | flag_loading, no_keys, "starling", "0.3.0",
        "HASH or NONE, then [FORCE]: makes this node follow that decision and its successors.",
        starling_trust},
   };

@@ -152,8 +152,7 @@ Rows acl_rows() {
        "Reloads the users from acl_file.", acl_load},
       {"acl|genpass", -2, flag_loading, no_keys, "server", "6.0.0", "Returns a random password.",
        acl_genpass},
-      {"acl|help", 2, flag_loading, no_keys, "server", "6.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("acl|help", "server", "6.0.0", flag_loading),
   };
 }
 

@@ -157,8 +157,7 @@ Rows client_rows() {
        client_switch},
       {"client|no-touch", 3, flags_anytime, no_keys, "connection", "7.2.0",
        "Has no effect, because access times are not tracked.", client_switch},
-      {"client|help", 2, flags_anytime, no_keys, "connection", "5.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("client|help", "connection", "5.0.0"),
   };
 }
 

@@ -186,8 +186,7 @@ Rows introspection_rows() {
        "Returns the documentation for commands.", command_docs},
       {"command|getkeys", -3, flags_tells, no_keys, "server", "2.8.13",
        "Returns which arguments of a given command are keys.", command_getkeys},
-      {"command|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("command|help", "server", "5.0.0"),
   };
 }
 

@@ -180,8 +180,7 @@ Rows pubsub_rows() {
        "Like CHANNELS, but for shard channels.", pubsub_channels<Kind::shard_channel>},
       {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
        "Like NUMSUB, but for shard channels.", pubsub_numsub<Kind::shard_channel>},
-      {"pubsub|help", 2, flags_anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
-       container_help},
+      help_row("pubsub|help", "pubsub", "6.2.0"),
   };
 }
 

@@ -269,8 +269,7 @@ Rows script_rows() {
        script_flush},
       {"script|kill", 2, flags_anytime, no_keys, "scripting", "2.6.0",
        "Returns an error, because long-running scripts are stopped automatically.", script_kill},
-      {"script|help", 2, flags_anytime, no_keys, "scripting", "5.0.0", "Lists the subcommands.",
-       container_help},
+      help_row("script|help", "scripting", "5.0.0"),
   };
 }
 
