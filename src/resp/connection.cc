@@ -137,11 +137,6 @@ void measure_runs(node::LocalCall& call) {
   };
 }
 
-template <typename... Visitors>
-struct Overloaded : Visitors... {
-  using Visitors::operator()...;
-};
-
 }
 
 Connection::Connection(Service& service, Via via, std::string peer, std::string local)
@@ -483,15 +478,12 @@ void Connection::queue(Request request, std::size_t bytes) {
     transaction.bytes = 0;
     return reject(request.command, texts::transaction_too_large(bytes_max, commands_max));
   }
-  if (transaction.is_doomed) {
-    answer("+QUEUED\r\n");
-    command_began_ = std::chrono::steady_clock::now();
-    return;
+  if (!transaction.is_doomed) {
+    transaction.bytes += bytes;
+    if (request.command->has(flag_selects))
+      transaction.database = parse_database(request.arguments[1]).value_or(transaction.database);
+    transaction.queue.push_back(std::move(request));
   }
-  transaction.bytes += bytes;
-  if (request.command->has(flag_selects))
-    transaction.database = parse_database(request.arguments[1]).value_or(transaction.database);
-  transaction.queue.push_back(std::move(request));
   answer("+QUEUED\r\n");
   command_began_ = std::chrono::steady_clock::now();
 }
@@ -508,30 +500,22 @@ void Connection::dispatch(Request& request) {
     return begin(run_in_slices(caller, std::move(request)), caller.ticket);
   }
   Reply reply{session_.protocol, service_.settings.reply_bytes_max()};
-  const auto answer_with_reply = [&] {
-    count_reply(command, reply.view());
-    answer(reply.take());
-  };
-  std::visit(Overloaded{[](const auto&) { STARLING_ASSERT(false); },
-                        [&](ImmediateHandler handle) {
-                          handle(caller, request, reply);
-                          if (reply.is_cut()) {  // It repeats arguments.
-                            reply.cut_back(0);
-                            reply.error(texts::reply_too_large);
-                          }
-                          answer_with_reply();
-                        },
-                        [&](CallMaker make) {
-                          auto call = make(caller, request, reply);
-                          if (!call) return answer_with_reply();
-                          run_call(*std::move(call), caller);
-                        },
-                        [&](OperationMaker make) {
-                          auto operation = make(caller, request, reply);
-                          if (!operation) return answer_with_reply();
-                          begin(std::move(operation), caller.ticket);
-                        }},
-             command.handler);
+  if (const auto* const call_maker = std::get_if<CallMaker>(&command.handler)) {
+    auto call = (*call_maker)(caller, request, reply);
+    if (call) return run_call(*std::move(call), caller);
+  } else if (const auto* const operation_maker = std::get_if<OperationMaker>(&command.handler)) {
+    auto operation = (*operation_maker)(caller, request, reply);
+    if (operation) return begin(std::move(operation), caller.ticket);
+  } else {
+    STARLING_ASSERT(std::holds_alternative<ImmediateHandler>(command.handler));
+    std::get<ImmediateHandler>(command.handler)(caller, request, reply);
+    if (reply.is_cut()) {  // It repeats arguments.
+      reply.cut_back(0);
+      reply.error(texts::reply_too_large);
+    }
+  }
+  count_reply(command, reply.view());
+  answer(reply.take());
 }
 
 void Connection::count_reply(const Command& command, core::BytesView reply) {

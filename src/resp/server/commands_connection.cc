@@ -83,11 +83,9 @@ class WaitOperation final : public AskingOperation {
   }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    if (const auto* holders = std::get_if<node::Holders>(&answer)) {
-      reply.integer(static_cast<std::int64_t>(holders->peers));
-    } else {
-      reply.error(failure_of(answer));
-    }
+    const auto* holders = std::get_if<node::Holders>(&answer);
+    if (holders == nullptr) return fail(reply, failure_of(answer));
+    reply.count(holders->peers);
     return Step::done;
   }
 
