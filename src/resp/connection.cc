@@ -4,8 +4,6 @@
 #include <array>
 #include <chrono>
 #include <functional>
-#include <span>
-#include <tuple>
 #include <utility>
 #include <variant>
 

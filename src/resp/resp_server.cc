@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/hybrid_clock.h"
 #include "core/limits.h"
 #include "identity/secure_stream.h"
 #include "net/byte_stream.h"

@@ -9,7 +9,6 @@
 #include <fmt/core.h>
 
 #include <optional>
-#include <string>
 
 #include "core/little_endian.h"
 #include "resp/data/arguments.h"

@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <string>
-
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/limits.h"

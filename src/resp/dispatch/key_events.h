@@ -2,7 +2,6 @@
 // Translates record changes into Redis keyspace events. Each event is published on two channels:
 // "__keyspace@0__:KEY" carries the event name, and "__keyevent@0__:EVENT" carries the key.
 
-#include <cstdint>
 #include <string>
 
 #include "core/bytes.h"

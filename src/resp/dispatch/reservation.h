@@ -7,7 +7,6 @@
 //                     │                   └──the client sends for over a second──▶ exempt
 //                     └──no command has made progress for three seconds──────────▶ exempt
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>

@@ -1,7 +1,6 @@
 #pragma once
 // Converts a request into a node call, which consists of a list of keys and a body to run.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <vector>

@@ -3,7 +3,6 @@
 // clients in between. The command is not atomic, because another client can write between two
 // slices.
 
-#include <cstdint>
 #include <memory>
 
 #include "resp/dispatch/command.h"

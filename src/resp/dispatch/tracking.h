@@ -13,7 +13,6 @@
 #include <deque>
 #include <map>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "core/bytes.h"

@@ -1,7 +1,6 @@
 // STARLING CLOCK, FORGET, INVITE, TOKEN, JOIN, LEAVE, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP:
 // an operator's commands, which reply with a text.
 
-#include <algorithm>
 #include <chrono>
 #include <expected>
 #include <string>

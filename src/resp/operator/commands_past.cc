@@ -8,7 +8,6 @@
 // seconds.
 
 #include <algorithm>
-#include <utility>
 
 #include "core/limits.h"
 #include "core/range.h"

@@ -5,7 +5,6 @@
 //
 // WHY asks every member whether it holds the document, and replies like STARLING WHY.
 
-#include <optional>
 #include <string>
 
 #include "history/limits.h"

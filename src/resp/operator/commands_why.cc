@@ -2,7 +2,6 @@
 // key or element. STARLING SURVEY shows some metrics of each. STARLING ARRIVING and BACKLOG show
 // what is still on its way for one key.
 
-#include <algorithm>
 #include <cstdint>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "resp/protocol/glob.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <optional>
 
 namespace starling::resp {

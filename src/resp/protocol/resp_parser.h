@@ -10,7 +10,6 @@
 // messages differ.
 
 #include <cstddef>
-#include <optional>
 #include <span>
 #include <string>
 #include <utility>

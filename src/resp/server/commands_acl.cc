@@ -1,9 +1,7 @@
 // ACL: shows the users and what they were denied. Only their file changes them.
 
 #include <algorithm>
-#include <cstdint>
 #include <span>
-#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>

@@ -18,7 +18,6 @@
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
 #include "resp/protocol/argument_reader.h"
-#include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
