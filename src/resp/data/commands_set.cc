@@ -6,6 +6,7 @@
 #include "resp/dispatch/commands.h"
 
 namespace starling::resp::commands {
+
 void sadd(DataCall& call) {
   auto* members = call.open(1, Type::set);
   if (members == nullptr) return;
@@ -19,6 +20,7 @@ void sadd(DataCall& call) {
 void srem(DataCall& call) { erase_named(call, Type::set); }
 void scard(DataCall& call) { reply_size(call, Type::set); }
 void smembers(DataCall& call) { reply_all(call, Type::set, Shape::set); }
+
 // Writes one integer for each argument behind the key.
 void sismember(DataCall& call) {
   auto* members = call.open(1, Type::set);

@@ -82,8 +82,7 @@ class PastOperation final : public AskingOperation {
       return fail(reply, texts::invalid_cursor);
     }
     session_.written = std::max(session_.written, past->written);
-    const auto lines = reports::past_json(*past, service_.world.status(), lists_);
-    reply.bulks(lines);
+    reply.bulks(reports::past_json(*past, service_.world.status(), lists_));
     return Step::done;
   }
 
