@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "core/little_endian.h"
@@ -359,8 +360,15 @@ void Node::on(FrameReceived&& event) {
   paths_.on_heard_by_link(event.peer);
   sessions_.on_heard(event.peer);
   members_.on_heard(event.peer, clock_.instant());
-  const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
-                                 event.frame.body);
+  const auto dispatch = [&](auto& body) -> core::Result<void> {
+    if constexpr (std::is_void_v<decltype(on_body(event.peer, std::move(body)))>) {
+      on_body(event.peer, std::move(body));
+      return {};
+    } else {
+      return on_body(event.peer, std::move(body));
+    }
+  };
+  const auto result = std::visit(dispatch, event.frame.body);
   if (result) return;
   if (result.error().code != core::Errc::refused) ++counters_.protocol_errors;
   out_.immediately(DropLink{event.peer, result.error().detail});
@@ -379,16 +387,6 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims)
   auto result = neighbours_.on_claims(peer, std::move(claims), effects);
   perform(std::move(effects));
   return result;
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
-  exchange_.on_full_heartbeat(peer, full);
-  return {};
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&&) {
-  exchange_.on_request(peer);
-  return {};
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, reconcile::Message&& message) {

@@ -181,19 +181,20 @@ class Node {
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
   void on(LocalToken&& event) { joining_.on_token(event); }
 
+  // An error ends the link. A handler that accepts every message returns nothing.
   core::Result<void> on_body(core::NodeId peer, membership::Introduction&& theirs);
-  core::Result<void> on_body(core::NodeId peer, gossip::FullHeartbeat&& full);
+  void on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
+    exchange_.on_full_heartbeat(peer, full);
+  }
   core::Result<void> on_body(core::NodeId peer, Datagram&& datagram) {
     return handle_datagram({}, peer, datagram);
   }
-  core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatRequest&& request);
-  core::Result<void> on_body(core::NodeId peer, gossip::BoundsRequest&& request) {
+  void on_body(core::NodeId peer, gossip::HeartbeatRequest&&) { exchange_.on_request(peer); }
+  void on_body(core::NodeId peer, gossip::BoundsRequest&& request) {
     bounds_.on_request(peer, std::move(request));
-    return {};
   }
-  core::Result<void> on_body(core::NodeId peer, gossip::BoundsReply&& reply) {
+  void on_body(core::NodeId peer, gossip::BoundsReply&& reply) {
     bounds_.on_reply(peer, std::move(reply));
-    return {};
   }
   core::Result<void> on_body(core::NodeId peer, gossip::Rumours&& rumours) {
     return rumours_.on_rumours(peer, std::move(rumours));
@@ -201,66 +202,41 @@ class Node {
   core::Result<void> on_body(core::NodeId peer, gossip::RumourAck&& ack) {
     return rumours_.on_ack(peer, ack);
   }
-  core::Result<void> on_body(core::NodeId peer, gossip::RumourEcho&& echo) {
-    rumours_.on_echo(peer, echo);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId peer, gossip::Covered&& covered) {
+  void on_body(core::NodeId peer, gossip::RumourEcho&& echo) { rumours_.on_echo(peer, echo); }
+  void on_body(core::NodeId peer, gossip::Covered&& covered) {
     sessions_.on_covered(peer, covered);
-    return {};
   }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);
   core::Result<void> on_body(core::NodeId peer, diff::Message&& message);
-  core::Result<void> on_body(core::NodeId peer, Publication&& message) {
+  void on_body(core::NodeId peer, Publication&& message) {
     publications_.on_publication(peer, std::move(message));
-    return {};
   }
   core::Result<void> on_body(core::NodeId peer, PublicationAck&& ack) {
     return publications_.on_ack(peer, ack);
   }
-  core::Result<void> on_body(core::NodeId peer, Interest&& interest) {
+  void on_body(core::NodeId peer, Interest&& interest) {
     publications_.on_interest(peer, interest);
-    return {};
   }
   core::Result<void> on_body(core::NodeId peer, membership::Claims&& claims);
-  core::Result<void> on_body(core::NodeId peer, gossip::TreeUpdate&& update) {
+  void on_body(core::NodeId peer, gossip::TreeUpdate&& update) {
     publications_.on_tree_update(peer, update);
     forwarding_.trees().on_update(peer, update);
-    return {};
   }
-  core::Result<void> on_body(core::NodeId peer, gossip::NewHorizon&& news) {
-    exchange_.on_horizon(peer, news);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId peer, LinkUse&& use) {
+  void on_body(core::NodeId peer, gossip::NewHorizon&& news) { exchange_.on_horizon(peer, news); }
+  void on_body(core::NodeId peer, LinkUse&& use) {
     if (use.wants_relay) publications_.on_relay_wanted(peer);
     neighbours_.on_link_use(peer, use);
-    return {};
   }
-  core::Result<void> on_body(core::NodeId peer, DialTest&& test) {
-    dial_tests_.on_message(peer, test);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId peer, MeteringUpdate&& update) {
+  void on_body(core::NodeId peer, DialTest&& test) { dial_tests_.on_message(peer, test); }
+  void on_body(core::NodeId peer, MeteringUpdate&& update) {
     metered_links_.on_update(peer, update);
-    return {};
   }
-  core::Result<void> on_body(core::NodeId peer, HandoverRequest&& request) {
+  void on_body(core::NodeId peer, HandoverRequest&& request) {
     handover_.on_request(peer, request);
-    return {};
   }
-  core::Result<void> on_body(core::NodeId peer, HandoverReply&& reply) {
-    handover_.on_reply(peer, reply);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId peer, Survey&& survey) {
-    surveys_.on_survey(peer, survey);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId, SurveyReply&& reply) {
-    surveys_.on_reply(reply);
-    return {};
-  }
+  void on_body(core::NodeId peer, HandoverReply&& reply) { handover_.on_reply(peer, reply); }
+  void on_body(core::NodeId peer, Survey&& survey) { surveys_.on_survey(peer, survey); }
+  void on_body(core::NodeId, SurveyReply&& reply) { surveys_.on_reply(reply); }
 
   core::Result<void> handle_datagram(const membership::Address& from, core::NodeId sender,
                                      const Datagram& datagram);
