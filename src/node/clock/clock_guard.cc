@@ -263,8 +263,7 @@ void ClockGuard::ask_for_timestamps() {
 }
 
 void ClockGuard::ask_for_timestamp(core::NodeId peer) {
-  if (joining_.hears(peer))
-    shared_.out.immediately(SendFrame{peer, {clock_.hlc(), gossip::HeartbeatRequest{}}});
+  if (joining_.hears(peer)) shared_.send_frame(peer, gossip::HeartbeatRequest{});
 }
 
 bool ClockGuard::may_be_off() const {

@@ -61,6 +61,11 @@ struct Shared {
                    : "thawed");
   }
 
+  // Sends a message over the link to `peer`.
+  void send_frame(core::NodeId peer, StreamBody body) {
+    out.immediately(SendFrame{peer, {clock.hlc(), std::move(body)}});
+  }
+
   // Answers a call of a client with the reason why it is refused.
   void refuse(const ReplyTo& reply_to, const Refused& refused) {
     ++counters.refused_calls;

@@ -188,7 +188,7 @@ core::Result<void> Compares::on_message(core::NodeId link, diff::Message message
       message = {message.number, message.to, link, {}, diff::Declined{no_link}};
     }
     const auto next = message.to;
-    shared_.out.immediately(SendFrame{next, {host_.hlc(), std::move(message)}});
+    shared_.send_frame(next, std::move(message));
   } else if (message.is_answer()) {
     const auto job =
         std::ranges::find_if(jobs_, [&](const Job& one) { return one.channel.has_asked(message); });
@@ -241,7 +241,7 @@ void Compares::answer(const Requester& requester, diff::Body body) {
     page->summary->failure_cause = diff::FailureCause::unknown;  // The message has no such field.
   }
   diff::Message message{requester.number, host_.id(), requester.id, host_.state(), std::move(body)};
-  shared_.out.immediately(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
+  shared_.send_frame(requester.link, std::move(message));
 }
 
 // ---- links and time -----------------------------------------------------------------------------

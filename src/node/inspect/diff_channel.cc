@@ -32,7 +32,7 @@ void DiffChannel::tell(diff::Body body) {
 void DiffChannel::send(core::NodeId link, std::uint64_t number, diff::Body body) {
   const auto& host = parts_.host;
   diff::Message message{number, host.id(), member_, host.state(), std::move(body)};
-  parts_.shared.out.immediately(SendFrame{link, {host.hlc(), std::move(message)}});
+  parts_.shared.send_frame(link, std::move(message));
 }
 
 core::NodeId DiffChannel::next_hop() const {

@@ -144,7 +144,7 @@ void Surveys::pass_on(const Survey& survey, core::NodeId except) {
     if (!neighbours_.may_pass(except, peer)) continue;
     const bool is_repeated = except && survey.topic == Topic::root && !survey.dialler;
     if (is_repeated && callbacks_.may_spare(peer, survey.requester)) continue;
-    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), survey}});
+    shared_.send_frame(peer, survey);
   }
 }
 
@@ -266,7 +266,7 @@ void Surveys::send_replies() {
   for (auto& [series, open] : open_) {
     if (!std::exchange(open.has_news, false)) continue;
     if (open.parent) {
-      shared_.out.immediately(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
+      shared_.send_frame(open.parent, open.found);
       open.found.metrics = {};
       open.found.frontiers = {};
     } else if (series.topic == Topic::root) {

@@ -40,7 +40,8 @@ void DialTests::on_dial_answered(const DialAnswered& answer) {
   if (attempt == attempts_.end()) return;
   const bool is_requested = attempt->second.is_requested;
   end_attempt(answer.peer);
-  if (is_requested) send(answer.peer, {.is_answer = true, .has_passed = true});
+  if (is_requested)
+    shared_.send_frame(answer.peer, DialTest{.is_answer = true, .has_passed = true});
 }
 
 void DialTests::on_message(core::NodeId peer, DialTest test) {
@@ -65,7 +66,7 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
 // In a small cluster, `forget_after` never removes a peer that stops before it has passed its test.
 void DialTests::on_link_up(core::NodeId peer) {
   if (shared_.options.forget_after == core::Duration{} || neighbours_.is_large()) return;
-  if (neighbours_.seems_meshed() && needs_test(peer)) send(peer, {});
+  if (neighbours_.seems_meshed() && needs_test(peer)) shared_.send_frame(peer, DialTest{});
 }
 
 void DialTests::on_link_down(core::NodeId peer) {
@@ -116,7 +117,7 @@ bool DialTests::continue_attempts() {
     } else if (member->heard_at >= attempt.until) {
       ended.push_back(peer);
       if (!attempt.is_requested) continue;
-      send(peer, {.is_answer = true});
+      shared_.send_frame(peer, DialTest{.is_answer = true});
       has_failed = true;
     } else if (instant() >= attempt.dial_at) {
       dial(peer, attempt);
@@ -171,7 +172,7 @@ void DialTests::ask() {
   for (const auto peer : neighbours_.linked()) {
     if (!needs_test(peer)) continue;
     may_ask_at_ = instant() + 2 * limits::neighbour_timeout;
-    return send(peer, {});
+    return shared_.send_frame(peer, DialTest{});
   }
 }
 
@@ -196,10 +197,6 @@ Role DialTests::tested_role() const {
       role = Role::hub;
   }
   return role;
-}
-
-void DialTests::send(core::NodeId peer, DialTest test) {
-  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), test}});
 }
 
 }

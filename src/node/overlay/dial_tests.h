@@ -68,7 +68,6 @@ class DialTests {
   void ask();
   bool needs_test(core::NodeId peer) const;
   membership::Role tested_role() const;
-  void send(core::NodeId peer, DialTest test);
 
   Shared& shared_;
   membership::Membership& members_;

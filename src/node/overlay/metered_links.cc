@@ -16,7 +16,8 @@ void MeteredLinks::on_link_up(const LinkUp& event) {
 }
 
 void MeteredLinks::on_frames_dropped(core::NodeId peer) {
-  if (const auto link = links_.find(peer); link != links_.end()) send(peer, link->second.ours);
+  if (const auto link = links_.find(peer); link != links_.end())
+    shared_.send_frame(peer, MeteringUpdate{link->second.ours});
 }
 
 void MeteredLinks::on_measured(const LinkMeasured& event) {
@@ -53,17 +54,13 @@ bool MeteredLinks::decide(core::NodeId peer, Link& link) {
   if (!shared_.links.is_up(peer)) return false;
   shared_.links.set_least_round_trip(peer, link.path.least_round_trip);
   const auto ours = opinion_on(peer, link);
-  if (std::exchange(link.ours, ours) != ours) send(peer, ours);
+  if (std::exchange(link.ours, ours) != ours) shared_.send_frame(peer, MeteringUpdate{ours});
   const auto agreed = std::max(ours, link.theirs);
   const bool is_metered = agreed == Metering::wan || agreed == Metering::always;
   if (is_metered == shared_.links.is_metered(peer)) return false;
   shared_.links.set_metered(peer, is_metered);
   shared_.out.immediately(SetMetered{peer, is_metered});
   return true;
-}
-
-void MeteredLinks::send(core::NodeId peer, Metering ours) {
-  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), MeteringUpdate{ours}}});
 }
 
 }

@@ -35,7 +35,6 @@ class MeteredLinks {
   Metering opinion_on(core::NodeId peer, const Link& link) const;
   // Returns whether it has emitted SetMetered.
   bool decide(core::NodeId peer, Link& link);
-  void send(core::NodeId peer, Metering ours);
 
   Shared& shared_;
   const membership::Membership& members_;

@@ -123,8 +123,8 @@ void Neighbours::on_link_ended(core::NodeId peer) {
 void Neighbours::on_link_drained(core::NodeId id) {
   const auto peer = peers_.find(id);
   if (peer == peers_.end() || !is_member(id)) return;
-  send(id, peer->second.ours);
-  send(id, membership::Claims{members_.claims_in(membership::all_parts)});
+  shared_.send_frame(id, peer->second.ours);
+  shared_.send_frame(id, membership::Claims{members_.claims_in(membership::all_parts)});
 }
 
 void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
@@ -167,7 +167,7 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims cla
   if (claims.parts.empty() || peer == peers_.end()) return {};
   peer->second.parts = claims.parts;
   auto ours = members_.claims_in(membership::parts_that_differ(members_.parts(), claims.parts));
-  if (!ours.empty()) send(id, membership::Claims{std::move(ours)});
+  if (!ours.empty()) shared_.send_frame(id, membership::Claims{std::move(ours)});
   return {};
 }
 
@@ -189,7 +189,7 @@ void Neighbours::send_claims() {
       if (source != sources.end() && !may_pass(source->second, id)) return false;
       return membership::is_in(parts, claim.id) || claim.state == membership::MemberState::suspect;
     });
-    if (!claims.updates.empty()) send(id, std::move(claims));
+    if (!claims.updates.empty()) shared_.send_frame(id, std::move(claims));
   }
 }
 
@@ -377,9 +377,9 @@ void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
     peer.was_wanted |= use.is_wanted || chosen_.empty();
     // A new relay has withheld claims. Our hashes make it send them.
     if (use.wants_relay && !peer.ours.wants_relay) peer.knows_our_parts = false;
-    if (std::exchange(peer.ours, use) != use) send(id, use);
+    if (std::exchange(peer.ours, use) != use) shared_.send_frame(id, use);
     if (!std::exchange(peer.knows_our_parts, true)) {
-      send(id, membership::Claims{.parts = members_.parts()});
+      shared_.send_frame(id, membership::Claims{.parts = members_.parts()});
     }
   }
 }
@@ -514,10 +514,6 @@ std::optional<core::Instant> Neighbours::next_deadline() const {
 // a refuted suspicion every ten seconds.
 std::uint64_t Neighbours::next_number() {
   return number_ = std::max(number_ + 1, members_.self().incarnation << 38);
-}
-
-void Neighbours::send(core::NodeId peer, StreamBody body) {
-  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
 }
 
 }

@@ -151,7 +151,6 @@ class Neighbours {
   void skip_unreachable(membership::Effects& effects);
   void end_watches(membership::Effects& effects);
   void close_unwanted();
-  void send(core::NodeId peer, StreamBody body);
 
   // neighbours_searches.cc
   void search();

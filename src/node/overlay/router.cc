@@ -1,5 +1,6 @@
 #include "node/overlay/router.h"
 
+#include <utility>
 #include <variant>
 
 namespace starling::node {
@@ -14,7 +15,7 @@ void Router::send(core::NodeId peer, const membership::Address& to, Datagram dat
   const bool is_for_link = by_link || (avoids_datagrams && !is_answer);
   if (is_linked && is_for_link && (is_answer || paths_.does_link_carry(peer))) {
     if (!is_answer) paths_.on_sent_by_link(peer);
-    send_frame(peer, std::move(datagram));
+    shared_.send_frame(peer, std::move(datagram));
     return;
   }
   if (to.empty()) return;

@@ -2,8 +2,6 @@
 // Routes a message to a peer, either as a datagram or, if UDP is blocked, over the link.
 // datagram_paths.h detects which paths work. See "Message routing" in node/README.md.
 
-#include <utility>
-
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/overlay/datagram_paths.h"
@@ -20,10 +18,6 @@ class Router {
   // or `by_link` is set. If no path works, the datagram is lost.
   void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
             bool by_link = false);
-  // Sends a message that only a link can carry.
-  void send_frame(core::NodeId peer, StreamBody body) {
-    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
-  }
   // Pings the peers whose answers are missing, by datagram even if their links carry all else.
   void try_datagrams();
   // Addresses each datagram of the turn to where its receiver was met. That may differ from the

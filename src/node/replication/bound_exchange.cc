@@ -152,8 +152,7 @@ bool BoundExchange::is_linked_member(core::NodeId peer) const {
 }
 
 void BoundExchange::send(core::NodeId peer, StreamBody body) {
-  if (shared_.links.is_up(peer))
-    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+  if (shared_.links.is_up(peer)) shared_.send_frame(peer, std::move(body));
 }
 
 }

@@ -101,7 +101,7 @@ void CoverageProofs::give_word(core::NodeId peer, Role role, gossip::Covered wor
     word.is_answer = role == Role::responder;
     if (word.is_answer) prove(peer, word);
     word.frontier = std::move(watched->frontier);
-    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(word)}});
+    shared_.send_frame(peer, std::move(word));
   });
 }
 

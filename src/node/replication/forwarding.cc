@@ -107,7 +107,7 @@ void Forwarding::acknowledge(core::NodeId peer) {
   if (!unacknowledged_.contains(peer)) return;
   const gossip::RumourAck ack{.through = unacknowledged_[peer].through, .is_of_forwarded = true};
   unacknowledged_.erase(peer);
-  shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), ack}});
+  shared_.send_frame(peer, ack);
 }
 
 void Forwarding::on_cut(core::Cut newest) {
@@ -136,7 +136,7 @@ void Forwarding::send_tree_updates() {
     }
   }
   for (auto& [peer, update] : trees_.take_updates()) {
-    shared_.out.immediately(SendFrame{peer, {shared_.clock.hlc(), std::move(update)}});
+    shared_.send_frame(peer, std::move(update));
   }
 }
 

@@ -129,7 +129,7 @@ void Handover::ask() {
   const bool is_new_cut = std::exchange(attempt_->roots_sent_at, cut) != cut;
   for (const auto peer : candidates()) {
     attempt_->asked[peer].at = now;
-    out_.immediately(SendFrame{peer, {clock_.hlc(), request}});
+    shared_.send_frame(peer, request);
     if (is_new_cut && !has_left()) parts_.exchange.compare_now(peer);
   }
 }
@@ -444,7 +444,7 @@ void Handover::inherit_from(core::NodeId peer) {
 void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {
   const auto send = [this, peer, number, result] {
     const HandoverReply message{number, availability(result == HandoverResult::holds_all), result};
-    out_.immediately(SendFrame{peer, {clock_.hlc(), message}});
+    shared_.send_frame(peer, message);
   };
   if (result == HandoverResult::missing_records) return send();
   // One at a time, so that a slow disk cannot make them pile up.
@@ -452,7 +452,7 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
     // A peer that is shutting down does not wait long for a silent member.
     if (availability(true) != Availability::ready) return;
     const HandoverReply not_yet{number, Availability::ready, HandoverResult::missing_records};
-    return out_.immediately(SendFrame{peer, {clock_.hlc(), not_yet}});
+    return shared_.send_frame(peer, not_yet);
   }
   out_.after_synced([this, peer, send] {
     syncing_for_.erase(peer);

@@ -53,7 +53,7 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
 
 void HeartbeatExchange::ask_for_lease(core::NodeId peer, const gossip::Heartbeat& theirs) {
   if (theirs.unleased && rest_.wants_leased_roots() && shared_.links.is_up(peer))
-    router_.send_frame(peer, gossip::HeartbeatRequest{});
+    shared_.send_frame(peer, gossip::HeartbeatRequest{});
 }
 
 void HeartbeatExchange::on_request(core::NodeId peer) {
@@ -220,7 +220,7 @@ void HeartbeatExchange::on_someone_waits() {
 void HeartbeatExchange::compare_now(core::NodeId peer) {
   if (rumours_.is_saturated(peer)) return;  // Such a link compares the roots of its rounds.
   send_root_to(peer);
-  router_.send_frame(peer, gossip::HeartbeatRequest{});
+  shared_.send_frame(peer, gossip::HeartbeatRequest{});
 }
 
 // Asks the neighbours whose roots are needed sooner than they would come.
@@ -246,7 +246,7 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   std::size_t asked = 0;
   for (const auto peer : shared_.links.up()) {
     if (rumours_.is_saturated(peer) || !is_needed(peer)) continue;
-    router_.send_frame(peer, gossip::HeartbeatRequest{});
+    shared_.send_frame(peer, gossip::HeartbeatRequest{});
     if (++asked == core::limits::small_cluster_peers_max) return;
   }
 }
@@ -368,7 +368,7 @@ void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) 
   const auto heartbeat = full.heartbeat;
   when_lease_is_durable(heartbeat, [this, peer, full = std::move(full)]() mutable {
     rumours_.acknowledge(peer);
-    router_.send_frame(peer, std::move(full));
+    shared_.send_frame(peer, std::move(full));
   });
 }
 
@@ -378,7 +378,7 @@ void HeartbeatExchange::send_horizon() {
   horizon_sent_ = stability.horizon();
   const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
   for (const auto peer : neighbours_.linked()) {
-    if (horizon_heard_ != core::Stamp{horizon_sent_, peer}) router_.send_frame(peer, news);
+    if (horizon_heard_ != core::Stamp{horizon_sent_, peer}) shared_.send_frame(peer, news);
   }
 }
 

@@ -89,7 +89,7 @@ void Publications::send_queued(core::NodeId to, Peer& peer) {
     peer.bytes_queued -= bytes_of(message);
     peer.bytes_sent += bytes_of(message);
     ++shared_.counters.publications_sent;
-    shared_.out.immediately(SendFrame{to, {shared_.clock.hlc(), std::move(message)}});
+    shared_.send_frame(to, std::move(message));
   }
 }
 
@@ -176,8 +176,7 @@ void Publications::on_link_drained(core::NodeId id) {
 }
 
 void Publications::send_interest(core::NodeId peer) {
-  shared_.out.immediately(
-      SendFrame{peer, {shared_.clock.hlc(), Interest{is_interested_ || forwards_}}});
+  shared_.send_frame(peer, Interest{is_interested_ || forwards_});
 }
 
 void Publications::on_publication(core::NodeId id, Publication message) {
@@ -203,7 +202,7 @@ void Publications::on_taken(core::NodeId id, std::uint64_t bytes) {
   peer.bytes_heard += bytes;
   if (peer.bytes_heard - peer.bytes_told < untold_max) return;
   peer.bytes_told = peer.bytes_heard;
-  shared_.out.immediately(SendFrame{id, {shared_.clock.hlc(), PublicationAck{peer.bytes_heard}}});
+  shared_.send_frame(id, PublicationAck{peer.bytes_heard});
 }
 
 void Publications::deliver(core::NodeId id, Publication message) {
