@@ -28,10 +28,6 @@ class LocalCalls {
  public:
   LocalCalls(Shared& shared, SyncReplication& sync_replication, const Persisted& persisted)
       : shared_{shared},
-        replica_{shared.replica},
-        storage_{shared.replica.storage},
-        clock_{shared.clock},
-        out_{shared.out},
         sync_replication_{sync_replication},
         split_call_{storage_, clock_, persisted},
         access_{replica_, split_call_, sync_replication, pop_grace_} {}
@@ -144,10 +140,10 @@ class LocalCalls {
   bool can_unlock() const;
 
   Shared& shared_;
-  replica::Replica& replica_;
-  replica::Storage& storage_;
-  replica::Clock& clock_;
-  Outgoing& out_;
+  replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
   SyncReplication& sync_replication_;
   SplitCall split_call_;
   PopGrace pop_grace_{storage_.disk, clock_};

@@ -18,11 +18,7 @@ core::Cut cut_below(core::Hlc hlc) { return {hlc.ms() / 1000}; }
 }
 
 HorizonTracker::HorizonTracker(Shared& shared)
-    : replica_{shared.replica},
-      storage_{shared.replica.storage},
-      clock_{shared.clock},
-      out_{shared.out},
-      options_{shared.options},
+    : shared_{shared},
       durable_completeness_{storage_.stability.completeness()},
       durable_acknowledged_{storage_.stability.acknowledged()},
       told_{durable_completeness_} {

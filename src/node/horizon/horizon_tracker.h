@@ -124,11 +124,12 @@ class HorizonTracker {
   void apply(core::Hlc horizon);
   void apply() { apply(storage_.stability.horizon()); }
 
-  replica::Replica& replica_;
-  replica::Storage& storage_;
-  replica::Clock& clock_;
-  Outgoing& out_;
-  const NodeOptions& options_;
+  Shared& shared_;
+  replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
+  const NodeOptions& options_ = shared_.options;
   core::Hlc durable_completeness_;
   core::Hlc durable_acknowledged_;
   core::Hlc told_;

@@ -25,16 +25,7 @@ class KeyReports {
   // All arguments outlive this.
   KeyReports(Shared& shared, const membership::Membership& members, const Joining& joining,
              Rescue& rescue, Surveys& surveys)
-      : shared_{shared},
-        replica_{shared.replica},
-        storage_{shared.replica.storage},
-        clock_{shared.clock},
-        out_{shared.out},
-        options_{shared.options},
-        members_{members},
-        joining_{joining},
-        rescue_{rescue},
-        surveys_{surveys} {}
+      : shared_{shared}, members_{members}, joining_{joining}, rescue_{rescue}, surveys_{surveys} {}
 
   // Replies with one WhyReport when the survey ends, or refuses the call.
   void on_why(LocalWhy call);
@@ -59,11 +50,11 @@ class KeyReports {
   KeyFinding finding_of(const ports::ReadResult& stored) const;
 
   Shared& shared_;
-  replica::Replica& replica_;
-  replica::Storage& storage_;
-  replica::Clock& clock_;
-  Outgoing& out_;
-  const NodeOptions& options_;
+  replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
+  const NodeOptions& options_ = shared_.options;
   const membership::Membership& members_;
   const Joining& joining_;
   Rescue& rescue_;

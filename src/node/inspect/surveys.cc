@@ -30,7 +30,7 @@ constexpr core::Duration metrics_kept_for = 5s;
 bool Surveys::may_ask_for_root(core::Cut cut) const {
   if (!root_asked_at_ || instant() >= *root_asked_at_ + between_surveys) return true;
   const auto& last = open_.at({shared_.options.id, Topic::root});
-  const auto& roster = shared_.replica.storage.stability.membership_history();
+  const auto& roster = stability_.membership_history();
   return !neighbours_.is_large() && last.heartbeat.cut < cut && !last.has_news &&
          last.found.different.bits.empty() && have_all_answered(last, roster.members());
 }
@@ -91,11 +91,10 @@ void Surveys::on_local(LocalSurvey call) {
 
 void Surveys::ask(Survey survey, OnAnswers done) {
   STARLING_ASSERT(!awaited_.contains(series_of(survey)));
-  const auto& stability = shared_.replica.storage.stability;
-  awaited_[series_of(survey)] = {stability.membership_history().members(),
+  awaited_[series_of(survey)] = {stability_.membership_history().members(),
                                  instant() + limits::survey_timeout, std::move(done)};
   survey.number = neighbours_.next_number();
-  survey.heartbeat.roster_hash = stability.roster_hash();
+  survey.heartbeat.roster_hash = stability_.roster_hash();
   open({}, survey);
   answer(survey);
 }
@@ -108,7 +107,7 @@ void Surveys::call(core::NodeId member) {
 // ---- passing on and answering -------------------------------------------------------------------
 
 void Surveys::on_survey(core::NodeId from, const Survey& survey) {
-  const auto& roster = shared_.replica.storage.stability.membership_history();
+  const auto& roster = stability_.membership_history();
   if (survey.requester == shared_.options.id || !roster.contains(survey.requester)) return;
   if (!roster.contains(from)) return;
   if (survey.slot >= (survey.topic == Topic::key ? limits::key_survey_slots : 1)) return;
@@ -139,8 +138,7 @@ void Surveys::open(core::NodeId parent, const Survey& survey) {
 
 void Surveys::pass_on(const Survey& survey, core::NodeId except) {
   for (const auto peer : shared_.links.up()) {
-    if (peer == except || !shared_.replica.storage.stability.membership_history().contains(peer))
-      continue;
+    if (peer == except || !stability_.membership_history().contains(peer)) continue;
     if (!neighbours_.may_pass(except, peer)) continue;
     const bool is_repeated = except && survey.topic == Topic::root && !survey.dialler;
     if (is_repeated && callbacks_.may_spare(peer, survey.requester)) continue;
@@ -149,10 +147,9 @@ void Surveys::pass_on(const Survey& survey, core::NodeId except) {
 }
 
 void Surveys::answer(const Survey& survey) {
-  const auto& stability = shared_.replica.storage.stability;
   // In another roster, this node does not know its index.
-  if (survey.heartbeat.roster_hash != stability.roster_hash()) return;
-  const auto roster = stability.membership_history().members();
+  if (survey.heartbeat.roster_hash != stability_.roster_hash()) return;
+  const auto roster = stability_.membership_history().members();
   const auto index = static_cast<std::uint32_t>(
       std::ranges::lower_bound(roster, shared_.options.id) - roster.begin());
   gossip::MemberSet self;
@@ -196,7 +193,7 @@ void Surveys::answer_root(const Survey& survey, std::uint32_t index) {
     return shared_.out.after_synced([this, ours] { on_reply(ours); });
   }
   const auto cut = survey.heartbeat.cut;
-  const auto frontier = shared_.replica.storage.stability.frontier_of(survey.requester);
+  const auto frontier = stability_.frontier_of(survey.requester);
   const auto age = cut.second - std::min(cut, frontier.value_or(core::Cut{})).second;
   if (std::in_range<std::uint32_t>(age))
     ours.frontiers = {{index, static_cast<std::uint32_t>(age)}};
@@ -301,9 +298,8 @@ void Surveys::end_awaited() {
 }
 
 void Surveys::note_roots(Open& own) {
-  const auto& stability = shared_.replica.storage.stability;
-  if (own.heartbeat.roster_hash != stability.roster_hash()) return;
-  const auto members = stability.membership_history().members();
+  if (own.heartbeat.roster_hash != stability_.roster_hash()) return;
+  const auto members = stability_.membership_history().members();
   for (std::size_t index = 0; index < members.size(); ++index) {
     if (own.found.equal.contains(index)) {
       answered_[members[index]] = {own.heartbeat.cut};
@@ -325,7 +321,7 @@ Surveys::Result Surveys::result_for(core::NodeId member) const {
   const auto found = answered_.find(member);
   if (found == answered_.end()) return {};
   const auto& [equal_at, differs_until, differs_since, covers_us] = found->second;
-  const auto compared = shared_.replica.storage.stability.compared_of(member);
+  const auto compared = stability_.compared_of(member);
   return {equal_at, instant() < differs_until, differs_since, std::min(covers_us, compared)};
 }
 

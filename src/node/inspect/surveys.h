@@ -122,6 +122,7 @@ class Surveys {
   void end_awaited();
 
   Shared& shared_;
+  const stability::Stability& stability_ = shared_.replica.storage.stability;
   const membership::Membership& members_;
   Neighbours& neighbours_;
   Callbacks callbacks_;

@@ -34,11 +34,7 @@ class Rescue {
  public:
   // `shared` outlives this.
   Rescue(Shared& shared, AppliedDeletes applied_deletes)
-      : shared_{shared},
-        replica_{shared.replica},
-        storage_{shared.replica.storage},
-        out_{shared.out},
-        applied_deletes_{std::move(applied_deletes)} {}
+      : shared_{shared}, applied_deletes_{std::move(applied_deletes)} {}
 
   // Answered by one RescueChunk, or refused.
   void on_local(LocalRescue call);
@@ -100,9 +96,9 @@ class Rescue {
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
   Shared& shared_;
-  replica::Replica& replica_;
-  replica::Storage& storage_;
-  Outgoing& out_;
+  replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = shared_.replica.storage;
+  Outgoing& out_ = shared_.out;
   std::uint64_t jobs_begun_ = 0;
   std::uint64_t dropped_ = 0;
   std::map<std::uint64_t, Job> jobs_;  // Calls whose listing is running.

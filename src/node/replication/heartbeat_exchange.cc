@@ -7,18 +7,23 @@
 #include "gossip/limits.h"
 
 namespace starling::node {
-HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers)
+HeartbeatExchange::HeartbeatExchange(Shared& shared, membership::Membership& members,
+                                     const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
+                                     Router& router, FrontierGossip& frontier_gossip,
+                                     HorizonTracker& tracker, RumourTraffic& rumours,
+                                     Sessions& sessions, Joining& joining,
+                                     ReadinessTracker& readiness)
     : shared_{shared},
-      members_{peers.members},
-      neighbours_{peers.neighbours},
-      heartbeats_{peers.heartbeats},
-      router_{peers.router},
-      frontier_gossip_{peers.frontier_gossip},
-      tracker_{consumers.tracker},
-      rumours_{consumers.rumours},
-      sessions_{consumers.sessions},
-      joining_{consumers.joining},
-      readiness_{consumers.readiness} {}
+      members_{members},
+      neighbours_{neighbours},
+      heartbeats_{heartbeats},
+      router_{router},
+      frontier_gossip_{frontier_gossip},
+      tracker_{tracker},
+      rumours_{rumours},
+      sessions_{sessions},
+      joining_{joining},
+      readiness_{readiness} {}
 
 // ---- messages of peers --------------------------------------------------------------------------
 

@@ -36,25 +36,11 @@ namespace starling::node {
 
 class HeartbeatExchange {
  public:
-  // The parts that know the peers and how to reach them.
-  struct Peers {
-    membership::Membership& members;
-    const Neighbours& neighbours;
-    gossip::Heartbeats& heartbeats;
-    Router& router;
-    FrontierGossip& frontier_gossip;
-  };
-  // The parts that act on the result of a comparison, as drawn above.
-  struct Consumers {
-    HorizonTracker& tracker;
-    RumourTraffic& rumours;
-    Sessions& sessions;
-    Joining& joining;
-    ReadinessTracker& readiness;
-  };
-
   // All references outlive this.
-  HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers);
+  HeartbeatExchange(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
+                    gossip::Heartbeats& heartbeats, Router& router, FrontierGossip& frontier_gossip,
+                    HorizonTracker& tracker, RumourTraffic& rumours, Sessions& sessions,
+                    Joining& joining, ReadinessTracker& readiness);
 
   // ---- messages of peers ------------------------------------------------------------------------
   void on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat);

@@ -39,6 +39,7 @@ class StuckWatch {
   bool is_stuck() const;
 
   const Shared& shared_;
+  const replica::Storage& storage_ = shared_.replica.storage;
   const gossip::Heartbeats& heartbeats_;
   const Sessions& sessions_;
   std::optional<Shortage> shortage_;

@@ -13,12 +13,7 @@ namespace starling::node {
 
 class Waits {
  public:
-  Waits(Shared& shared, const Neighbours& neighbours)
-      : shared_{shared},
-        neighbours_{neighbours},
-        clock_{shared.clock},
-        out_{shared.out},
-        log_{shared.rumours} {}
+  Waits(Shared& shared, const Neighbours& neighbours) : shared_{shared}, neighbours_{neighbours} {}
 
   void on_wait(LocalWait wait);
   void on_cancel(ClientId client);
@@ -41,9 +36,9 @@ class Waits {
 
   Shared& shared_;
   const Neighbours& neighbours_;
-  replica::Clock& clock_;
-  Outgoing& out_;
-  gossip::RumourLog& log_;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
+  gossip::RumourLog& log_ = shared_.rumours;
   std::vector<LocalWait> waits_;
   std::map<core::NodeId, core::Hlc> held_;
 };

@@ -51,12 +51,7 @@ void add_return_keys(membership::Roster& merged, const membership::Roster& one,
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
                  Neighbours& neighbours, ReadinessTracker& readiness, const Persisted& persisted,
                  core::Prng prng)
-    : replica_{shared.replica},
-      storage_{shared.replica.storage},
-      clock_{shared.clock},
-      out_{shared.out},
-      links_{shared.links},
-      options_{shared.options},
+    : shared_{shared},
       tracker_{tracker},
       members_{members},
       neighbours_{neighbours},
@@ -274,8 +269,7 @@ membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   if (storage_.is_renewing()) return;
   if (wants_answer) asked_.insert_or_assign(peer, clock_.instant());
-  out_.immediately(
-      SendFrame{peer, {clock_.hlc(), introduction_for(peer, parts_to_send(peer), wants_answer)}});
+  shared_.send_frame(peer, introduction_for(peer, parts_to_send(peer), wants_answer));
 }
 
 Introduction Joining::introduction_for(core::NodeId peer, membership::PartSet parts,
@@ -379,7 +373,7 @@ void Joining::request_whole_roster(core::NodeId peer, membership::PartHashes the
   for (auto& hash : theirs) ++hash;
   request.parts = std::move(theirs);
   request.parts_sent = 0;
-  out_.immediately(SendFrame{peer, {clock_.hlc(), std::move(request)}});
+  shared_.send_frame(peer, std::move(request));
 }
 
 core::Result<void> Joining::check_and_merge(const Introduction& theirs,

@@ -210,12 +210,13 @@ class Joining {
   void meet_with(core::NodeId peer);
   void give_up_meeting(std::string why);
 
-  replica::Replica& replica_;
-  replica::Storage& storage_;
-  replica::Clock& clock_;
-  Outgoing& out_;
-  Links& links_;
-  const NodeOptions& options_;
+  Shared& shared_;
+  replica::Replica& replica_ = shared_.replica;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
+  Links& links_ = shared_.links;
+  const NodeOptions& options_ = shared_.options;
   HorizonTracker& tracker_;
   membership::Membership& members_;
   Neighbours& neighbours_;
