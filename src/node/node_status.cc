@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <chrono>
 #include <numeric>
-#include <span>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -9,6 +9,7 @@
 #include "gossip/limits.h"
 #include "node/limits.h"
 #include "node/node.h"
+#include "text/words.h"
 
 namespace starling::node {
 namespace {
@@ -360,10 +361,8 @@ void Node::watch_paths() {
   const auto blocked = paths_.take_news(clock_.instant());
   if (blocked.empty()) return;
   constexpr std::size_t named_max = 3;
-  std::string names;
-  for (const auto peer : std::span{blocked}.first(std::min(named_max, blocked.size()))) {
-    names += (names.empty() ? "" : ", ") + name_of(peer);
-  }
+  const auto name = [this](core::NodeId peer) { return name_of(peer); };
+  auto names = text::join(blocked | std::views::take(named_max) | std::views::transform(name));
   if (blocked.size() > named_max) {
     names += " and " + std::to_string(blocked.size() - named_max) + " others";
   }
@@ -381,8 +380,7 @@ std::string Node::name_of(core::NodeId id) const {
   if (id == options_.id) return options_.name;
   const auto* member = members_.members().find(id);
   if (member != nullptr && !member->name.empty()) return member->name;
-  const auto* entry = joining_.roster().find(id);
-  return entry != nullptr && !entry->name.empty() ? entry->name : core::to_text(id);
+  return joining_.name_of(id);
 }
 
 void Node::watch_horizon() {

@@ -186,7 +186,7 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
 void ClockGuard::adopt_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
   const auto later_by = date.ms - clock_.date().ms;
   if (std::abs(later_by) > clock_jump_ms) {
-    auto text = "this node now uses the date of " + name_of(peer) + ", which is " +
+    auto text = "this node now uses the date of " + joining_.name_of(peer) + ", which is " +
                 span_text(std::abs(later_by)) + (later_by > 0 ? " later" : " earlier");
     const bool is_contradicted = clock_.follows_ntp() && rule != DateRule::pause;
     if (is_contradicted) text += ", although NTP disagrees; existing TTLs end that much earlier";
@@ -308,7 +308,7 @@ void ClockGuard::update_verdict() {
     if (!gap || verdict == Verdict::off) continue;
     if (!gap->is_ours && heard.at - *heard.apart_since < limits::clock_warning_after) continue;
     verdict = gap->is_ours ? Verdict::off : Verdict::member_is_off;
-    text = gap->text(name_of(peer)) + "; run starling doctor";
+    text = gap->text(joining_.name_of(peer)) + "; run starling doctor";
   }
   if (std::exchange(verdict_, verdict) == verdict) return;
   const auto severity = verdict == Verdict::off             ? core::Severity::alarm
@@ -408,11 +408,6 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
 std::optional<std::int64_t> ClockGuard::wall_offset_ms(core::NodeId peer) const {
   const auto heard = heard_.find(peer);
   return heard == heard_.end() ? std::nullopt : std::optional{heard->second.wall_offset_ms};
-}
-
-std::string ClockGuard::name_of(core::NodeId peer) const {
-  const auto* const contact = joining_.roster().find(peer);
-  return contact != nullptr && !contact->name.empty() ? contact->name : core::to_text(peer);
 }
 
 }

@@ -84,7 +84,6 @@ class ClockGuard {
   void update_verdict();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
-  std::string name_of(core::NodeId peer) const;
 
   Shared& shared_;
   replica::Clock& clock_ = shared_.clock;

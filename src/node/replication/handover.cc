@@ -203,17 +203,13 @@ std::string Handover::delay_reason() const {
     return "this node's disk is full, and it is not yet in sync with its peers";
   std::string text;
   for (const auto peer : peers)
-    text += (text.empty() ? "" : "; ") + name_of(peer) + clause_of(asked_of(peer).reply);
+    text +=
+        (text.empty() ? "" : "; ") + parts_.joining.name_of(peer) + clause_of(asked_of(peer).reply);
   return text.empty() ? "no member is reachable" : text;
 }
 
 std::uint64_t Handover::roster_version() const {
   return storage_.stability.roster_hash() ^ parts_.joining.hash_of_keys();
-}
-
-std::string Handover::name_of(core::NodeId id) const {
-  const auto* const contact = parts_.joining.roster().find(id);
-  return contact == nullptr || contact->name.empty() ? core::to_text(id) : contact->name;
 }
 
 // ---- leaving ------------------------------------------------------------------------------------
@@ -286,7 +282,8 @@ LeaveState Handover::leave_state() const {
 }
 
 LeaveStatus Handover::status() const {
-  LeaveStatus status{.state = leave_state(), .receiver = receiver_ ? name_of(receiver_) : ""};
+  LeaveStatus status{.state = leave_state(),
+                     .receiver = receiver_ ? parts_.joining.name_of(receiver_) : ""};
   const auto held = [&] {
     return (receiver_ ? status.receiver : "a member") + " has taken over this node's data";
   };
@@ -373,7 +370,7 @@ void Handover::finish_shutdown(core::NodeId receiver) {
         "over. Keep its data directory");
   } else if (receiver) {
     writer_.set_handed_over_to(receiver);
-    log(core::Severity::info, name_of(receiver) + " holds all of this node's data");
+    log(core::Severity::info, parts_.joining.name_of(receiver) + " holds all of this node's data");
   } else if (has_members && has_unsent_writes()) {
     log(core::Severity::warning,
         "this node is stopping with writes that no other host has confirmed (" + delay_reason() +
@@ -438,7 +435,8 @@ bool Handover::has_caught_up_with(core::NodeId peer, const HandoverRequest& requ
 // This store may now hold the only copy of the peer's data.
 void Handover::inherit_from(core::NodeId peer) {
   writer_.set_handed_over_to({});
-  if (storage_.index.newest().count > 0) inheritance_ = {peer, name_of(peer), clock_.hlc()};
+  if (storage_.index.newest().count > 0)
+    inheritance_ = {peer, parts_.joining.name_of(peer), clock_.hlc()};
 }
 
 void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {

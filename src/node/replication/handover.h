@@ -122,7 +122,6 @@ class Handover {
   std::optional<Refusal> refusal() const;
   void warn_of_stranded_writes();
   std::uint64_t roster_version() const;
-  std::string name_of(core::NodeId id) const;
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;

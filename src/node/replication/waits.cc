@@ -65,9 +65,7 @@ void Waits::on_time() {
 
 std::optional<core::Instant> Waits::next_deadline() const {
   std::optional<core::Instant> earliest;
-  for (const auto& wait : waits_) {
-    if (wait.deadline && (!earliest || *wait.deadline < *earliest)) earliest = wait.deadline;
-  }
+  for (const auto& wait : waits_) core::keep_earlier(earliest, wait.deadline);
   return earliest;
 }
 

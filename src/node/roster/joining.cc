@@ -117,7 +117,7 @@ void Joining::on_refused(const PeerRefused& refused) {
   if (refused.is_by_peer && refused.reason == LinkRefusal::absent && is_staying)
     renew_after_removal();
   if (meeting_ && meeting_->request.address == refused.address) {
-    give_up_meeting("no link to " + refused.address + ": " + text_of(refused, is_alone()));
+    end_meeting(false, "no link to " + refused.address + ": " + text_of(refused, is_alone()));
   }
 }
 
@@ -215,6 +215,11 @@ PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
     return membership::has_had_key(*known, key) ? PeerTrust::other_key : PeerTrust::unknown_key;
   }
   return PeerTrust::stranger;
+}
+
+std::string Joining::name_of(core::NodeId id) const {
+  const auto* const contact = roster().find(id);
+  return contact != nullptr && !contact->name.empty() ? contact->name : core::to_text(id);
 }
 
 Readmission Joining::readmission_of(core::NodeId id) const {
@@ -795,7 +800,7 @@ void Joining::on_time() {
   const auto now = clock_.instant();
   if (dial_addresses_at_ && now >= *dial_addresses_at_) dial_last_addresses();
   if (meeting_ && now >= meeting_->until)
-    give_up_meeting("no node responded at " + meeting_->request.address);
+    end_meeting(false, "no node responded at " + meeting_->request.address);
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {
     discovery_.on_time(misses_member(), now);
   }

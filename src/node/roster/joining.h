@@ -94,6 +94,8 @@ class Joining {
   const membership::Roster& roster() const { return rosters_.committed(); }
   // With the changes that are not durable yet.
   const membership::Roster& newest_roster() const { return rosters_.newest(); }
+  // The name in the committed roster, or else the id.
+  std::string name_of(core::NodeId id) const;
   // Whether the peer's last introduction has shown that it holds this node's newest entry.
   bool has_our_entry(core::NodeId peer) const;
   bool is_large() const { return neighbours_.is_large(); }
@@ -208,7 +210,7 @@ class Joining {
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // These complete the LocalMeet that waits for a link, with success or with an error.
   void meet_with(core::NodeId peer);
-  void give_up_meeting(std::string why);
+  void end_meeting(bool is_done, std::string text);
 
   Shared& shared_;
   replica::Replica& replica_ = shared_.replica;

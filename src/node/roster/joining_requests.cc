@@ -456,10 +456,10 @@ void Joining::on_key_rotated(KeyRotated&& event) {
         options_.name + " has a new key; its id is unchanged, and members will reject the old key");
 }
 
-void Joining::give_up_meeting(std::string why) {
+void Joining::end_meeting(bool is_done, std::string text) {
   const auto request = std::exchange(meeting_, {})->request;
   links_.stop_looking(request.address);
-  reply(request.reply_to, false, std::move(why));
+  reply(request.reply_to, is_done, std::move(text));
 }
 
 void Joining::meet_with(core::NodeId peer) {
@@ -467,13 +467,12 @@ void Joining::meet_with(core::NodeId peer) {
   const auto whom = (contact != nullptr ? membership::called(*contact) : core::to_text(peer)) +
                     " at " + meeting_->request.address;
   if (apart_.contains(peer)) {
-    return give_up_meeting(whom +
+    return end_meeting(false,
+                       whom +
                            " belongs to a separate roster; to join it, run starling invite there, "
                            "then starling join --keep-data INVITATION here");
   }
-  const auto request = std::exchange(meeting_, {})->request;
-  links_.stop_looking(request.address);
-  reply(request.reply_to, true, "this node is connected to " + whom);
+  end_meeting(true, "this node is connected to " + whom);
 }
 
 void Joining::on_meet(const LocalMeet& request) {
