@@ -162,7 +162,7 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims cla
       claim_sources_[claim.id] = id;
     }
   }
-  if (auto added = members_.add(claims.updates, instant(), effects); !added) return added;
+  STARLING_TRY(members_.add(claims.updates, instant(), effects));
   if (!members_.has_news()) claim_sources_.clear();
   if (claims.parts.empty() || peer == peers_.end()) return {};
   peer->second.parts = claims.parts;

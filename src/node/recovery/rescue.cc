@@ -74,7 +74,7 @@ std::optional<history::Take> unheard_take(replica::Transaction& transaction,
 core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store) {
   AppliedDeletes deletes;
   const auto key_bytes = key_of_applied_delete({}, {}).size();
-  const auto read = store.walk(
+  STARLING_TRY(store.walk(
       ports::Table::audit, applied_delete_prefix, [&](core::BytesView key, core::BytesView value) {
         if (!key.starts_with(applied_delete_prefix) || key.size() != key_bytes) return false;
         core::ByteReader in{key.substr(applied_delete_prefix.size())};
@@ -82,8 +82,7 @@ core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store) 
         deletes.emplace(present, AppliedDelete{.former = in.stamp(),
                                                .first = {core::from_little_endian(value)}});
         return deletes.size() < applied_deletes_max;
-      });
-  if (!read) return std::unexpected(read.error());
+      }));
   return deletes;
 }
 

@@ -408,7 +408,7 @@ core::Result<void> Joining::check_and_merge(const Introduction& theirs,
     return {};
   }
   const auto hash_before = rosters_.newest().hash();
-  if (auto fine = forget_unvouched(theirs.self.id, roster); !fine) return fine;
+  STARLING_TRY(forget_unvouched(theirs.self.id, roster));
   const bool has_forgotten = rosters_.newest().hash() != hash_before;
   auto merged = merge_roster(theirs, other, effects);
   if (has_forgotten) commit();
@@ -428,7 +428,7 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
       other.has_value() || met.membership_history != rosters_.newest().membership_history();
   if (met.relation == Relation::one && has_news) {
     next = rosters_.newest();
-    if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
+    STARLING_TRY(next->follow(met.membership_history, roster));
     add_return_keys(*next, rosters_.newest(), roster);
     add_return_keys(*next, roster, rosters_.newest());
     // A key admits one id, even if the peer's roster conceals which id it had before.
@@ -436,7 +436,7 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   }
   // Nobody would probe a node of another roster, so it would stay alive.
   if (met.relation != Relation::separate) {
-    if (auto added = members_.add(theirs.self, clock_.instant(), effects); !added) return added;
+    STARLING_TRY(members_.add(theirs.self, clock_.instant(), effects));
     members_.on_heard(peer, clock_.instant());
   }
 
@@ -582,7 +582,7 @@ core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership
     const bool is_known_to_both = ours.contains(id) && theirs.contains(id);
     history.forget(id, is_known_to_both ? storage_.stability.known_to_all() : core::Hlc{});
   }
-  if (auto fine = ours.follow(std::move(history)); !fine) return fine;
+  STARLING_TRY(ours.follow(std::move(history)));
   for (const auto id : unvouched) {
     ours.add_removal({id, options_.id});
     drop_member(id);

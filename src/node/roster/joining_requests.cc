@@ -150,7 +150,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids, Re
                           "because they could return. To continue, start a new node and move the "
                           "others to it with starling invite and starling join --keep-data");
   }
-  if (auto fine = rosters_.newest().follow(std::move(history)); !fine) return fine;
+  STARLING_TRY(rosters_.newest().follow(std::move(history)));
 
   // Every check has passed. From here on nothing can fail.
   if (reason == RemovalReason::expelled) {
