@@ -138,15 +138,13 @@ Status Node::status(core::Now now, Members members) {
   status.refused_peers = refused_peers_.list(clock_.instant());
   status.conflict_rules = storage_.shared_conflict_rules();
   status.former_origin = joining_.former_origin();
-  if (status.former_origin) {
-    // A store restored from another member's backup had the id of that member, which may be
-    // running.
-    for (const auto& member : members_.members().rows()) {
-      if (member.id != status.former_origin) continue;
-      const auto row = status_of(member);
-      if (row.is_linked || (row.is_distant && row.state == membership::MemberState::alive))
-        status.former_origin = {};
-    }
+  // A store restored from another member's backup had the id of that member, which may be
+  // running.
+  const auto* const former = members_.members().find(status.former_origin);
+  if (status.former_origin && former != nullptr) {
+    const auto row = status_of(*former);
+    if (row.is_linked || (row.is_distant && row.state == membership::MemberState::alive))
+      status.former_origin = {};
   }
   status.counters = counters_;
   static_cast<replica::Counters&>(status.counters) = storage_.counters;

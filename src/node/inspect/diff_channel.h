@@ -37,7 +37,6 @@ class DiffChannel {
   // `relay` is tried first if there is no link to `member`; it may be zero.
   DiffChannel(Parts parts, core::NodeId member, core::NodeId relay);
 
-  core::NodeId member() const { return member_; }
   void ask(diff::Body question, OnAnswer on_answer);
   // Sends a one-way message. It is dropped if there is currently no route.
   void tell(diff::Body body);

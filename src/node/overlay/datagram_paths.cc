@@ -40,9 +40,8 @@ void DatagramPaths::on_answered(core::NodeId peer) {
 }
 
 void DatagramPaths::on_told(core::NodeId peer, bool is_unanswered, core::Instant now) {
-  const auto found = linked_.find(peer);
-  if (found == linked_.end() && !is_unanswered) return;
-  auto& path = found == linked_.end() ? linked_[peer] : found->second;
+  if (!is_unanswered && !linked_.contains(peer)) return;
+  auto& path = linked_[peer];
   if (!path.is_blocked()) path.since = now;
   path.says_unanswered = is_unanswered;
   if (path.tries == 0 && !path.is_blocked()) linked_.erase(peer);

@@ -24,15 +24,14 @@ void Rest::on_cut(Facts facts) {
   count_down(patient_cuts_);
   facts.ours.cut = {};
   facts.ours.catching_up = false;  // Each new link sets it for a moment.
-  const bool has_news = !has_begun_ || facts.ours != last_.ours;
+  const bool has_news = !last_ || facts.ours != last_->ours;
   if (has_news) wanting_cuts_ = cuts_after_news;
-  if (has_news || !last_.is_waiting || facts.least_frontier != last_.least_frontier)
+  if (has_news || !last_->is_waiting || facts.least_frontier != last_->least_frontier)
     patient_cuts_ = timeout_cuts;
   if (facts.is_waiting && patient_cuts_ > 0)
     wanting_cuts_ = std::max<std::uint64_t>(wanting_cuts_, 1);
   if (wants_leased_roots()) wake();
   last_ = facts;
-  has_begun_ = true;
 }
 
 void Rest::wake() { waking_cuts_ = cuts_for_peers; }

@@ -9,6 +9,7 @@
 // another kind, and every node leases a cut every ten minutes.
 
 #include <cstdint>
+#include <optional>
 
 #include "gossip/messages.h"
 
@@ -28,11 +29,10 @@ class Rest {
   void wake();
 
   bool wants_leased_roots() const { return wanting_cuts_ > 0; }
-  bool is_resting() const { return has_begun_ && waking_cuts_ == 0; }
+  bool is_resting() const { return last_ && waking_cuts_ == 0; }
 
  private:
-  Facts last_;
-  bool has_begun_ = false;
+  std::optional<Facts> last_;  // None before the first cut.
   // The number of cuts that are left in each state.
   std::uint64_t wanting_cuts_ = 0;
   std::uint64_t waking_cuts_ = 0;
