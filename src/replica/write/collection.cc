@@ -27,9 +27,7 @@ ScoreRange ScoreRange::all() {
 
 Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
                        Transaction& transaction, core::BytesView base, OpenKey::Buffers& spare)
-    : open_{storage, clock, writer, transaction, base, spare},
-      transaction_{transaction},
-      now_ms_{open_.now_ms()} {}
+    : open_{storage, clock, writer, transaction, base, spare} {}
 
 // ---- reading ------------------------------------------------------------------------------------
 

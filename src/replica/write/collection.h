@@ -256,10 +256,10 @@ class Collection {
   OpenKey open_;
   Generations generations_{open_};
   Shares shares_{open_, generations_};
-  Transaction& transaction_;
+  Transaction& transaction_ = open_.transaction();
   crdt::KeyMetadata& entry_ = open_.entry();
   const core::Bytes& key_ = open_.key();
-  const std::uint64_t now_ms_;
+  const std::uint64_t now_ms_ = open_.now_ms();
   StreamState stream_state_;
   core::Bytes text_;  // The value that find() has computed.
 };

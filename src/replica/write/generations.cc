@@ -26,13 +26,6 @@ core::Stamp restorable(core::Stamp generation, const Clock& clock) {
 
 }
 
-Generations::Generations(OpenKey& open)
-    : open_{open},
-      transaction_{open.transaction()},
-      entry_{open.entry()},
-      key_{open.key()},
-      now_ms_{open.now_ms()} {}
-
 std::optional<core::RecordHead> Generations::longest_combined() {
   if (!entry_.may_have_siblings || open_.storage().conflict_rules().rule_for(key_) == nullptr)
     return std::nullopt;

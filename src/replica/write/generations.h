@@ -20,7 +20,7 @@ namespace starling::replica {
 class Generations {
  public:
   // `open` must outlive this object.
-  explicit Generations(OpenKey& open);
+  explicit Generations(OpenKey& open) : open_{open} {}
   Generations(const Generations&) = delete;
   Generations& operator=(const Generations&) = delete;
 
@@ -93,10 +93,10 @@ class Generations {
   bool needs_ttl_record(core::BytesView key);
 
   OpenKey& open_;
-  Transaction& transaction_;
-  crdt::KeyMetadata& entry_;
-  const core::Bytes& key_;
-  const std::uint64_t now_ms_;
+  Transaction& transaction_ = open_.transaction();
+  crdt::KeyMetadata& entry_ = open_.entry();
+  const core::Bytes& key_ = open_.key();
+  const std::uint64_t now_ms_ = open_.now_ms();
   std::optional<core::Generation> resumed_;  // If set, all further writes name it.
 };
 

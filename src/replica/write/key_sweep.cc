@@ -60,16 +60,6 @@ core::Bytes visit_part(Transaction& transaction, const core::Range& range,
 
 }
 
-KeySweep::KeySweep(Collection& collection, SweepProgress& progress)
-    : collection_{collection},
-      open_{collection.open_key()},
-      progress_{progress},
-      transaction_{open_.transaction()},
-      entry_{open_.entry()},
-      key_{open_.key()},
-      now_ms_{open_.now_ms()},
-      horizon_{open_.horizon()} {}
-
 bool KeySweep::step() {
   if (!open_.is_stored()) return true;
   open_.mark_changed();

@@ -39,7 +39,8 @@ struct SweepProgress {
 class KeySweep {
  public:
   // Both arguments must outlive this object. Discard `progress` if the transaction does not commit.
-  KeySweep(Collection& collection, SweepProgress& progress);
+  KeySweep(Collection& collection, SweepProgress& progress)
+      : collection_{collection}, progress_{progress} {}
 
   // Handles at most core::limits::chunk_rows elements. Returns true when the sweep has ended.
   bool step();
@@ -70,13 +71,13 @@ class KeySweep {
   void drop_if_unused();
 
   Collection& collection_;
-  OpenKey& open_;
+  OpenKey& open_ = collection_.open_key();
   SweepProgress& progress_;
-  Transaction& transaction_;
-  crdt::KeyMetadata& entry_;
-  const core::Bytes& key_;
-  const std::uint64_t now_ms_;
-  const core::Hlc horizon_;
+  Transaction& transaction_ = open_.transaction();
+  crdt::KeyMetadata& entry_ = open_.entry();
+  const core::Bytes& key_ = open_.key();
+  const std::uint64_t now_ms_ = open_.now_ms();
+  const core::Hlc horizon_ = open_.horizon();
 };
 
 }

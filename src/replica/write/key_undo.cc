@@ -6,17 +6,6 @@
 
 namespace starling::replica {
 
-KeyUndo::KeyUndo(Collection& collection, const history::KeyPlan& plan,
-                 const history::Selection& selection)
-    : collection_{collection},
-      open_{collection.open_key()},
-      plan_{plan},
-      selection_{selection},
-      transaction_{open_.transaction()},
-      entry_{open_.entry()},
-      key_{open_.key()},
-      now_ms_{open_.now_ms()} {}
-
 // The change is newer than what the plan has seen, and is not selected for the undo.
 bool KeyUndo::stays(const core::Stamp& change, const core::Stamp& seen) const {
   return change > seen && !selection_.has(change);

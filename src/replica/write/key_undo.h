@@ -18,8 +18,8 @@ class KeyUndo {
   };
 
   // All arguments must outlive this object. `selection`: Query::widened().
-  KeyUndo(Collection& collection, const history::KeyPlan& plan,
-          const history::Selection& selection);
+  KeyUndo(Collection& collection, const history::KeyPlan& plan, const history::Selection& selection)
+      : collection_{collection}, plan_{plan}, selection_{selection} {}
 
   // Skips each element that others have written since the plan was made.
   Outcome perform();
@@ -33,13 +33,13 @@ class KeyUndo {
   void restore_element(const history::Restore& restore, std::uint64_t expiry_ms);
 
   Collection& collection_;
-  OpenKey& open_;
+  OpenKey& open_ = collection_.open_key();
   const history::KeyPlan& plan_;
   const history::Selection& selection_;
-  Transaction& transaction_;
-  crdt::KeyMetadata& entry_;
-  const core::Bytes& key_;
-  const std::uint64_t now_ms_;
+  Transaction& transaction_ = open_.transaction();
+  crdt::KeyMetadata& entry_ = open_.entry();
+  const core::Bytes& key_ = open_.key();
+  const std::uint64_t now_ms_ = open_.now_ms();
 };
 
 }

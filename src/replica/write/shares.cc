@@ -18,13 +18,6 @@ using crdt::Reading;
 using crdt::Row;
 using crdt::Type;
 
-Shares::Shares(OpenKey& open, Generations& generations)
-    : open_{open},
-      generations_{generations},
-      transaction_{open.transaction()},
-      entry_{open.entry()},
-      key_{open.key()} {}
-
 void Shares::note(const core::ElementKey& key) {
   entry_.has_shares = true;
   if (key.kind != Kind::number) {

@@ -21,7 +21,7 @@ namespace starling::replica {
 class Shares {
  public:
   // Both arguments must outlive this object.
-  Shares(OpenKey& open, Generations& generations);
+  Shares(OpenKey& open, Generations& generations) : open_{open}, generations_{generations} {}
   Shares(const Shares&) = delete;
   Shares& operator=(const Shares&) = delete;
 
@@ -60,9 +60,9 @@ class Shares {
 
   OpenKey& open_;
   Generations& generations_;
-  Transaction& transaction_;
-  crdt::KeyMetadata& entry_;
-  const core::Bytes& key_;
+  Transaction& transaction_ = open_.transaction();
+  crdt::KeyMetadata& entry_ = open_.entry();
+  const core::Bytes& key_ = open_.key();
   bool are_kept_ = false;
 };
 

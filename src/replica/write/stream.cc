@@ -48,12 +48,6 @@ core::Bytes wait_of(const core::Stamp& entry, const crdt::Reading& reading) {
 
 }
 
-Stream::Stream(Collection& collection)
-    : collection_{collection},
-      open_{collection.open_key()},
-      transaction_{open_.transaction()},
-      state_{open_.entry().stream} {}
-
 core::Bytes Stream::index_key(StreamIndex index, core::BytesView rest) const {
   return crdt::begin_of_index(open_.key(), open_.entry().indexes.epoch, index).append(rest);
 }

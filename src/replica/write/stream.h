@@ -38,7 +38,7 @@ class Stream {
   };
 
   // The key is a stream or absent. `collection` must outlive this object.
-  explicit Stream(Collection& collection);
+  explicit Stream(Collection& collection) : collection_{collection} {}
 
   bool exists() const { return collection_.entry().of(crdt::Type::stream).count > 0; }
   const crdt::StreamState& state() const { return state_; }
@@ -106,9 +106,9 @@ class Stream {
   void remove_waiting(core::BytesView name);
 
   Collection& collection_;
-  OpenKey& open_;
-  Transaction& transaction_;
-  crdt::StreamState& state_;
+  OpenKey& open_ = collection_.open_key();
+  Transaction& transaction_ = open_.transaction();
+  crdt::StreamState& state_ = open_.entry().stream;
 };
 
 }
