@@ -29,11 +29,6 @@ Summary Index::Impl::summary_of(BytesView record_key, const RecordHead* head) co
   return summary;
 }
 
-void Index::Impl::change(BytesView record_key, const Summary& delta) {
-  tree.add(record_key, delta);
-  splits.on_change(record_key, delta);
-}
-
 // Removes a record from the tree and from every cut.
 void Index::Impl::leave(BytesView record_key, const RecordHead& head) {
   // Without this boundary its leaf joins the leaf before it. If that one is still to be counted,
@@ -42,7 +37,9 @@ void Index::Impl::leave(BytesView record_key, const RecordHead& head) {
   if (counting.is_left(record_key)) {
     counting.on_change(record_key, std::nullopt);
   } else {
-    change(record_key, Summary{} - summary_of(record_key, &head));
+    const auto delta = Summary{} - summary_of(record_key, &head);
+    tree.add(record_key, delta);
+    splits.on_change(record_key, delta);
     if (is_boundary(record_key)) splits.on_boundary_removed(record_key);
   }
   settling.on_removed(record_key, head);

@@ -37,7 +37,6 @@ struct Index::Impl {
     return boundary_level(key.key_hash(record_key)) != no_boundary;
   }
   Summary summary_of(core::BytesView record_key, const core::RecordHead* head) const;
-  void change(core::BytesView record_key, const Summary& delta);
   void leave(core::BytesView record_key, const core::RecordHead& head);
   void recount(core::BytesView record_key);
 

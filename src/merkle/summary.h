@@ -15,16 +15,6 @@ struct Digest {
   std::uint64_t low = 0;
   std::uint64_t high = 0;
 
-  Digest& operator+=(const Digest& other) {
-    low += other.low;
-    high += other.high;
-    return *this;
-  }
-  Digest& operator-=(const Digest& other) {
-    low -= other.low;
-    high -= other.high;
-    return *this;
-  }
   friend auto operator<=>(const Digest&, const Digest&) = default;
 };
 
@@ -34,12 +24,14 @@ struct Summary {
 
   Summary& operator+=(const Summary& other) {
     count += other.count;
-    digest += other.digest;
+    digest.low += other.digest.low;
+    digest.high += other.digest.high;
     return *this;
   }
   Summary& operator-=(const Summary& other) {
     count -= other.count;
-    digest -= other.digest;
+    digest.low -= other.digest.low;
+    digest.high -= other.digest.high;
     return *this;
   }
   Summary& operator+=(const Digest& item) { return *this += Summary{1, item}; }

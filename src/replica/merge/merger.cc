@@ -402,9 +402,8 @@ void Merger::merge_loaded_slice(Work work) {
 
 void Merger::finish(Work work) {
   STARLING_ASSERT(work.records.empty() && work.next == work.later.size());
-  auto& counters = storage_.counters;
   if (work.gained > 0) {
-    counters.lost_below_horizon += work.gained;
+    storage_.counters.lost_below_horizon += work.gained;
     storage_.notice(
         core::Severity::alarm, "loss",
         std::to_string(work.gained) +
@@ -575,37 +574,35 @@ void Merger::requeue(Work& work, ports::KeyedRecord&& incoming) {
 // The base record is the string or tombstone at the key itself. It ends the older elements.
 void Merger::merge_base(Work& work, ports::KeyedRecord&& incoming) {
   STARLING_ASSERT(!core::is_element(incoming.key));
-  auto& transaction = transaction_;
-  auto& collection = transaction.collection(incoming.key);
+  auto& collection = transaction_.collection(incoming.key);
   const auto& stored = storage_.records.pinned(incoming.key);
   const bool is_found = stored.presence == ports::Presence::found;
   if (!is_found || incoming.record.head > stored.record.head) {
     collection.stage(incoming.key, incoming.record);
   }
-  if (!transaction.finish()) return requeue(work, std::move(incoming));
+  if (!transaction_.finish()) return requeue(work, std::move(incoming));
   // The metadata must change only together with the record.
-  if (!merge_record(work, std::move(incoming))) return transaction.drop();
-  transaction.commit();
+  if (!merge_record(work, std::move(incoming))) return transaction_.drop();
+  transaction_.commit();
 }
 
 void Merger::merge_element(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   STARLING_ASSERT(core::is_element(key));
-  auto& transaction = transaction_;
   const auto element = core::split_element(key);
-  auto& collection = transaction.collection(element.base);
-  const auto* const stored = transaction.hold(key, ports::Want::values);
-  if (transaction.has_cache_misses()) return requeue(work, std::move(incoming));
+  auto& collection = transaction_.collection(element.base);
+  const auto* const stored = transaction_.hold(key, ports::Want::values);
+  if (transaction_.has_cache_misses()) return requeue(work, std::move(incoming));
 
   // Decide, and stage the effects on the metadata. Any question to the collection may miss the
   // cache, so the answers count only once finish() has succeeded.
   if (const auto ender = collection.ended_by(key, record))
     return discard_dead(work, incoming, collection, *ender);
   if (keeps_stored_value(storage_.disk, incoming, *stored)) record.value = stored->record.value;
-  if (is_missing_needed_value(collection, incoming, *stored, transaction.now_ms())) {
-    if (transaction.has_cache_misses()) return requeue(work, std::move(incoming));
+  if (is_missing_needed_value(collection, incoming, *stored, transaction_.now_ms())) {
+    if (transaction_.has_cache_misses()) return requeue(work, std::move(incoming));
     ++work.merged.refused;
-    return transaction.drop();
+    return transaction_.drop();
   }
   auto decision = decide_element(work, collection, element, incoming, *stored);
   // A withdrawal costs clients something only if they can still read the element here.
@@ -614,14 +611,14 @@ void Merger::merge_element(Work& work, ports::KeyedRecord&& incoming) {
   const auto waiting_before = collection.entry().stream.waiting;
   auto reinstated = decision.wins ? collection.reinstate_ttl_of(key, record.head) : std::nullopt;
   if (decision.wins) collection.stage(key, record);
-  if (!transaction.finish()) return requeue(work, std::move(incoming));
+  if (!transaction_.finish()) return requeue(work, std::move(incoming));
 
   // Admit. A stream entry that arrives before its predecessor has a limit of its own. Repairs are
   // exempt, because they close such gaps.
   const bool must_wait = collection.entry().stream.waiting > waiting_before;
   if (must_wait && !work.terms && !has_space_to_wait(storage_.disk, waiting_before, incoming)) {
     ++work.merged.refused;
-    return transaction.drop();
+    return transaction_.drop();
   }
 
   // Store. merge_share() and merge_record() still apply the disk's general limits.
@@ -632,11 +629,11 @@ void Merger::merge_element(Work& work, ports::KeyedRecord&& incoming) {
                              ? decision.wins && merge_share(work, key, std::move(record))
                              : merge_record(work, std::move(incoming), decision.is_no_conflict);
   if (decision.is_refetched) work.gained = gained_before;
-  if (!is_stored) return transaction.drop();
+  if (!is_stored) return transaction_.drop();
   if (reinstated) storage_.records.merge_in(reinstated->key, std::move(reinstated->record));
   // A journal entry for the whole gain would overlap with one for the rest.
   if (decision.divided) storage_.records.drop_journaled(key, *decision.divided);
-  transaction.commit();
+  transaction_.commit();
 }
 
 Merger::ElementDecision Merger::decide_element(Work& work, Collection& collection,
@@ -650,7 +647,7 @@ Merger::ElementDecision Merger::decide_element(Work& work, Collection& collectio
 
   // A TTL record must not retire while increments here still depend on it.
   if (record.head.is_retired() && core::holds(core::Guard::merge_reinstates_ttl) &&
-      collection.has_gain_under(key))
+      collection.generations().has_gain_under(key))
     record.head = crdt::reinstated(record.head);
 
   // An older version of a share may still be the newest one of some cut.
@@ -692,7 +689,6 @@ Merger::ElementDecision Merger::decide_element(Work& work, Collection& collectio
 // The element has lost to a delete or TTL. It is not stored, but does not count as refused either.
 void Merger::discard_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                           const core::Bytes& ender) {
-  auto& transaction = transaction_;
   // The peer must learn what has ended the element, even if that is in no tree.
   const bool is_ended_by_ttl = core::is_element(ender);
   if (is_ended_by_ttl || core::is_share(incoming.key) ||
@@ -701,7 +697,7 @@ void Merger::discard_dead(Work& work, const ports::KeyedRecord& incoming, Collec
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
   // set_aside_if_outdated() needs that record in memory.
   if (is_peer_authoritative(work) && !storage_.records.is_pinned(ender))
-    transaction.note_miss(ender);
+    transaction_.note_miss(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
   // element is late, a repair may have restored their tombstones, so this node keeps its own.
   const auto& ours = storage_.records.pinned(incoming.key);
@@ -710,10 +706,11 @@ void Merger::discard_dead(Work& work, const ports::KeyedRecord& incoming, Collec
   const bool replaces_tombstone = ours.presence == ports::Presence::found &&
                                   ours.record.head.tombstone &&
                                   ours.record.head < incoming.record.head;
-  if (replaces_tombstone && !has_cut_passed) collection.remove_deleted(incoming.key);
-  if (!transaction.finish()) return requeue(work, ports::KeyedRecord{incoming});
+  if (replaces_tombstone && !has_cut_passed)
+    transaction_.remove(incoming.key, collection.entry().floor);
+  if (!transaction_.finish()) return requeue(work, ports::KeyedRecord{incoming});
   keep_row_of_dead(storage_.records.recorder(), incoming, ours, collection.entry().floor);
-  transaction.commit();
+  transaction_.commit();
   if (is_peer_authoritative(work)) set_aside_if_outdated(work, incoming, ender);
 }
 

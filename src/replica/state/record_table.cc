@@ -68,7 +68,8 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       tombstone_bytes_{persisted.purgeable.tombstone_key_bytes +
                        persisted.purgeable.tombstones * stamp_bytes},
       passed_{persisted.purgeable.passed},
-      oldest_waiting_{persisted.purgeable.next} {}
+      oldest_waiting_{persisted.purgeable.next},
+      rescued_{persisted.rescued_records} {}
 
 void RecordTable::prefetch(core::BytesView base, core::BytesView element) {
   prefetch(base);

@@ -217,7 +217,6 @@ class RecordTable {
   // lower bound, since the oldest such record may have been overwritten.
   std::optional<core::Hlc> oldest_waiting() const { return oldest_waiting_; }
   // A version that was set aside twice counts twice until the next start.
-  void count_rescued(ports::RescueCount records) { rescued_ = records; }
   ports::RescueCount rescued() const { return rescued_; }
   // How often this process has set a record aside. If this has grown since a listing of the rescue
   // list was requested, the listing may lack records.

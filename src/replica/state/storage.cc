@@ -24,7 +24,6 @@ Storage::Storage(const Options& options_, const Persisted& persisted, const port
       disk{options.disk},
       clock_{clock},
       on_recount_needed_{std::move(on_recount_needed)} {
-  records.count_rescued(persisted.rescued_records);
   stability.recall_acknowledged(persisted.acknowledged);
 }
 

@@ -160,8 +160,6 @@ class Collection {
                          const core::RecordHead& withdrawal);
   // Drops the value of this element if its own expiry had passed by this time.
   void stub_if_expired(core::BytesView element, std::uint64_t expired_by_ms);
-  // Removes this record from the node, for the delete of its key.
-  void remove_deleted(core::BytesView key);
   // Replaces an element that is not counted, because its generation has ended, by a tombstone with
   // the same stamp. That still beats older versions, but loses to the element itself.
   void replace_by_tombstone(core::BytesView key);
@@ -187,15 +185,10 @@ class Collection {
   FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost) {
     return generations_.former_ttl_of(key, lost);
   }
-  void resume(const core::Generation& former) { generations_.resume(former); }
   std::uint64_t field_expiry_of(const core::ElementKey& share) {
     return generations_.field_expiry_of(share);
   }
-  void restore_ttl(core::BytesView ttl_key, std::uint64_t end_ms) {
-    generations_.restore_ttl(ttl_key, end_ms);
-  }
   bool has_data_under(core::BytesView ttl_key) { return generations_.has_data_under(ttl_key); }
-  bool has_gain_under(core::BytesView ttl_key) { return generations_.has_gain_under(ttl_key); }
   void keep_increments() { shares_.keep(); }
   void restore_take(const history::Take& taken) { shares_.restore_take(taken); }
 

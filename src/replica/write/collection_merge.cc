@@ -159,8 +159,6 @@ bool Collection::may_have_longer_ttl(core::BytesView dead) {
          is_ttl_in_doubt(open_.storage().stability, key, record);
 }
 
-void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
-
 void Collection::replace_by_tombstone(core::BytesView key) {
   STARLING_ASSERT(core::split_element(key, key_.size()).suffix.empty());
   transaction_.replace_by_tombstone(key);

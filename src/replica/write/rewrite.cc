@@ -70,7 +70,7 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
   }
   const auto key = core::split_element(encoded);
   if (key.is_ttl) {
-    collection.restore_ttl(encoded, record.head.expiry_ms);
+    collection.generations().restore_ttl(encoded, record.head.expiry_ms);
     return Rewritten::done;
   }
   const auto type = crdt::type_of(key.kind);
@@ -78,7 +78,7 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
   if (present != type && present != crdt::Type::none) return Rewritten::other_type;
   const auto name = crdt::name_of(key, record.value);
   const auto [long_name, payload, generation] = crdt::split_value(key, record.value);
-  if (!record.head.tombstone) collection.resume(generation);
+  if (!record.head.tombstone) collection.generations().resume(generation);
   if (key.is_share) {
     return add_gain(collection, key, name, *crdt::Share::decode(payload), string);
   }

@@ -163,18 +163,17 @@ void Sweeper::on_time() {
 
 std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& [base, job] = *at;
-  auto& transaction = transaction_;
-  transaction.begin(Transaction::Role::upkeep);
+  transaction_.begin(Transaction::Role::upkeep);
   // Ordinary listings run a few at a time, which leaves most of the CPU to clients. To catch up,
   // many small keys must be listed in each round trip to the workers.
   const bool wants_short_listing = (has_backlog_ || is_busy()) && !job.has_listed;
   // The keys of a backlog are old, so they are rarely in memory.
-  if (wants_short_listing) transaction.skip_listings_in_memory();
+  if (wants_short_listing) transaction_.skip_listings_in_memory();
   auto progress = job.progress;
   progress.is_awaited = !job.waiting.empty();
   progress.stub_bound_ms = stub_bound_ms_;
   progress.may_await_ttl = may_await_ttls();
-  auto& collection = transaction.collection(base);
+  auto& collection = transaction_.collection(base);
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
   const bool is_refused = collection.entry().sweep.is_clearing() && !may_write();
@@ -183,12 +182,12 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   progress.may_withdraw = conflict && may_write() && withdrawal_waits_.is_over(*conflict);
   progress.has_timed_out = conflict && withdrawal_waits_.has_timed_out(conflict->hlc);
   KeySweep sweep{collection, progress};
-  const bool is_done = !is_refused && !transaction.has_cache_misses() && sweep.step();
+  const bool is_done = !is_refused && !transaction_.has_cache_misses() && sweep.step();
   const bool keeps_waiting = progress.is_awaited && !is_done && sweep.keeps_calls_waiting();
-  const auto rows = transaction.rows_used();
-  if (!transaction.finish()) {
+  const auto rows = transaction_.rows_used();
+  if (!transaction_.finish()) {
     CacheMisses misses;
-    transaction.drop(&misses);
+    transaction_.drop(&misses);
     // Records from the future cannot be replaced. The next sweep of the key tries again.
     job.progress.has_withdrawn |= misses.refusal.has_value();
     auto needs = job.working_set.extend(std::move(misses));
@@ -212,7 +211,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   set_overdue(job, may_find_stubs || (entry.sweep.is_removing() && is_late));
   if (!entry.sweep.is_removing()) job.since = clock_.instant();
   auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
-  transaction.commit();
+  transaction_.commit();
   stepped_at_ = clock_.instant();
   if (debt_steps_ > 0) --debt_steps_;
   if (!waiting.empty()) --awaited_;
