@@ -41,8 +41,7 @@ bool is_stub(core::BytesView key, const core::Record& record) {
 
 bool is_placeholder(core::BytesView key, const core::RecordHead& head) {
   if (head != placeholder_for(head)) return false;
-  return core::is_element(key) && core::split_element(key).suffix.empty() &&
-         !core::is_ttl_record(key);
+  return core::is_element(key) && core::split_element(key).suffix.empty();
 }
 
 bool is_placeholder_for(core::BytesView key, const core::RecordHead& tombstone,

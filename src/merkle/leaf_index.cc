@@ -302,14 +302,7 @@ const Summary& LeafIndex::summary_of_leaf(core::BytesView key) const {
   return leaf_with(key).summary;
 }
 
-bool LeafIndex::has_leaf_at(core::BytesView key) const {
-  for (const auto* node = root_.get();;) {
-    const auto& child = node->children[node->index_of(key)];
-    if (child.begin == key) return true;
-    if (!child.below) return false;
-    node = child.below.get();
-  }
-}
+bool LeafIndex::has_leaf_at(core::BytesView key) const { return leaf_with(key).begin == key; }
 
 std::optional<int> LeafIndex::top_level(const core::Range& range) const {
   int height = root_height;

@@ -9,6 +9,7 @@
 #include "core/limits.h"
 #include "crdt/element.h"
 #include "crdt/stub.h"
+#include "crdt/ttl_keys.h"
 #include "replica/limits.h"
 
 namespace starling::replica {
@@ -93,8 +94,7 @@ void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
   for (core::Space space = 0; space < core::databases; ++space) {
     if (max_ttl_.databases().contains(space)) continue;
     walking_[space] = 0;
-    if (std::exchange(walked_[space], 0) == 0) continue;
-    save_walked();
+    if (std::exchange(walked_[space], 0) != 0) save_walked();
   }
 }
 
@@ -208,17 +208,12 @@ void MaxTtlJob::note_if_ended(const core::Bytes& key, const core::RecordHead& he
 // after that end does not count, because its writer did not know of the TTL.
 bool MaxTtlJob::has_expired(core::BytesView key, const core::Record& record) const {
   if (!core::is_element(key)) return false;
-  const auto element = core::split_element(key);
   if (crdt::is_stub(key, record)) return true;
-  if (element.is_ttl || !crdt::is_well_formed(element, record)) return false;
   const auto is_ended_by = [&](const core::Bytes& ttl_record) {
     const auto end = ended_.find(ttl_record);
     return end != ended_.end() && record.head.made().hlc.ms() <= end->second;
   };
-  const auto generation = crdt::split_value(element, record.value).generation;
-  return is_ended_by(core::encode_key_ttl(element.base, generation.id)) ||
-         (element.is_share && element.kind == core::Kind::field &&
-          is_ended_by(core::encode_field_ttl(element.element, element.first_generation())));
+  return std::ranges::any_of(crdt::ttl_keys_of(key, record), is_ended_by);
 }
 
 void MaxTtlJob::bring_within_limit(const core::Bytes& key) {

@@ -671,8 +671,7 @@ bool RecordTable::pass(const core::PurgePoint& point, std::vector<ports::Purgeab
   const auto changes = watch_.end();
   if (!changes) return false;
   std::vector<merkle::KeyHead> leaving;
-  const auto missing =
-      missing_from_index({core::Bytes{core::keys_begin}, core::Bytes{core::keys_end}});
+  const auto missing = missing_from_index(core::all_keys());
   for (auto& [key, head, value_bytes] : listed) {
     if (!changes->contains(key) && !missing.contains(key))
       leaving.push_back({std::move(key), head});

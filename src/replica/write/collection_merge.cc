@@ -150,13 +150,12 @@ void Collection::journal_deleted(core::BytesView key, const core::Record& dead) 
 }
 
 bool Collection::may_have_longer_ttl(core::BytesView dead) {
-  const auto* const stored = transaction_.hold(dead, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return false;
+  const auto* const record = transaction_.hold_record(dead);
+  if (record == nullptr) return false;
   const auto key = core::split_element(dead);
-  const auto& record = stored->record;
-  if (!key.is_share && record.head.stamp <= entry_.floor) return false;  // Deleted, not expired.
-  return open_.storage().stability.is_of_absent(last_write_of(key, record)) &&
-         is_ttl_in_doubt(open_.storage().stability, key, record);
+  if (!key.is_share && record->head.stamp <= entry_.floor) return false;  // Deleted, not expired.
+  return open_.storage().stability.is_of_absent(last_write_of(key, *record)) &&
+         is_ttl_in_doubt(open_.storage().stability, key, *record);
 }
 
 void Collection::replace_by_tombstone(core::BytesView key) {
@@ -165,10 +164,9 @@ void Collection::replace_by_tombstone(core::BytesView key) {
 }
 
 void Collection::stub_if_expired(core::BytesView element, std::uint64_t expired_by_ms) {
-  const auto* const stored = transaction_.hold(element, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto& record = stored->record;
-  auto stub = crdt::stub_of_element(element, record.head, record.value, 0, expired_by_ms);
+  const auto* const record = transaction_.hold_record(element);
+  if (record == nullptr) return;
+  auto stub = crdt::stub_of_element(element, record->head, record->value, 0, expired_by_ms);
   if (!stub) return;
   const auto changes = entry_.changes;
   open_.change_element(element, no_generation, [&](const crdt::Reading&) {
@@ -178,13 +176,13 @@ void Collection::stub_if_expired(core::BytesView element, std::uint64_t expired_
 }
 
 void Collection::journal_if_dead(core::BytesView key) {
-  const auto* const stored = transaction_.hold(key, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto ender = ended_by(key, stored->record);
+  const auto* const record = transaction_.hold_record(key);
+  if (record == nullptr) return;
+  const auto ender = ended_by(key, *record);
   // A delete of this node has seen what is stored here. Its context is complete only at the commit.
   const bool is_seen = ender == key_ && !core::is_share(key) && open_.base() &&
                        open_.writer().has_written(open_.base()->stamp);
-  if (ender && !is_seen) journal_dead(key, stored->record, *ender);
+  if (ender && !is_seen) journal_dead(key, *record, *ender);
 }
 
 // Increments that a text hides: the text is no number, and its writer had not seen them.
@@ -195,19 +193,18 @@ void Collection::journal_gains(core::BytesView element) {
   if (key.kind == Kind::scored) return;  // A score is always a number.
   const auto sum = is_number ? gain() : open_.read(element).gain;
   if (!sum) return;
-  const auto* const stored = transaction_.hold(is_number ? key_ : element, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto& text = stored->record;
+  const auto* const text = transaction_.hold_record(is_number ? key_ : element);
+  if (text == nullptr) return;
   // A text that is itself absent hides nothing.
-  if (!text.head.is_live(now_ms_)) return;
-  if (!is_number && is_hidden(key, text)) return;
+  if (!text->head.is_live(now_ms_)) return;
+  if (!is_number && is_hidden(key, *text)) return;
   const auto payload =
-      is_number ? core::BytesView{text.value} : crdt::split_value(key, text.value).payload;
+      is_number ? core::BytesView{text->value} : crdt::split_value(key, text->value).payload;
   if (crdt::Decimal::parse(payload)) return;  // The increments add to it.
   transaction_.each(crdt::range_of_element(element), Direction::forwards, 0, [&](const Row& row) {
     Reading one;
     one.add(core::split_element(row.key), row, entry_.floors(), now_ms_, open_.is_listed());
-    if (one.gain) journal(row.key, record_of(row), text);
+    if (one.gain) journal(row.key, record_of(row), *text);
     return true;
   });
 }

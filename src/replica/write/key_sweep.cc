@@ -315,10 +315,8 @@ core::Bytes KeySweep::remove_marks(const core::Bytes& from) {
   auto next = visit_part(transaction_, range, [&](const crdt::Row& row) {
     const auto mark = crdt::Mark::decode(row.value).live_from;
     const auto element = core::begin_of_elements(key_).append(row.key.substr(prefix_bytes));
-    bool is_needed = false;
-    transaction_.each({element + '\0', core::encode_field_ttl(element, {mark, {}})},
-                      core::Direction::forwards, 0,
-                      [&](const crdt::Row&) { return !(is_needed = true); });
+    const core::Range before_mark{element + '\0', core::encode_field_ttl(element, {mark, {}})};
+    const bool is_needed = !transaction_.first_key(before_mark, core::Direction::forwards).empty();
     has_others |= is_needed;
     if (!is_needed) unused.emplace_back(row.key);
   });
@@ -513,12 +511,8 @@ void KeySweep::drop_if_unused() {
     const auto ttl = open_.head_at(core::encode_key_ttl(key_, entry_.last_ended));
     if (ttl && !ttl->tombstone) return;
   }
-  open_.set_dropped(true);
-  transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
-                    0, [this](const crdt::Row&) {
-                      open_.set_dropped(false);
-                      return false;
-                    });
+  const auto elements = core::range_beginning(core::begin_of_elements(key_));
+  open_.set_dropped(transaction_.first_key(elements, core::Direction::forwards).empty());
   if (!open_.is_dropped() || !entry_.indexes.has_marks) return;
   entry_.indexes.has_obsolete = remove_index_entries(marks_of(key_)) > 0;
   open_.set_dropped(!entry_.indexes.has_obsolete);

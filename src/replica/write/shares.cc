@@ -54,27 +54,22 @@ bool Shares::can_continue(const Row& share) const {
 
 // Finds the share that this node continues in a generation. `key` names it with the series from the
 // key metadata, and receives its real key. Null: there is none, or a record is not in memory.
-const ports::ReadResult* Shares::hold_own(core::Bytes& key, const core::Generation& generation) {
-  // Writing over a corrupt share would replace the good copies of peers.
-  const auto hold = [this](core::BytesView record_key) {
-    const auto* const stored = transaction_.hold(record_key, ports::Want::values);
-    return stored != nullptr && stored->presence == ports::Presence::found ? stored : nullptr;
-  };
+// A corrupt share is skipped, because writing over it would replace the good copies of peers.
+const core::Record* Shares::hold_own(core::Bytes& key, const core::Generation& generation) {
   if (!entry_.has_shares) return nullptr;
   // A counter's metadata remembers the series, so INCR needs no listing. Fields and scores find
   // their share among the rows that they have read anyway.
   if (core::split_element(key, key_.size()).kind == Kind::number) {
     if (entry_.own_series == 0) return nullptr;
-    const auto* const stored = hold(key);
-    if (stored != nullptr && can_continue(Row::of(key, stored->record.value, stored->record.head)))
-      return stored;
+    const auto* const stored = transaction_.hold_record(key);
+    if (stored != nullptr && can_continue(Row::of(key, stored->value, stored->head))) return stored;
     // The series may be that of another generation.
     if (transaction_.has_cache_misses() || !entry_.has(generation)) return nullptr;
   }
-  const ports::ReadResult* stored = nullptr;
+  const core::Record* stored = nullptr;
   const auto own = core::range_beginning(key.substr(0, key.size() - sizeof entry_.own_series));
   transaction_.each(own, Direction::forwards, 0, [&](const Row& row) {
-    if (can_continue(row)) stored = hold(key = row.key);
+    if (can_continue(row)) stored = transaction_.hold_record(key = row.key);
     return stored == nullptr;
   });
   return stored;
@@ -97,7 +92,7 @@ void Shares::add(Type type, core::BytesView name, crdt::Amount amount,
   }
   const auto* const stored = hold_own(key, generation);
   const auto first = core::split_element(key, key_.size()).first_generation().hlc;
-  const auto made = stored != nullptr ? stored->record.head.made().hlc : core::Hlc{};
+  const auto made = stored != nullptr ? stored->head.made().hlc : core::Hlc{};
   // The stamp must follow the share's last change, and the beginning of its generations.
   const auto now =
       transaction_.stamp_above(std::max({open_.stamps_above(), made, generation.id.hlc, first}));
@@ -109,11 +104,11 @@ void Shares::add(Type type, core::BytesView name, crdt::Amount amount,
   }
   const auto split = core::split_element(key, key_.size());
   open_.change_element(split.element, first, [&](const Reading&) {
-    const auto before = stored != nullptr ? crdt::split_value(split, stored->record.value).payload
-                                          : core::BytesView{};
+    const auto before =
+        stored != nullptr ? crdt::split_value(split, stored->value).payload : core::BytesView{};
     note(split);
     write(key, name, open_.writer().increment(before, split.kind, amount, now.hlc),
-          stored != nullptr ? stored->record.head.stamp : now, now);
+          stored != nullptr ? stored->head.stamp : now, now);
   });
 }
 
@@ -134,10 +129,10 @@ void Shares::reset(const core::Range& range, core::Hlc begun_up_to) {
 }
 
 void Shares::take_all(core::BytesView key, TakenBy by) {
-  const auto* const stored = transaction_.hold(key, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto head = stored->record.head;
-  const auto value = crdt::split_value(core::split_element(key), stored->record.value);
+  const auto* const stored = transaction_.hold_record(key);
+  if (stored == nullptr) return;
+  const auto head = stored->head;
+  const auto value = crdt::split_value(core::split_element(key), stored->value);
   auto share = crdt::Share::decode(value.payload);
   if (!share) return;
   if (by == TakenBy::withdrawal) {
@@ -170,10 +165,10 @@ void Shares::reset_element(core::BytesView element) {
 }
 
 void Shares::take_planned(const history::Take& planned) {
-  const auto* const stored = transaction_.hold(planned.key, ports::Want::values);
-  if (stored == nullptr || stored->presence != ports::Presence::found) return;
-  const auto head = stored->record.head;
-  const auto value = crdt::split_value(core::split_element(planned.key), stored->record.value);
+  const auto* const stored = transaction_.hold_record(planned.key);
+  if (stored == nullptr) return;
+  const auto head = stored->head;
+  const auto value = crdt::split_value(core::split_element(planned.key), stored->value);
   auto share = crdt::Share::decode(value.payload);
   if (!share) return;
   if (head.stamp != planned.stamp) return;           // It is not the share that the plan has seen.

@@ -55,7 +55,7 @@ class Shares {
   void write(core::BytesView key, core::BytesView long_name, core::Bytes payload,
              const core::Stamp& since, const core::Stamp& now);
   bool can_continue(const crdt::Row& share) const;
-  const ports::ReadResult* hold_own(core::Bytes& key, const core::Generation& generation);
+  const core::Record* hold_own(core::Bytes& key, const core::Generation& generation);
   bool is_too_long_to_clear(const core::Range& range);
 
   OpenKey& open_;

@@ -218,6 +218,11 @@ const ports::ReadResult* Transaction::hold(core::BytesView key, Want want) {
   return slot == nullptr ? nullptr : show(*slot);
 }
 
+const core::Record* Transaction::hold_record(core::BytesView key) {
+  const auto* const stored = hold(key, Want::values);
+  return stored != nullptr && stored->presence == Presence::found ? &stored->record : nullptr;
+}
+
 const ports::ReadResult* Transaction::show(const Slot& slot) {
   has_read_unwritten_ |= records_.is_unwritten(slot.pin);
   return &slot.present();
@@ -447,9 +452,9 @@ core::Bytes Transaction::first_key(const core::Range& range, Direction direction
 }
 
 std::optional<core::Bytes> Transaction::derived(core::BytesView key) {
-  const auto* const stored = hold(key, Want::values);
-  if (stored == nullptr || stored->presence != Presence::found) return std::nullopt;
-  return stored->record.value;
+  const auto* const entry = hold_record(key);
+  if (entry == nullptr) return std::nullopt;
+  return entry->value;
 }
 
 // The prefix has a stamp of this attempt, so the store has no key with it. Asking the disk would

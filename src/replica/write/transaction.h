@@ -105,7 +105,9 @@ class Transaction {
   // Keeps the record in memory until the attempt ends, and returns it as read() does. The pointer
   // stays valid, but shows no later change.
   const ports::ReadResult* hold(core::BytesView key, ports::Want want);
-  // The same for all keys under which it may have siblings. None after write().
+  // As hold(), with the value. Null if the record is absent, corrupt or not in memory.
+  const core::Record* hold_record(core::BytesView key);
+  // As hold(), for all keys under which it may have siblings. None after write().
   std::vector<std::pair<core::Bytes, const ports::ReadResult*>> siblings_of(core::BytesView key,
                                                                             ports::Want want);
   // Visits elements, or entries of a score or expiry index, without tombstones. First skips `skip`
