@@ -8,24 +8,18 @@
 namespace starling::core {
 namespace {
 
-constexpr std::array<std::pair<ConflictRule::Kind, std::string_view>, 6> kinds{{
-    {ConflictRule::Kind::latest, "latest"},
-    {ConflictRule::Kind::max, "max"},
-    {ConflictRule::Kind::min, "min"},
-    {ConflictRule::Kind::together, "union"},
-    {ConflictRule::Kind::merge_json, "merge-json"},
-    {ConflictRule::Kind::prefer, "prefer"},
-}};
+// In the order of ConflictRule::Kind.
+constexpr std::array<std::string_view, 6> kind_names{"latest", "max",        "min",
+                                                     "union",  "merge-json", "prefer"};
 
 }
 
-std::string_view name_of(ConflictRule::Kind kind) {
-  return std::ranges::find(kinds, kind, &decltype(kinds)::value_type::first)->second;
-}
+std::string_view name_of(ConflictRule::Kind kind) { return kind_names[std::to_underlying(kind)]; }
 
 std::optional<ConflictRule::Kind> conflict_rule_named(std::string_view name) {
-  const auto found = std::ranges::find(kinds, name, &decltype(kinds)::value_type::second);
-  return found == kinds.end() ? std::nullopt : std::optional{found->first};
+  const auto found = std::ranges::find(kind_names, name);
+  if (found == kind_names.end()) return std::nullopt;
+  return static_cast<ConflictRule::Kind>(found - kind_names.begin());
 }
 
 std::optional<Record> ConflictRules::read(const ConflictRule& rule, Writes writes,

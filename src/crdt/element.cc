@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/byte_reader.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "crdt/list_position.h"
@@ -323,10 +324,8 @@ core::Bytes Mark::encode() const {
 
 Mark Mark::decode(core::BytesView bytes) {
   if (bytes.size() != 25) return {};
-  const auto timestamp = [&](std::size_t at) {
-    return core::Hlc{core::little_endian_at(bytes, at)};
-  };
-  return {core::little_endian_at(bytes), timestamp(8), timestamp(16), bytes[24] != 0};
+  core::ByteReader in{bytes};
+  return {in.number(), in.timestamp(), in.timestamp(), in.number(1) != 0};
 }
 
 core::Bytes mark_key(core::BytesView base, core::BytesView element) {

@@ -1,10 +1,8 @@
 #include "merkle/hash.h"
 
-#include <bit>
-#include <cstring>
-
 #include "core/assert.h"
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "core/prng.h"
 
 #define XXH_INLINE_ALL
@@ -13,19 +11,8 @@
 namespace starling::merkle {
 namespace {
 
-char* put(char* out, std::uint64_t number) {
-  if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
-  std::memcpy(out, &number, sizeof number);
-  return out + sizeof number;
-}
-
-char* put(char* out, const core::Stamp& stamp) {
-  return put(put(out, stamp.hlc.value), stamp.origin.value);
-}
-
-char* put(char* out, core::BytesView bytes) {
-  std::memcpy(out, bytes.data(), bytes.size());
-  return out + bytes.size();
+char* put_stamp(char* out, const core::Stamp& stamp) {
+  return core::put_little_endian(core::put_little_endian(out, stamp.hlc.value), stamp.origin.value);
 }
 
 // Length of the key, two stamps, value hash, expiry; the tombstone flag.
@@ -44,19 +31,19 @@ DigestKey::DigestKey(core::BytesView secret) {
   STARLING_ASSERT(!secret.empty());
   char* out = secret_.data();
   for (std::uint64_t counter = 0; out != secret_.data() + bytes; ++counter) {
-    out = put(out, XXH3_64bits_withSeed(secret.data(), secret.size(), counter));
+    out = core::put_little_endian(out, XXH3_64bits_withSeed(secret.data(), secret.size(), counter));
   }
 }
 
 Digest DigestKey::item(core::BytesView key, const core::RecordHead& head) const {
   STARLING_ASSERT(key.size() <= core::limits::encoded_key_bytes_max);
   char buffer[core::limits::encoded_key_bytes_max + item_bytes_beside_key];
-  char* end = put(buffer, key.size());
-  end = put(end, key);
-  end = put(end, head.stamp);
-  end = put(end, head.amended);
-  end = put(end, head.value_hash);
-  end = put(end, head.expiry_ms);
+  char* end = core::put_little_endian(buffer, key.size());
+  end += key.copy(end, key.size());
+  end = put_stamp(end, head.stamp);
+  end = put_stamp(end, head.amended);
+  end = core::put_little_endian(end, head.value_hash);
+  end = core::put_little_endian(end, head.expiry_ms);
   *end++ = static_cast<char>(flags_of(head));
   const auto size = static_cast<std::size_t>(end - buffer);
   const auto hash = XXH3_128bits_withSecret(buffer, size, secret_.data(), bytes);

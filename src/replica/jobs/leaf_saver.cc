@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/byte_reader.h"
 #include "core/bytes.h"
 #include "core/little_endian.h"
 #include "replica/state/storage.h"
@@ -40,23 +41,14 @@ core::Bytes encode(const Storage& storage) {
   return bytes;
 }
 
-std::vector<std::uint64_t> decode(core::BytesView bytes) {
-  std::vector<std::uint64_t> numbers;
-  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
-    numbers.push_back(core::from_little_endian(bytes.substr(0, 8)));
-  }
-  return numbers;
-}
-
-// Leaves saved under a later horizon lack tombstones that the tree must hold under this one.
-bool are_ours(const std::vector<std::uint64_t>& told, const Storage& storage, core::Hlc horizon) {
-  return told.size() >= 4 && told[0] == (format_version << 32 | merkle::digest_version) &&
-         told[1] == storage.index.digest_key().key_hash({}) && told[2] <= horizon.value;
-}
-
 bool restore(Storage& storage, const Persisted& persisted) {
-  const auto told = decode(persisted.tree);
-  if (!are_ours(told, storage, persisted.horizon)) return false;
+  core::ByteReader in{persisted.tree};
+  if (in.number() != (format_version << 32 | merkle::digest_version)) return false;
+  if (in.number() != storage.index.digest_key().key_hash({})) return false;
+  // Leaves saved under a later horizon lack tombstones that the tree must hold under this one.
+  if (in.timestamp() > persisted.horizon) return false;
+  const auto largest = in.timestamp();
+  if (in.is_truncated()) return false;
   const auto& purgeable = persisted.purgeable;
   // Too many records were passed to list their keys, so the leaves to count again are unknown.
   if (purgeable.passed > purgeable.passed_keys.size()) return false;
@@ -67,10 +59,11 @@ bool restore(Storage& storage, const Persisted& persisted) {
     if (!leaf) return false;
     leaves.push_back(*std::move(leaf));
   }
-  for (std::size_t i = 4; i + 1 < told.size(); i += 2) {
-    storage.origins.note(core::Stamp{{told[i + 1]}, {told[i]}});
+  while (in.rest().size() >= 2 * 8) {
+    const auto origin = in.node_id();
+    storage.origins.note(core::Stamp{in.timestamp(), origin});
   }
-  if (!storage.index.restore(leaves, core::Hlc{told[3]})) return false;
+  if (!storage.index.restore(leaves, largest)) return false;
   // The leaves of these keys may have been saved before the horizon passed the records.
   for (const auto& key : purgeable.passed_keys) storage.index.recount(key);
   return true;

@@ -1,9 +1,8 @@
 #pragma once
 // A fixed-size set of keys, implemented as a single-hash Bloom filter. It can have false positives.
 
-#include <array>
+#include <bitset>
 #include <cstddef>
-#include <cstdint>
 
 #include "core/bytes.h"
 #include "merkle/hash.h"
@@ -12,25 +11,15 @@ namespace starling::replica {
 
 class KeyFilter {
  public:
-  void add(core::BytesView key) {
-    const auto hash = merkle::value_hash(key);
-    words_[word_of(hash)] |= bit_of(hash);
-  }
-  void add(const KeyFilter& other) {
-    for (std::size_t at = 0; at < size; ++at) words_[at] |= other.words_[at];
-  }
-  bool may_have(core::BytesView key) const {
-    const auto hash = merkle::value_hash(key);
-    return (words_[word_of(hash)] & bit_of(hash)) != 0;
-  }
-  bool is_empty() const { return words_ == decltype(words_){}; }
+  void add(core::BytesView key) { bits_.set(bit_of(key)); }
+  void add(const KeyFilter& other) { bits_ |= other.bits_; }
+  bool may_have(core::BytesView key) const { return bits_.test(bit_of(key)); }
+  bool is_empty() const { return bits_.none(); }
 
  private:
-  static constexpr std::size_t size = 8;
-  static std::size_t word_of(std::uint64_t hash) { return hash / 64 % size; }
-  static std::uint64_t bit_of(std::uint64_t hash) { return std::uint64_t{1} << (hash % 64); }
+  std::size_t bit_of(core::BytesView key) const { return merkle::value_hash(key) % bits_.size(); }
 
-  std::array<std::uint64_t, size> words_{};
+  std::bitset<512> bits_;
 };
 
 }

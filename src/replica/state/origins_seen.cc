@@ -7,16 +7,13 @@
 namespace starling::replica {
 
 void OriginsSeen::note(const core::Stamp& stamp) {
-  auto found = newest_.find(stamp.origin);
-  if (found == newest_.end()) {
-    // Room for all members and as many forgotten ones.
-    if (newest_.size() >= 2 * core::limits::roster_members_max) {
-      newest_.erase(
-          std::ranges::min_element(newest_, {}, [](const auto& entry) { return entry.second; }));
-    }
-    found = newest_.emplace(stamp.origin, core::Hlc{}).first;
+  // Room for all members and as many forgotten ones.
+  if (newest_.size() >= 2 * core::limits::roster_members_max && !newest_.contains(stamp.origin)) {
+    newest_.erase(
+        std::ranges::min_element(newest_, {}, [](const auto& entry) { return entry.second; }));
   }
-  found->second = std::max(found->second, stamp.hlc);
+  auto& newest = newest_[stamp.origin];
+  newest = std::max(newest, stamp.hlc);
 }
 
 void OriginsSeen::note(const core::RecordHead& head) {

@@ -10,15 +10,14 @@ core::Result<ports::Listing> ListRange::read(const ports::Snapshot& from) const 
   constexpr std::size_t part_records = 1024;
   ports::Listing whole{{}, {}, range};
   for (auto rest = range; !rest.is_empty();) {
-    auto part = from.list(rest, {options.want, part_records, options.bytes_max});
-    if (!part) return part;
-    std::erase_if(part->records, [this](const ports::Listed& one) {
+    auto part = STARLING_TRY(from.list(rest, {options.want, part_records, options.bytes_max}));
+    std::erase_if(part.records, [this](const ports::Listed& one) {
       return core::purgeable_from(one.record.head).value_or(passed_below) < passed_below;
     });
-    std::ranges::move(part->records, std::back_inserter(whole.records));
-    std::ranges::move(part->corrupt, std::back_inserter(whole.corrupt));
-    std::ranges::move(part->corrupt_heads, std::back_inserter(whole.corrupt_heads));
-    rest.begin = std::move(part->covered.end);
+    std::ranges::move(part.records, std::back_inserter(whole.records));
+    std::ranges::move(part.corrupt, std::back_inserter(whole.corrupt));
+    std::ranges::move(part.corrupt_heads, std::back_inserter(whole.corrupt_heads));
+    rest.begin = std::move(part.covered.end);
   }
   return whole;
 }

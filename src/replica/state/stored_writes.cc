@@ -21,14 +21,13 @@ core::Bytes key_of_stored_write(core::NodeId origin) {
 
 core::Result<std::vector<core::Stamp>> StoredWrites::read(const ports::Snapshot& store) {
   std::vector<core::Stamp> saved;
-  const auto walked = store.walk(
+  STARLING_TRY(store.walk(
       ports::Table::audit, stored_write_prefix, [&](core::BytesView key, core::BytesView value) {
         if (!key.starts_with(stored_write_prefix)) return false;
         const core::NodeId origin{core::from_little_endian(key.substr(1, 8))};
         saved.push_back({{core::from_little_endian(value.substr(0, 8))}, origin});
         return true;
-      });
-  if (!walked) return std::unexpected(walked.error());
+      }));
   return saved;
 }
 
