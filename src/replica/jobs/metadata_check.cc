@@ -20,7 +20,7 @@ constexpr std::size_t checked_rows_per_batch = 2048;
 class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
  public:
   MetadataCheck(Storage& storage, Clock& clock, core::Range range, bool repairs,
-                std::move_only_function<void(CheckedCounts)> done)
+                Scrub::OnVerified done)
       : storage_{storage},
         clock_{clock},
         range_{std::move(range)},
@@ -115,19 +115,19 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
   void on_entries_again(const ports::Listing& listing) {
     std::map<core::BytesView, core::BytesView> again;
     for (const auto& listed : listing.records) again.emplace(listed.key, listed.record.value);
-    CheckedCounts checked{.keys = keys_.size(), .rest = rest_};
+    Verified checked{.counts = keys_.size(), .rest = rest_};
     for (const auto& [base, key] : keys_) {
       const auto metadata_key = core::metadata_key(base);
       const auto now = again.find(metadata_key);
       const bool is_same = now == again.end() ? !key.stored : key.stored == now->second;
       if (!is_same || !listing.covered.contains(metadata_key) || !key.is_wrong()) continue;
-      ++checked.wrong;
+      ++checked.counts_wrong;
       if (repairs_) storage_.request_recount(base, true);
     }
-    if (repairs_ && checked.wrong > 0) {
+    if (repairs_ && checked.counts_wrong > 0) {
       storage_.notice(core::Severity::alarm, "scrub",
-                      "the stored element count was wrong for " + std::to_string(checked.wrong) +
-                          " keys; recounting them");
+                      "the stored element count was wrong for " +
+                          std::to_string(checked.counts_wrong) + " keys; recounting them");
     }
     done_(std::move(checked));
   }
@@ -137,7 +137,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
   core::Range range_;  // Of the key metadata: what this answer is about.
   core::Range rest_;
   const bool repairs_;
-  std::move_only_function<void(CheckedCounts)> done_;
+  Scrub::OnVerified done_;
   std::map<core::Bytes, Key> keys_;  // By base record.
   core::Range elements_;             // Still to be counted.
   core::Bytes element_;              // Its shares may follow in the next listing.
@@ -158,8 +158,7 @@ bool MetadataCheck::Key::is_wrong() const {
 }
 
 std::shared_ptr<void> check_metadata(Storage& storage, Clock& clock, core::Range range,
-                                     bool repairs,
-                                     std::move_only_function<void(CheckedCounts)> done) {
+                                     bool repairs, Scrub::OnVerified done) {
   auto check =
       std::make_shared<MetadataCheck>(storage, clock, std::move(range), repairs, std::move(done));
   check->begin();

@@ -6,26 +6,19 @@
 //
 // A key whose entry has changed between the two listings is skipped.
 
-#include <cstdint>
-#include <functional>
 #include <memory>
 
 #include "core/range.h"
+#include "replica/jobs/scrub.h"
 #include "replica/state/clock.h"
 #include "replica/state/storage.h"
 
 namespace starling::replica {
 
-struct CheckedCounts {
-  std::uint64_t keys = 0;
-  std::uint64_t wrong = 0;
-  core::Range rest{};  // Still to be checked; empty at the end of the range.
-};
-
 // Checks the first keys of `range`, which is a core::metadata_of(). `repairs`: wrong keys are
 // counted again. The check ends, and `done` does not run, when the returned handle is dropped.
-[[nodiscard]] std::shared_ptr<void> check_metadata(
-    Storage& storage, Clock& clock, core::Range range, bool repairs,
-    std::move_only_function<void(CheckedCounts)> done);
+[[nodiscard]] std::shared_ptr<void> check_metadata(Storage& storage, Clock& clock,
+                                                   core::Range range, bool repairs,
+                                                   Scrub::OnVerified done);
 
 }

@@ -47,23 +47,15 @@ void Scrub::end_turn() {
 }
 
 void Scrub::begin(core::BytesView key, bool is_for_operator) {
-  auto [leaf, summary] = storage_.index.leaf_at(key);
-  auto first = leaf.begin;
-  job_ = Job{.leaf = std::move(leaf),
-             .expected = summary,
-             .next = std::move(first),
-             .found = {},
-             .is_for_operator = is_for_operator,
-             .result = {.leaves = 1}};
+  const auto [leaf, summary] = storage_.index.leaf_at(key);
+  job_ = Job{.leaf = leaf, .expected = summary, .is_for_operator = is_for_operator};
 }
 
 void Scrub::begin_metadata_check() {
   verification_->metadata_check = check_metadata(
-      storage_, clock_, verification_->range, verification_->repairs,
-      [this](CheckedCounts checked) {
+      storage_, clock_, verification_->range, verification_->repairs, [this](Verified checked) {
         auto finished = *std::exchange(verification_, std::nullopt);
-        finished.done(
-            {.counts = checked.keys, .counts_wrong = checked.wrong, .rest = checked.rest});
+        finished.done(std::move(checked));
       });
 }
 

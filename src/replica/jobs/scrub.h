@@ -50,12 +50,12 @@ class Scrub {
   // The leaf that is being checked.
   struct Job {
     core::Range leaf;
-    merkle::Summary expected;  // The tree's summary when the check began.
-    core::Bytes next;          // The next part to read begins here.
-    merkle::Summary found;
+    merkle::Summary expected;       // The tree's summary when the check began.
+    core::Bytes next = leaf.begin;  // The next part to read begins here.
+    merkle::Summary found{};
     bool is_asked = false;         // A part of the leaf is being listed.
     bool is_for_operator = false;  // For the operator's check.
-    Verified result;
+    Verified result{.leaves = 1};
   };
   // The operator's check.
   struct Verification {
