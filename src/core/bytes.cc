@@ -1,7 +1,6 @@
 #include "core/bytes.h"
 
 #include <algorithm>
-#include <cstdint>
 
 namespace starling::core {
 

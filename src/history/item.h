@@ -2,7 +2,6 @@
 // Holds the versions of a string or element, and computes its value at a given time.
 
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "history/query.h"

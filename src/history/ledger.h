@@ -3,7 +3,6 @@
 // is persisted in the same batch as the records that it describes.
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "core/stamp.h"

@@ -4,7 +4,6 @@
 // but a hostile member could construct colliding sets.
 
 #include <array>
-#include <compare>
 #include <cstdint>
 
 #include "core/bytes.h"

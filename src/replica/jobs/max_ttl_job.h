@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "core/by_space.h"
-#include "core/purge_point.h"
 #include "core/range.h"
 #include "core/time.h"
 #include "ports/store.h"

@@ -1,8 +1,6 @@
 #include "replica/merge/merger.h"
 
 #include <algorithm>
-#include <chrono>
-#include <functional>
 #include <iterator>
 #include <string>
 #include <utility>

@@ -21,8 +21,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <utility>
-#include <vector>
 
 #include "core/function_ref.h"
 #include "core/range.h"

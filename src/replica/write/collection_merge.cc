@@ -1,8 +1,6 @@
 // What records of peers do to one key, and which of its records go into the conflict journal.
 
-#include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "core/assert.h"
 #include "core/guards.h"

@@ -9,7 +9,6 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
-#include "core/siblings.h"
 #include "crdt/decimal.h"
 #include "crdt/element.h"
 #include "crdt/ttl_keys.h"
@@ -370,13 +369,13 @@ void LocalWriter::end_turn() {
   oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
 }
 
-// The first write of a burst clears the saved stamp, in its own batch. The new stamp goes with a
-// batch of a later cut that is synced anyway. So there are at most two entries for each cut.
 void LocalWriter::set_handed_over_to(core::NodeId receiver) {
   if (std::exchange(handed_over_to_, receiver) == receiver) return;
   records_.write_meta(ports::Meta::handed_over, core::little_endian(receiver.value));
 }
 
+// The first write of a burst clears the saved stamp, in its own batch. The new stamp goes with a
+// batch of a later cut that is synced anyway. So there are at most two entries for each cut.
 void LocalWriter::save_last_write() {
   if (last_stamp_ == core::Hlc{} || last_stamp_ == saved_last_write_) return;
   const bool has_paused =

@@ -4,12 +4,10 @@
 #include <utility>
 #include <vector>
 
-#include "core/assert.h"
 #include "crdt/list_position.h"
 #include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
-#include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 
 namespace starling::replica {

@@ -1,9 +1,7 @@
 #include "replica/write/transaction.h"
 
 #include <algorithm>
-#include <iterator>
 #include <ranges>
-#include <span>
 #include <utility>
 
 #include "core/assert.h"
