@@ -1,6 +1,9 @@
 #include "store/encoding/key_layout.h"
 
+#include <algorithm>
 #include <bit>
+#include <iterator>
+#include <utility>
 
 #include "core/assert.h"
 #include "core/key.h"
@@ -15,6 +18,53 @@ constexpr char index_purge = 'p';
 static_assert(space_local < core::first_space);
 constexpr std::size_t purge_key_bytes_min = 2 + sizeof(core::Hlc::value);
 constexpr std::size_t value_length_bytes = 4;
+
+struct MetaName {
+  ports::Meta meta;
+  core::BytesView name;
+};
+
+// In the order of the enumerators. The names are part of the stored format.
+constexpr MetaName meta_names[] = {
+    {ports::Meta::identity, "identity"},
+    {ports::Meta::incarnation, "incarnation"},
+    {ports::Meta::discard_dead_at, "discard_dead_at"},
+    {ports::Meta::clock_lease, "clock_lease"},
+    {ports::Meta::clock, "clock_confirmed"},
+    {ports::Meta::roster, "roster"},
+    {ports::Meta::horizon, "horizon"},
+    {ports::Meta::completeness, "completeness"},
+    {ports::Meta::frozen, "frozen"},
+    {ports::Meta::heard, "heard"},
+    {ports::Meta::acknowledged, "acknowledged"},
+    {ports::Meta::tree, "tree"},
+    {ports::Meta::live_records, "live_records"},
+    {ports::Meta::stamped_up_to, "stamped_up_to"},
+    {ports::Meta::rewind_to, "rewind_to"},
+    {ports::Meta::last_addresses, "places_met"},
+    {ports::Meta::role, "role"},
+    {ports::Meta::dialled, "dialled"},
+    {ports::Meta::purge_progress, "purge_progress"},
+    {ports::Meta::absences, "absences"},
+    {ports::Meta::upgraded, "upgraded"},
+    {ports::Meta::max_ttl, "max_ttl"},
+    {ports::Meta::delivered, "delivered"},
+    {ports::Meta::run_gaps, "run_gaps"},
+    {ports::Meta::last_write, "last_write"},
+    {ports::Meta::handed_over, "handed_over"},
+    {ports::Meta::left_as, "left_as"},
+    {ports::Meta::split_call, "split_call"},
+    {ports::Meta::split_progress, "split_progress"},
+    {ports::Meta::first_sync, "first_sync"},
+    {ports::Meta::forgotten_by, "forgotten_by"},
+    {ports::Meta::forgotten_in, "forgotten_in"},
+    {ports::Meta::decision, "decision"},
+    {ports::Meta::ballot, "ballot"},
+    {ports::Meta::followed, "followed"},
+    {ports::Meta::history, "history"},
+};
+static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::history) + 1);
+static_assert(std::ranges::is_sorted(meta_names, {}, &MetaName::meta));
 
 }
 
@@ -74,90 +124,15 @@ core::Bytes purge_keys_after(const core::PurgePoint& point) {
 core::Bytes end_of_purge_keys() { return {space_local, index_purge + 1}; }
 
 core::BytesView name_of(ports::Meta meta) {
-  switch (meta) {
-    case ports::Meta::identity:
-      return "identity";
-    case ports::Meta::incarnation:
-      return "incarnation";
-    case ports::Meta::clock_lease:
-      return "clock_lease";
-    case ports::Meta::clock:
-      return "clock_confirmed";
-    case ports::Meta::rewind_to:
-      return "rewind_to";
-    case ports::Meta::roster:
-      return "roster";
-    case ports::Meta::discard_dead_at:
-      return "discard_dead_at";
-    case ports::Meta::horizon:
-      return "horizon";
-    case ports::Meta::completeness:
-      return "completeness";
-    case ports::Meta::frozen:
-      return "frozen";
-    case ports::Meta::heard:
-      return "heard";
-    case ports::Meta::acknowledged:
-      return "acknowledged";
-    case ports::Meta::tree:
-      return "tree";
-    case ports::Meta::live_records:
-      return "live_records";
-    case ports::Meta::stamped_up_to:
-      return "stamped_up_to";
-    case ports::Meta::last_addresses:
-      return "places_met";
-    case ports::Meta::max_ttl:
-      return "max_ttl";
-    case ports::Meta::delivered:
-      return "delivered";
-    case ports::Meta::purge_progress:
-      return "purge_progress";
-    case ports::Meta::run_gaps:
-      return "run_gaps";
-    case ports::Meta::last_write:
-      return "last_write";
-    case ports::Meta::handed_over:
-      return "handed_over";
-    case ports::Meta::left_as:
-      return "left_as";
-    case ports::Meta::split_call:
-      return "split_call";
-    case ports::Meta::role:
-      return "role";
-    case ports::Meta::absences:
-      return "absences";
-    case ports::Meta::upgraded:
-      return "upgraded";
-    case ports::Meta::dialled:
-      return "dialled";
-    case ports::Meta::split_progress:
-      return "split_progress";
-    case ports::Meta::first_sync:
-      return "first_sync";
-    case ports::Meta::forgotten_by:
-      return "forgotten_by";
-    case ports::Meta::forgotten_in:
-      return "forgotten_in";
-    case ports::Meta::decision:
-      return "decision";
-    case ports::Meta::followed:
-      return "followed";
-    case ports::Meta::ballot:
-      return "ballot";
-    case ports::Meta::history:
-      return "history";
-  }
-  core::assertion_failed("a Meta value has no name", __FILE__, __LINE__);
+  const std::size_t index = std::to_underlying(meta);
+  STARLING_ASSERT(index < std::size(meta_names) && meta_names[index].meta == meta);
+  return meta_names[index].name;
 }
 
 std::optional<ports::Meta> meta_named(core::BytesView name) {
-  // `history` is the last enumerator.
-  for (int i = 0; i <= static_cast<int>(ports::Meta::history); ++i) {
-    const auto meta = static_cast<ports::Meta>(i);
-    if (name_of(meta) == name) return meta;
-  }
-  return std::nullopt;
+  const auto* const found = std::ranges::find(meta_names, name, &MetaName::name);
+  if (found == std::end(meta_names)) return std::nullopt;
+  return found->meta;
 }
 
 }
