@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "config/nearest.h"
 #include "config/values.h"
 #include "policy/anchors.h"
+#include "text/words.h"
 
 namespace starling::config {
 namespace {
@@ -196,10 +198,8 @@ class Reader {
       const auto kinds = policy::correction_kinds();
       const auto found = std::ranges::find(kinds, at.value.text, &policy::CorrectionKind::name);
       if (found == kinds.end()) {
-        std::string names;
-        for (const auto& known : kinds)
-          names += (names.empty() ? "" : ", ") + std::string{known.name};
-        return wrong(at, "it must be one of: " + names);
+        const auto names = kinds | std::views::transform(&policy::CorrectionKind::name);
+        return wrong(at, "it must be one of: " + text::join(names));
       }
       rule.correction = found->correction;
     } else {

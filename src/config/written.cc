@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cctype>
+#include <ranges>
 
 #include "core/bytes.h"
 #include "text/encoding.h"
+#include "text/words.h"
 
 namespace starling::config {
 namespace {
@@ -46,12 +48,7 @@ Written from_words(Shape wanted, std::string_view words) {
 std::string to_toml(const Written& value) {
   if (value.shape == Shape::text) return text::in_quotes(value.text);
   if (value.shape != Shape::list) return value.text;
-  std::string out = "[";
-  for (const auto& item : value.items) {
-    if (out.size() > 1) out += ", ";
-    out += text::in_quotes(item);
-  }
-  return out + "]";
+  return "[" + text::join(value.items | std::views::transform(text::in_quotes)) + "]";
 }
 
 }

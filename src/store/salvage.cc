@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -34,8 +35,6 @@ namespace fs = std::filesystem;
 constexpr std::string_view manifest_prefix = "MANIFEST-";
 constexpr std::size_t batch_records = 1024;
 constexpr std::size_t batch_bytes = 1024 * 1024;
-
-core::BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
 std::unexpected<core::Error> no_space(const std::string& path) {
   return core::fail(core::Errc::unavailable,
@@ -278,15 +277,11 @@ class Copy {
       : from_{from}, to_{to}, progress_{progress} {}
 
   core::Result<Salvage> run() {
-    const auto fact = [this](auto key, auto value) { return add_fact(key, value); };
-    STARLING_TRY(walk("meta", fact));
-    const auto record = [this](auto key, auto value) { return add_record(key, value); };
-    STARLING_TRY(walk("records", record));
+    STARLING_TRY(walk("meta", std::bind_front(&Copy::add_fact, this)));
+    STARLING_TRY(walk("records", std::bind_front(&Copy::add_record, this)));
     batch_.meta.emplace_back(ports::Meta::live_records, core::encode_by_space(live_));
-    const auto aside = [this](auto key, auto value) { return add_rescued(key, value); };
-    STARLING_TRY(walk("rescue", aside));
-    const auto conflict = [this](auto key, auto value) { return add_conflict(key, value); };
-    STARLING_TRY(walk("conflicts", conflict));
+    STARLING_TRY(walk("rescue", std::bind_front(&Copy::add_rescued, this)));
+    STARLING_TRY(walk("conflicts", std::bind_front(&Copy::add_conflict, this)));
     for (const auto table : {ports::Table::audit, ports::Table::anchored}) {
       const auto entry = [&](auto key, auto value) { return add_entry(table, key, value); };
       STARLING_TRY(walk(family_names[family_of(table)], entry));

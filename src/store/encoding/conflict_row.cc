@@ -1,5 +1,6 @@
 #include "store/encoding/conflict_row.h"
 
+#include <bit>
 #include <utility>
 
 #include "core/byte_reader.h"
@@ -12,20 +13,14 @@ constexpr std::size_t number_bytes = 8;
 constexpr std::size_t stamp_bytes = 2 * number_bytes;
 constexpr std::size_t row_length_bytes = 4;
 
-void put_big_endian(core::Bytes& out, std::uint64_t number) {
-  for (int shift = 56; shift >= 0; shift -= 8) {
-    out.push_back(static_cast<char>(number >> shift & 0xFF));
-  }
-}
-
 }
 
 core::Bytes conflict_key(const ports::Kept& conflict) {
   const auto& [hlc, origin] = conflict.record.head.stamp;
   core::Bytes out;
   out.reserve(stamp_bytes + conflict.key.size());
-  put_big_endian(out, ~hlc.value);
-  put_big_endian(out, origin.value);
+  core::append_little_endian(out, std::byteswap(~hlc.value), number_bytes);
+  core::append_little_endian(out, std::byteswap(origin.value), number_bytes);
   return out += conflict.key;
 }
 

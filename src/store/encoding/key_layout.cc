@@ -73,9 +73,7 @@ core::Bytes purge_key(core::Hlc purgeable_from, core::BytesView key) {
   out.reserve(2 + sizeof(purgeable_from.value) + key.size());
   out.push_back(space_local);
   out.push_back(index_purge);
-  for (int shift = 56; shift >= 0; shift -= 8) {
-    out.push_back(static_cast<char>(purgeable_from.value >> shift & 0xFF));
-  }
+  core::append_little_endian(out, std::byteswap(purgeable_from.value), 8);
   out += key;
   return out;
 }
@@ -102,12 +100,8 @@ std::optional<core::PurgePoint> decode_purge_key(core::BytesView bytes) {
   const bool is_one =
       bytes.size() > purge_key_bytes_min && bytes[0] == space_local && bytes[1] == index_purge;
   if (!is_one) return std::nullopt;
-  core::PurgePoint point;
-  for (std::size_t i = 2; i < purge_key_bytes_min; ++i) {
-    point.hlc.value = point.hlc.value << 8 | static_cast<unsigned char>(bytes[i]);
-  }
-  point.key = bytes.substr(purge_key_bytes_min);
-  return point;
+  return core::PurgePoint{{core::big_endian_at(bytes, 2)},
+                          core::Bytes{bytes.substr(purge_key_bytes_min)}};
 }
 
 std::optional<PurgeValue> decode_purge_value(core::BytesView bytes) {
