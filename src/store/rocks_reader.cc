@@ -17,46 +17,84 @@ namespace {
 // Overwritten and removed records that a listing on the loop may pass: some hundred microseconds.
 constexpr std::uint64_t skipped_in_memory_max = 1024;
 
-class RocksSnapshot final : public ports::Snapshot {
+}
+
+class RocksReader::Snapshot final : public ports::Snapshot {
  public:
-  explicit RocksSnapshot(const RocksReader& reader, rocksdb::DB& db)
-      : reader_{reader}, held_{&db}, instant_{held_.snapshot()} {}
+  explicit Snapshot(const RocksReader& reader) : reader_{reader}, held_{&reader.db_} {
+    options_.snapshot = held_.snapshot();
+    options_.fill_cache = false;
+  }
 
   core::Result<ports::Listing> list(const core::Range& range,
                                     ports::ListOptions list_options) const override {
-    return reader_.list(records, range, list_options, instant_);
+    return reader_.list(records, range, list_options, options_);
   }
 
   core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
-                                             ports::ListOptions options) const override {
-    if (which == ports::KeptList::conflicts) {
-      return reader_.list_conflicts(range.begin, options, instant_);
+                                             ports::ListOptions list_options) const override {
+    if (which == ports::KeptList::rescue) {
+      auto listing = STARLING_TRY(reader_.list(rescue, range, list_options, options_));
+      return ports::KeptListing::of(std::move(listing), range);
     }
-    auto listing = STARLING_TRY(reader_.list(rescue, range, options, instant_));
-    return ports::KeptListing::of(std::move(listing), range);
+    ConflictListingBuilder listing{list_options};
+    STARLING_TRY(walk(conflicts, range.begin,
+                      [&](auto key, auto value) { return listing.add(key, value); }));
+    return listing.take();
   }
 
   core::Result<ports::PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                                    std::size_t entries_max) const override {
-    return reader_.list_purgeable({after, up_to, entries_max}, instant_);
+    PurgeListingBuilder listing{after, up_to, entries_max};
+    const auto last = end_of_purge_keys();
+    const auto end = slice(last);
+    auto options = options_;
+    options.iterate_upper_bound = &end;
+    const std::unique_ptr<rocksdb::Iterator> cursor{
+        reader_.db_.NewIterator(options, reader_.families_[records])};
+    for (cursor->Seek(slice(purge_keys_after(listing.covered()))); cursor->Valid();
+         cursor->Next()) {
+      auto entry = decode_purge_key(view(cursor->key()));
+      if (!entry) continue;
+      if (!listing.has_capacity(*entry)) return listing.take(false);
+      listing.add(*std::move(entry), decode_purge_value(view(cursor->value())));
+    }
+    if (!cursor->status().ok()) return failure(cursor->status(), reader_.path_);
+    return listing.take(true);
   }
 
   core::Result<ports::RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
-                                            ports::ListOptions options) const override {
-    return reader_.list_rows(positions, ends_after, options, instant_);
+                                            ports::ListOptions list_options) const override {
+    auto listing = reader_.history_.list(positions, ends_after, list_options, options_.snapshot);
+    if (list_options.want == ports::Want::heads) return listing;
+    for (auto& row : listing.rows) {
+      if (!shares_value(row)) continue;
+      const StoredRecord stored{
+          {row.record.head, false, row.record.context}, row.value_bytes, true, {}};
+      auto whole = reader_.look_apart(row.key, stored, options_);
+      if (whole && whole->presence == ports::Presence::found) row.record = std::move(whole->record);
+    }
+    return listing;
   }
 
   core::Result<void> walk(ports::Table table, core::BytesView from, Visit visit) const override {
-    return reader_.walk(table, from, visit, instant_);
+    return walk(family_of(table), from, visit);
   }
 
  private:
+  core::Result<void> walk(Family family, core::BytesView from, Visit visit) const {
+    const std::unique_ptr<rocksdb::Iterator> cursor{
+        reader_.db_.NewIterator(options_, reader_.families_[family])};
+    cursor->Seek(slice(from));
+    while (cursor->Valid() && visit(view(cursor->key()), view(cursor->value()))) cursor->Next();
+    if (!cursor->status().ok()) return failure(cursor->status(), reader_.path_);
+    return {};
+  }
+
   const RocksReader& reader_;
   rocksdb::ManagedSnapshot held_;
-  const rocksdb::Snapshot* instant_;
+  rocksdb::ReadOptions options_;
 };
-
-}
 
 core::Result<ports::ReadResult> RocksReader::look(core::BytesView key, ports::Want want,
                                                   rocksdb::ReadOptions options) const {
@@ -96,14 +134,6 @@ core::Result<ports::ReadResult> RocksReader::without_bytes(const rocksdb::Status
   if (status.IsIncomplete()) return ports::ReadResult{ports::Presence::not_in_memory, {}};
   if (status.IsCorruption()) return ports::ReadResult{ports::Presence::corrupt, std::move(bare)};
   return failure(status, path_);
-}
-
-core::Result<ports::Listing> RocksReader::list(Family family, const core::Range& range,
-                                               ports::ListOptions list_options,
-                                               const rocksdb::Snapshot* instant) const {
-  rocksdb::ReadOptions options;
-  options.snapshot = instant;
-  return list(family, range, list_options, options);
 }
 
 std::optional<ports::Listing> RocksReader::list_in_memory(const core::Range& range,
@@ -157,58 +187,6 @@ core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator&
   return {};
 }
 
-core::Result<ports::PurgeListing> RocksReader::list_purgeable(
-    PurgeListingBuilder listing, const rocksdb::Snapshot* instant) const {
-  const auto last = end_of_purge_keys();
-  const auto end = slice(last);
-  rocksdb::ReadOptions options;
-  options.snapshot = instant;
-  options.fill_cache = false;
-  options.iterate_upper_bound = &end;
-  const std::unique_ptr<rocksdb::Iterator> cursor{db_.NewIterator(options, families_[records])};
-  for (cursor->Seek(slice(purge_keys_after(listing.covered()))); cursor->Valid(); cursor->Next()) {
-    auto entry = decode_purge_key(view(cursor->key()));
-    if (!entry) continue;
-    if (!listing.has_capacity(*entry)) return listing.take(false);
-    listing.add(*std::move(entry), decode_purge_value(view(cursor->value())));
-  }
-  if (!cursor->status().ok()) return failure(cursor->status(), path_);
-  return listing.take(true);
-}
-
-core::Result<ports::KeptListing> RocksReader::list_conflicts(
-    core::BytesView from, ports::ListOptions options, const rocksdb::Snapshot* instant) const {
-  rocksdb::ReadOptions read_options;
-  read_options.snapshot = instant;
-  read_options.fill_cache = false;
-  const std::unique_ptr<rocksdb::Iterator> cursor{
-      db_.NewIterator(read_options, families_[conflicts])};
-  ConflictListingBuilder listing{options};
-  for (cursor->Seek(slice(from)); cursor->Valid(); cursor->Next()) {
-    if (!listing.add(view(cursor->key()), view(cursor->value()))) break;
-  }
-  if (!cursor->status().ok()) return failure(cursor->status(), path_);
-  return listing.take();
-}
-
-ports::RowListing RocksReader::list_rows(const core::Range& positions, core::Hlc ends_after,
-                                         ports::ListOptions list_options,
-                                         const rocksdb::Snapshot* instant) const {
-  auto listing = history_.list(positions, ends_after, list_options, instant);
-  if (list_options.want == ports::Want::heads) return listing;
-  rocksdb::ReadOptions options;
-  options.snapshot = instant;
-  options.fill_cache = false;
-  for (auto& row : listing.rows) {
-    if (!shares_value(row)) continue;
-    const StoredRecord stored{
-        {row.record.head, false, row.record.context}, row.value_bytes, true, {}};
-    auto whole = look_apart(row.key, stored, options);
-    if (whole && whole->presence == ports::Presence::found) row.record = std::move(whole->record);
-  }
-  return listing;
-}
-
 core::Result<void> RocksReader::walk(Family family, const core::Range& range,
                                      const Visit& visit) const {
   const auto end = slice(range.end);
@@ -223,22 +201,8 @@ core::Result<void> RocksReader::walk(Family family, const core::Range& range,
   return {};
 }
 
-core::Result<void> RocksReader::walk(ports::Table table, core::BytesView from,
-                                     ports::Snapshot::Visit visit,
-                                     const rocksdb::Snapshot* instant) const {
-  rocksdb::ReadOptions options;
-  options.snapshot = instant;
-  options.fill_cache = false;
-  const std::unique_ptr<rocksdb::Iterator> cursor{
-      db_.NewIterator(options, families_[family_of(table)])};
-  cursor->Seek(slice(from));
-  while (cursor->Valid() && visit(view(cursor->key()), view(cursor->value()))) cursor->Next();
-  if (!cursor->status().ok()) return failure(cursor->status(), path_);
-  return {};
-}
-
 std::unique_ptr<ports::Snapshot> RocksReader::snapshot() const {
-  return std::make_unique<RocksSnapshot>(*this, db_);
+  return std::make_unique<Snapshot>(*this);
 }
 
 }

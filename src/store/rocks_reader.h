@@ -16,7 +16,6 @@ class ColumnFamilyHandle;
 class DB;
 class Iterator;
 struct ReadOptions;
-class Snapshot;
 }
 
 namespace starling::store {
@@ -32,33 +31,19 @@ class RocksReader {
 
   core::Result<ports::ReadResult> look(core::BytesView key, ports::Want want,
                                        rocksdb::ReadOptions options) const;
-  // Blocks. `family` is `records` or `rescue`.
-  core::Result<ports::Listing> list(Family family, const core::Range& range,
-                                    ports::ListOptions list_options,
-                                    const rocksdb::Snapshot* instant) const;
   // See ports::StoreView.
   std::optional<ports::Listing> list_in_memory(const core::Range& range,
                                                ports::ListOptions list_options) const;
-  // Blocks.
-  core::Result<ports::PurgeListing> list_purgeable(PurgeListingBuilder listing,
-                                                   const rocksdb::Snapshot* instant) const;
-  // Blocks.
-  core::Result<ports::KeptListing> list_conflicts(core::BytesView from, ports::ListOptions options,
-                                                  const rocksdb::Snapshot* instant) const;
-  // Blocks.
-  ports::RowListing list_rows(const core::Range& positions, core::Hlc ends_after,
-                              ports::ListOptions list_options,
-                              const rocksdb::Snapshot* instant) const;
   // Blocks. Visits every entry of the range without filling the cache.
   using Visit = std::function<void(core::BytesView key, core::BytesView value)>;
   core::Result<void> walk(Family family, const core::Range& range, const Visit& visit) const;
-  // See ports::Snapshot.
-  core::Result<void> walk(ports::Table table, core::BytesView from, ports::Snapshot::Visit visit,
-                          const rocksdb::Snapshot* instant) const;
   // This object must outlive the snapshot.
   std::unique_ptr<ports::Snapshot> snapshot() const;
 
  private:
+  class Snapshot;
+
+  // `family` is `records` or `rescue`.
   core::Result<ports::Listing> list(Family family, const core::Range& range,
                                     ports::ListOptions list_options,
                                     rocksdb::ReadOptions options) const;
