@@ -9,16 +9,17 @@
 
 namespace starling::store {
 
+std::unexpected<core::Error> file_error(const std::filesystem::path& path,
+                                        const std::error_code& error) {
+  return core::fail(core::Errc::io, path.string() + ": " + error.message());
+}
+
 core::Result<void> make_durable(const std::filesystem::path& path) {
-  const auto failure = [&path](int number) {
-    return core::fail(core::Errc::io,
-                      path.string() + ": " + std::generic_category().message(number));
-  };
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (descriptor < 0) return failure(errno);
+  if (descriptor < 0) return file_error(path, {errno, std::generic_category()});
   const int error_number = ::fsync(descriptor) == 0 ? 0 : errno;
   ::close(descriptor);
-  if (error_number != 0) return failure(error_number);
+  if (error_number != 0) return file_error(path, {error_number, std::generic_category()});
   return {};
 }
 

@@ -1,12 +1,18 @@
 #pragma once
 // Writes small files and directory entries that must survive power loss. All functions block.
 
+#include <expected>
 #include <filesystem>
 #include <string>
+#include <system_error>
 
 #include "core/result.h"
 
 namespace starling::store {
+
+// An `io` error that names the file.
+std::unexpected<core::Error> file_error(const std::filesystem::path& path,
+                                        const std::error_code& error);
 
 // Syncs a file, or the entries of a directory.
 core::Result<void> make_durable(const std::filesystem::path& path);

@@ -94,8 +94,7 @@ core::Result<void> KeptValues::walk(const core::Bytes& prefix, const core::Bytes
                 core::from_little_endian(view(cursor->value()))};
     if (!visit(std::move(entry))) break;
   }
-  if (!cursor->status().ok()) return failure(cursor->status(), database_.path);
-  return {};
+  return result_of(cursor->status(), database_.path);
 }
 
 // `handle` removes the entries that it gets.

@@ -303,8 +303,7 @@ core::Result<void> RocksHistory::drop(std::size_t family, core::Hlc up_to) {
   }
   auto& files = files_[family];
   while (!files.empty() && files.front().end <= synced_[family]) {
-    const auto status = database_.db.DeleteFile(files.front().name);
-    if (!status.ok()) return failure(status, database_.path);
+    STARLING_TRY(result_of(database_.db.DeleteFile(files.front().name), database_.path));
     files.erase(files.begin());
   }
   return kept_.release(family, synced_[family]);

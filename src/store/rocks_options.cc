@@ -312,4 +312,9 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
   return core::fail(code, "the store at " + path + " reported an error: " + text);
 }
 
+core::Result<void> result_of(const rocksdb::Status& status, const std::string& path) {
+  if (status.ok()) return {};
+  return failure(status, path);
+}
+
 }

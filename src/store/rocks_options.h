@@ -88,5 +88,7 @@ core::BytesView view(const rocksdb::Slice& bytes);
 // The only place that converts RocksDB's errors into ours. Callers first handle statuses that are
 // no errors to them (absent, not in memory, refused).
 std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::string& path);
+// Succeeds if the status is OK, and is otherwise its failure().
+core::Result<void> result_of(const rocksdb::Status& status, const std::string& path);
 
 }

@@ -87,8 +87,7 @@ class RocksReader::Snapshot final : public ports::Snapshot {
         reader_.db_.NewIterator(options_, reader_.families_[family])};
     cursor->Seek(slice(from));
     while (cursor->Valid() && visit(view(cursor->key()), view(cursor->value()))) cursor->Next();
-    if (!cursor->status().ok()) return failure(cursor->status(), reader_.path_);
-    return {};
+    return result_of(cursor->status(), reader_.path_);
   }
 
   const RocksReader& reader_;
@@ -183,8 +182,7 @@ core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator&
     }
   }
   // A block that fails its checksum ends the listing, because its keys are unknown.
-  if (!cursor.status().ok()) return failure(cursor.status(), path_);
-  return {};
+  return result_of(cursor.status(), path_);
 }
 
 core::Result<void> RocksReader::walk(Family family, const core::Range& range,
@@ -197,8 +195,7 @@ core::Result<void> RocksReader::walk(Family family, const core::Range& range,
   for (cursor->Seek(slice(range.begin)); cursor->Valid(); cursor->Next()) {
     visit(view(cursor->key()), view(cursor->value()));
   }
-  if (!cursor->status().ok()) return failure(cursor->status(), path_);
-  return {};
+  return result_of(cursor->status(), path_);
 }
 
 std::unique_ptr<ports::Snapshot> RocksReader::snapshot() const {

@@ -191,13 +191,12 @@ core::Result<void> check_format(const RocksOptions& options) {
   rocksdb::DBOptions as_it_is;
   as_it_is.env = impl.env_of_db.get();
   std::vector<std::string> names;
-  auto status = rocksdb::DB::ListColumnFamilies(as_it_is, path, &names);
-  if (!status.ok()) return failure(status, path);
+  STARLING_TRY(result_of(rocksdb::DB::ListColumnFamilies(as_it_is, path, &names), path));
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted{{family_names[unused], {}}};
   if (std::ranges::contains(names, family_names[meta])) wanted.push_back({family_names[meta], {}});
 
   rocksdb::DB* db = nullptr;
-  status = rocksdb::DB::OpenForReadOnly(as_it_is, path, wanted, &impl.families, &db);
+  auto status = rocksdb::DB::OpenForReadOnly(as_it_is, path, wanted, &impl.families, &db);
   if (!status.ok()) return failure(status, path);
   impl.db.reset(db);
   if (wanted.size() == 1) return check_never_written(impl);
@@ -219,14 +218,11 @@ void save_format_file(const std::string& directory) {
 core::Result<void> check_alone(const RocksOptions& options) {
   const auto& path = options.path;
   auto* env = options.env != nullptr ? options.env : rocksdb::Env::Default();
-  auto status = env->CreateDirIfMissing(path);
-  if (!status.ok()) return failure(status, path);
+  STARLING_TRY(result_of(env->CreateDirIfMissing(path), path));
   rocksdb::FileLock* lock = nullptr;
-  status = env->LockFile(path + "/LOCK", &lock);
-  if (!status.ok()) return failure(status, path);
+  STARLING_TRY(result_of(env->LockFile(path + "/LOCK", &lock), path));
   const auto checked = check_format(options);
-  status = env->UnlockFile(lock);
-  if (!status.ok()) return failure(status, path);
+  STARLING_TRY(result_of(env->UnlockFile(lock), path));
   return checked;
 }
 
@@ -529,14 +525,13 @@ core::Result<void> Impl::await_space() {
 // Blocks. No other thread may write meanwhile.
 core::Result<void> Impl::end_log() {
   if (!is_log_full()) return {};
-  auto status = db->SyncWAL();
-  if (!status.ok()) return failure(status, path);
+  STARLING_TRY(result_of(db->SyncWAL(), path));
   // A writer that is faster than the flushes waits here. So does one who may find the disk full: if
   // his write fails just after it has scheduled a flush, RocksDB forgets that flush, and resume()
   // waits for it for ever.
   if (memory.memtables->memory_usage() > memory.memtables->buffer_size() ||
       free_bytes() < needed_bytes()) {
-    status = db->Flush({}, families);
+    const auto status = db->Flush({}, families);
     if (!status.ok() && !want->note(status)) return failure(status, path);
   }
   return {};
@@ -571,9 +566,8 @@ void Impl::update_compaction_mode(const DiskUse& use) {
 // Blocks. The log ends with this, so it must be durable: see is_log_full.
 core::Result<void> Impl::flush_all() {
   const std::scoped_lock lock{writing};
-  auto status = db->SyncWAL();
-  if (!status.ok()) return failure(status, path);
-  status = db->Flush({}, families);
+  STARLING_TRY(result_of(db->SyncWAL(), path));
+  const auto status = db->Flush({}, families);
   if (!status.ok() && !want->note(status)) return failure(status, path);
   return {};
 }
@@ -653,9 +647,7 @@ core::Result<void> RocksStore::sync() {
   STARLING_TRY(impl_->await_space());
   // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
   // and a second call would falsely succeed.
-  const auto status = impl_->db->SyncWAL();
-  if (!status.ok()) return failure(status, impl_->path);
-  return {};
+  return result_of(impl_->db->SyncWAL(), impl_->path);
 }
 
 core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
@@ -665,8 +657,7 @@ core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
   // Copies the log as it is. A flush would end it before it is synced.
   constexpr auto never_flushed = std::numeric_limits<std::uint64_t>::max();
   if (status.ok()) status = checkpoint->CreateCheckpoint(folder, never_flushed);
-  if (!status.ok()) return failure(status, folder);
-  return {};
+  return result_of(status, folder);
 }
 
 DiskUse RocksStore::measure_disk() {

@@ -405,7 +405,7 @@ core::Result<void> name_manifest(const fs::path& directory) {
   const auto draft = directory / "CURRENT.dbtmp";  // RocksDB deletes such files.
   STARLING_TRY(write_file(draft, manifests.front() + "\n"));
   fs::rename(draft, current, error);
-  if (error) return core::fail(core::Errc::io, current.string() + ": " + error.message());
+  if (error) return file_error(current, error);
   return make_durable(directory);
 }
 

@@ -16,10 +16,6 @@ constexpr auto mark_name = "DAMAGED";
 constexpr auto whole_name = "WHOLE";
 constexpr auto current_name = "CURRENT";  // Its presence makes a directory a database.
 
-std::unexpected<core::Error> failure(const fs::path& path, const std::error_code& error) {
-  return core::fail(core::Errc::io, path.string() + ": " + error.message());
-}
-
 // Files of RocksDB, except its lock. The directory may also hold other files.
 bool is_of_database(const fs::path& path) {
   const auto name = path.filename().string();
@@ -58,7 +54,7 @@ core::Result<void> clear(const fs::path& directory, const std::vector<std::strin
   const auto quarantine = directory / "quarantine";
   std::error_code error;
   fs::create_directories(quarantine, error);
-  if (error) return failure(quarantine, error);
+  if (error) return file_error(quarantine, error);
   for (const auto& file : files_in(directory)) {
     if (!is_of_database(file)) continue;
     if (std::ranges::contains(damaged, file.filename().string())) {
@@ -66,7 +62,7 @@ core::Result<void> clear(const fs::path& directory, const std::vector<std::strin
     } else {
       fs::remove(file, error);
     }
-    if (error) return failure(file, error);
+    if (error) return file_error(file, error);
   }
   STARLING_TRY(make_durable(quarantine));
   return make_durable(directory);
@@ -80,11 +76,11 @@ core::Result<void> move_in(const fs::path& from, const fs::path& directory) {
   for (const auto& file : files) {
     if (!is_of_database(file)) continue;
     fs::rename(file, directory / file.filename(), error);
-    if (error) return failure(file, error);
+    if (error) return file_error(file, error);
   }
   STARLING_TRY(make_durable(directory));
   fs::remove_all(from, error);
-  if (error) return failure(from, error);
+  if (error) return file_error(from, error);
   return {};
 }
 
@@ -103,7 +99,7 @@ core::Result<void> unmark_damaged(const std::string& directory) {
   const auto mark = fs::path{directory} / mark_name;
   std::error_code error;
   fs::remove(mark, error);
-  if (error) return failure(mark, error);
+  if (error) return file_error(mark, error);
   return make_durable(directory);
 }
 
@@ -121,7 +117,7 @@ core::Result<void> declare_whole(const std::string& directory,
   STARLING_TRY(write_file(written, text));
   std::error_code error;
   fs::rename(written, mended / whole_name, error);
-  if (error) return failure(mended, error);
+  if (error) return file_error(mended, error);
   STARLING_TRY(make_durable(mended));
   return make_durable(directory);
 }
@@ -140,12 +136,12 @@ core::Result<void> take_over(const std::string& directory) {
   if (fs::exists(mended / whole_name, error)) {
     STARLING_TRY(clear(path, lines_of(mended / whole_name)));
     fs::rename(mended, moving, error);
-    if (error) return failure(mended, error);
+    if (error) return file_error(mended, error);
     STARLING_TRY(make_durable(path));
   }
   if (fs::exists(moving, error)) return move_in(moving, path);
   fs::remove_all(mended, error);
-  if (error) return failure(mended, error);
+  if (error) return file_error(mended, error);
   return {};
 }
 

@@ -30,6 +30,7 @@ namespace starling::app {
 namespace {
 
 namespace fs = std::filesystem;
+using store::file_error;
 using store::make_durable;
 using store::write_file;
 
@@ -45,10 +46,6 @@ constexpr std::size_t checksum_block_bytes = 64 * 1024;  // Part of the format.
 constexpr auto lost_and_found_name = "lost+found";       // The data directory may be a mount point.
 // Dirty pages count towards the memory limit of a container.
 constexpr std::size_t unsynced_restore_bytes_max = 4 * 1024 * 1024;
-
-std::unexpected<core::Error> failure(const std::string& what, const std::error_code& error) {
-  return core::fail(core::Errc::io, what + ": " + error.message());
-}
 
 std::error_code last_error() { return {errno, std::generic_category()}; }
 
@@ -78,7 +75,7 @@ core::Result<std::vector<fs::path>> contents_of(const fs::path& data_dir) {
   for (const auto& entry : fs::directory_iterator{data_dir, error}) {
     if (entry.path().filename() != lost_and_found_name) paths.push_back(entry.path().filename());
   }
-  if (error) return failure(data_dir, error);
+  if (error) return file_error(data_dir, error);
   return paths;
 }
 
@@ -91,7 +88,7 @@ core::Result<std::string> checksum_of(const std::string& manifest, const fs::pat
     if (entry.is_regular_file() && is_checkpoint_file(entry.path()))
       names.insert(entry.path().filename());
   }
-  if (error) return failure(folder, error);
+  if (error) return file_error(folder, error);
   std::uint64_t sum = 0;
   const auto add = [&sum](core::BytesView bytes) {
     sum = merkle::value_hash(core::little_endian(sum) +
@@ -107,7 +104,7 @@ core::Result<std::string> checksum_of(const std::string& manifest, const fs::pat
       file.read(block.data(), static_cast<std::streamsize>(block.size()));
       add({block.data(), static_cast<std::size_t>(file.gcount())});
     }
-    if (!file.eof()) return failure(path, last_error());
+    if (!file.eof()) return file_error(path, last_error());
   }
   return core::to_hex(sum);
 }
@@ -146,17 +143,17 @@ core::Result<void> create_store_file(const fs::path& target, const PartReader& r
   if (!file && errno == EEXIST)
     return core::fail(core::Errc::malformed,
                       "it contains " + target.filename().string() + " twice");
-  if (!file) return failure(target, last_error());
+  if (!file) return file_error(target, last_error());
   for (std::size_t unsynced = 0;;) {
     const auto part = STARLING_TRY(read());
     for (std::string_view rest = part; !rest.empty();) {
       const auto size = ::write(file.number(), rest.data(), rest.size());
-      if (size < 0) return failure(target, last_error());
+      if (size < 0) return file_error(target, last_error());
       rest.remove_prefix(static_cast<std::size_t>(size));
     }
     unsynced += part.size();
     if (part.empty() || unsynced >= unsynced_restore_bytes_max) {
-      if (::fdatasync(file.number()) != 0) return failure(target, last_error());
+      if (::fdatasync(file.number()) != 0) return file_error(target, last_error());
       ::posix_fadvise(file.number(), 0, 0, POSIX_FADV_DONTNEED);
       unsynced = 0;
     }
@@ -179,10 +176,10 @@ core::Result<OpenFiles> open_store_files(const fs::path& store) {
     if (!file && errno == ELOOP)
       return core::fail(core::Errc::malformed,
                         "the backup contains a symbolic link; use a copy without links");
-    if (!file) return failure(entry.path(), last_error());
+    if (!file) return file_error(entry.path(), last_error());
     files.emplace(name, std::move(file));
   }
-  if (error) return failure(store, error);
+  if (error) return file_error(store, error);
   return files;
 }
 
@@ -191,7 +188,7 @@ core::Result<void> copy_files(OpenFiles files, const fs::path& to) {
   for (const auto& [name, file] : files) {
     const auto read = [&]() -> core::Result<std::string> {
       const auto size = ::read(file.number(), block.data(), block.size());
-      if (size < 0) return failure(name, last_error());
+      if (size < 0) return file_error(name, last_error());
       return block.substr(0, static_cast<std::size_t>(size));
     };
     ::unlink((to / name).c_str());  // An interrupted restore in place has left it.
@@ -250,9 +247,9 @@ void remove_old_logs(const fs::path& data_dir) {
 // Creates `data_dir` if necessary, and keeps other restores out while the result lives.
 core::Result<net::Descriptor> lock_for_restore(const fs::path& data_dir) {
   std::error_code error;
-  if (fs::create_directories(data_dir, error); error) return failure(data_dir, error);
+  if (fs::create_directories(data_dir, error); error) return file_error(data_dir, error);
   net::Descriptor lock{::open(data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-  if (!lock) return failure(data_dir, last_error());
+  if (!lock) return file_error(data_dir, last_error());
   // Waits for 3 s: a restore that was just killed keeps its lock until its last sync has ended.
   for (int attempt = 0; attempt < 60; ++attempt, ::usleep(50'000)) {
     // Some network file systems cannot lock a directory.
@@ -275,7 +272,7 @@ core::Result<void> clear_for_restore(const fs::path& data_dir) {
   }
   for (const auto& name : names) {
     if (name != mark_name) fs::remove(data_dir / name, error);
-    if (error) return failure(data_dir / name, error);
+    if (error) return file_error(data_dir / name, error);
   }
   return make_durable(data_dir);
 }
@@ -315,7 +312,7 @@ core::Result<void> renew_restored_store(const std::string& data_dir, const Manif
 
 core::Result<void> end_restore(const fs::path& data_dir) {
   STARLING_TRY(make_durable(data_dir));
-  if (::unlink((data_dir / mark_name).c_str()) != 0) return failure(data_dir, last_error());
+  if (::unlink((data_dir / mark_name).c_str()) != 0) return file_error(data_dir, last_error());
   return make_durable(data_dir);
 }
 
@@ -395,10 +392,10 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   std::error_code error;
   if (!fs::create_directory(path, error)) {
     if (!error) return core::fail(core::Errc::bad_setting, folder + " already exists");
-    return failure(folder, error);
+    return file_error(folder, error);
   }
   fs::permissions(path, fs::perms::owner_all, error);
-  if (error) return failure(folder, error);
+  if (error) return file_error(folder, error);
   STARLING_TRY(store.checkpoint((path / store_name).string()));
   manifest.checksum.clear();
   const auto checksum = STARLING_TRY(checksum_of(to_text(manifest), path / store_name));
@@ -414,7 +411,7 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
   remove_backup_for_client(data_dir);
   const auto parent = fs::absolute(fs::path{data_dir} / for_client_name);
   std::error_code error;
-  if (fs::create_directory(parent, error); error) return failure(parent, error);
+  if (fs::create_directory(parent, error); error) return file_error(parent, error);
   // A name of its own: an earlier client may still copy, and then remove, its backup.
   const auto folder = (parent / std::to_string(manifest.time.ms)).string();
   STARLING_TRY(back_up(store, folder, manifest));
@@ -466,7 +463,7 @@ core::Result<Manifest> restore_archive(int descriptor, const std::string& data_d
 }
 
 core::Result<void> link_backup(const std::string& folder, const std::string& data_dir) {
-  if (::access(folder.c_str(), R_OK | X_OK) != 0) return failure(folder, last_error());
+  if (::access(folder.c_str(), R_OK | X_OK) != 0) return file_error(folder, last_error());
   STARLING_TRY(read_manifest(folder));
   std::error_code error;
   for (const auto& entry : fs::directory_iterator{fs::absolute(folder) / store_name, error}) {
@@ -478,9 +475,9 @@ core::Result<void> link_backup(const std::string& folder, const std::string& dat
     } else if (fs::copy_file(path, target, error)) {
       fs::permissions(target, fs::perms::owner_write, fs::perm_options::add, error);
     }
-    if (error) return failure(path, error);
+    if (error) return file_error(path, error);
   }
-  if (error) return failure(folder, error);
+  if (error) return file_error(folder, error);
   return {};
 }
 

@@ -74,7 +74,7 @@ core::Result<void> put_in_place(const fs::path& folder, const char* next, const 
   std::error_code error;
   if (!fs::exists(folder / next, error)) return {};
   fs::rename(folder / next, folder / name, error);
-  if (error) return core::fail(core::Errc::io, (folder / next).string() + ": " + error.message());
+  if (error) return store::file_error(folder / next, error);
   return store::make_durable(folder);
 }
 
@@ -192,7 +192,7 @@ core::Result<void> set_restored_from(const std::string& data_dir,
   if (cluster) return write_private(path, core::to_hex(cluster->value));
   std::error_code error;
   if (fs::remove(path, error)) return store::make_durable(data_dir);
-  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  if (error) return store::file_error(path, error);
   return {};
 }
 
@@ -258,7 +258,7 @@ core::Result<void> discard_next_key(const std::string& data_dir, const Credentia
   const auto path = fs::path{data_dir} / next_key_name;
   std::error_code error;
   fs::remove(path, error);
-  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  if (error) return store::file_error(path, error);
   return {};
 }
 
@@ -315,7 +315,7 @@ core::Result<void> set_next_decision(const std::string& data_dir, core::BytesVie
   if (!decision.empty()) return write_private(path, decision);
   std::error_code error;
   if (fs::exists(path, error)) fs::remove(path, error);
-  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  if (error) return store::file_error(path, error);
   return {};
 }
 
