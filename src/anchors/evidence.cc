@@ -170,12 +170,12 @@ class EvidenceMaker {
       if (!std::exchange(found->second.is_judged, true))
         note_change(one.position, found->second.inner, inner);
     };
-    auto read = history::read_lasting(*source_.store, range_, std::nullopt, source_.node,
-                                      {visit_present, go_on});
-    if (read && request_.has_values && summary_.with_value < summary_.items)
-      read =
-          history::read_lasting(*source_.store, range_, hour_, source_.node, {visit_past, go_on});
-    if (!read) return std::unexpected(read.error());
+    STARLING_TRY(history::read_lasting(*source_.store, range_, std::nullopt, source_.node,
+                                       {visit_present, go_on}));
+    if (request_.has_values && summary_.with_value < summary_.items) {
+      STARLING_TRY(
+          history::read_lasting(*source_.store, range_, hour_, source_.node, {visit_past, go_on}));
+    }
     for (const auto& [position, item] : items_) {
       if (!item.is_judged && range_.contains(position)) note_change(position, item.inner, {});
     }
@@ -286,9 +286,8 @@ core::Result<std::string> make_evidence(const Source& source, const ports::Store
   const std::span chain{first, std::find_if(first, own.end(), [&](const Anchor& one) {
                           return one.cluster != first->cluster;
                         })};
-  const auto anchor_lines = lines_of_anchors(documents, chain);
-  if (!anchor_lines) return anchor_lines;
-  return EvidenceMaker{source, request, chain}.make(*anchor_lines);
+  const auto anchor_lines = STARLING_TRY(lines_of_anchors(documents, chain));
+  return EvidenceMaker{source, request, chain}.make(anchor_lines);
 }
 
 }

@@ -41,7 +41,7 @@ class LeafWriter {
     drop_oldest_anchors();
     if (!status()) return status();
     batch_.tables.push_back(anchor_change(hour_, std::move(signed_anchor)));
-    if (auto written = witness_.store.write_blocking(batch_); !written) return written;
+    STARLING_TRY(witness_.store.write_blocking(batch_));
     return witness_.store.sync();
   }
 
@@ -142,15 +142,14 @@ core::Result<void> check_ledger(const history::Circumstances& node, const core::
 // A node that has run with its clock ahead gets a new id and key. The hours that its former key has
 // signed too early are removed, or they would stop the witness until their time.
 core::Result<std::vector<Anchor>> chain_to_continue(const Source& source, const Witness& witness) {
-  auto own = read_own_anchors(*source.store);
-  if (!own) return own;
+  auto own = STARLING_TRY(read_own_anchors(*source.store));
   const auto is_premature = [&](const Anchor& one) {
     return one.hour > core::cut_of(source.node.now) &&
            one.witness != core::to_hex(witness.key.hash());
   };
   ports::Batch batch;
-  for (; !own->empty() && is_premature(own->back()); own->pop_back())
-    batch.tables.push_back(anchor_change(own->back().hour, std::nullopt));
+  for (; !own.empty() && is_premature(own.back()); own.pop_back())
+    batch.tables.push_back(anchor_change(own.back().hour, std::nullopt));
   if (batch.is_empty()) return own;
   STARLING_TRY(witness.store.write_blocking(batch));
   return own;
@@ -230,12 +229,10 @@ core::Result<bool> drop_expired_anchors(const Source& source, core::Cut oldest,
       batch.tables.push_back(leaf_change(position, version.hour, std::nullopt));
     batch.bytes += versions.size() * (position.size() + sizeof(core::Cut));
     if (batch.bytes < limits::chunk_bytes) continue;
-    if (const auto written = store.write_blocking(std::exchange(batch, {})); !written)
-      return std::unexpected(written.error());
+    STARLING_TRY(store.write_blocking(std::exchange(batch, {})));
   }
-  auto done = cursor.status();
-  if (done && !batch.is_empty()) done = store.write_blocking(batch);
-  if (!done) return std::unexpected(done.error());
+  STARLING_TRY(cursor.status());
+  if (!batch.is_empty()) STARLING_TRY(store.write_blocking(batch));
   return true;
 }
 

@@ -61,24 +61,21 @@ ports::TableChange leaf_change(core::BytesView position, core::Cut hour,
 
 core::Result<std::vector<policy::Anchor>> read_own_anchors(const ports::Snapshot& store) {
   std::vector<policy::Anchor> own;
-  const auto walked =
-      walk_section(store, {Section::anchors}, [&](const EntryKey&, core::BytesView value) {
-        if (auto anchor = policy::Anchor::parse(identity::text_of_signed(value)))
-          own.push_back(*std::move(anchor));
-        return true;
-      });
-  if (!walked) return std::unexpected(walked.error());
+  STARLING_TRY(walk_section(store, {Section::anchors}, [&](const EntryKey&, core::BytesView value) {
+    if (auto anchor = policy::Anchor::parse(identity::text_of_signed(value)))
+      own.push_back(*std::move(anchor));
+    return true;
+  }));
   return own;
 }
 
 core::Result<core::Bytes> read_own_signed(const ports::Snapshot& store, core::Cut hour) {
   core::Bytes found;
-  const auto walked = walk_section(store, {Section::anchors, hour},
-                                   [&](const EntryKey& key, core::BytesView value) {
-                                     if (key.hour == hour) found = value;
-                                     return false;
-                                   });
-  if (!walked) return std::unexpected(walked.error());
+  STARLING_TRY(walk_section(store, {Section::anchors, hour},
+                            [&](const EntryKey& key, core::BytesView value) {
+                              if (key.hour == hour) found = value;
+                              return false;
+                            }));
   return found;
 }
 

@@ -87,7 +87,6 @@ struct Assembly::Impl final : resp::World {
   }
 
   core::Result<void> open();
-  core::Result<void> open_store();
   core::Result<void> recall();
   void make_node();
   core::Result<void> begin_rules();
@@ -175,7 +174,9 @@ struct Assembly::Impl final : resp::World {
 
 core::Result<void> Assembly::Impl::open() {
   STARLING_TRY(configuration.load_users());
-  STARLING_TRY(open_store());
+  STARLING_TRY(data_dir.open(configuration.store_options(), [this] { return recall(); }));
+  workers = std::make_unique<net::WorkerPool>(
+      loop, net::WorkerOptions{limits::worker_threads, limits::worker_jobs_max});
   make_node();
   STARLING_TRY(
       network->open(*driver, hello(), configuration.silent_connections_max(), prng.fork("links")));
@@ -184,13 +185,6 @@ core::Result<void> Assembly::Impl::open() {
   if (invitation) return {};
   STARLING_TRY(listen_for_clients());
   return open_admin();
-}
-
-core::Result<void> Assembly::Impl::open_store() {
-  STARLING_TRY(data_dir.open(configuration.store_options(), [this] { return recall(); }));
-  workers = std::make_unique<net::WorkerPool>(
-      loop, net::WorkerOptions{limits::worker_threads, limits::worker_jobs_max});
-  return {};
 }
 
 core::Result<void> Assembly::Impl::recall() {

@@ -77,8 +77,7 @@ core::Result<void> BackupReader::open() {
       STARLING_TRY(store::open_or_salvage(configuration_.store_options(), [](std::uint64_t) {}));
   store_ = std::move(opened.store);
   if (opened.salvage) return damaged_backup();
-  auto credentials = STARLING_TRY(recall_credentials(*store_, settings.data_dir));
-  credentials_.emplace(std::move(credentials));
+  credentials_ = STARLING_TRY(recall_credentials(*store_, settings.data_dir));
   const auto identity = STARLING_TRY(recall_identity(*store_));
 
   auto options = configuration_.node_options(*credentials_);

@@ -441,22 +441,17 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
 core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress& progress) {
   STARLING_TRY(take_over_alone(options.path));
   STARLING_TRY(name_manifest(options.path));
-  Opened result;
   if (!is_marked_damaged(options.path)) {
     auto opened = RocksStore::open(options);
-    if (opened) {
-      result.store = *std::move(opened);
-      return result;
-    }
+    if (opened) return Opened{*std::move(opened), std::nullopt};
     if (opened.error().code != core::Errc::corrupt) return std::unexpected(opened.error());
   }
   auto saved = STARLING_TRY(salvage(options, progress));
   STARLING_TRY(mark_damaged(options.path, "repaired; the loss is not recorded yet"));
   STARLING_TRY(declare_whole(options.path, saved.damaged));
   STARLING_TRY(take_over_alone(options.path));
-  result.store = STARLING_TRY(RocksStore::open(options));
-  result.salvage = std::move(saved);
-  return result;
+  auto repaired = STARLING_TRY(RocksStore::open(options));
+  return Opened{std::move(repaired), std::move(saved)};
 }
 
 }

@@ -209,8 +209,7 @@ core::Result<Manifest> extract_backup(TarReader& archive, const fs::path& data_d
     const auto name = path.filename();
     if (!root) root = (name == manifest_name ? path : path.parent_path()).parent_path();
     if (path == *root / manifest_name && !manifest && bytes <= manifest_bytes_max) {
-      const auto text = STARLING_TRY(archive.read());
-      manifest = text;
+      manifest = STARLING_TRY(archive.read());
     } else if (path == *root / store_name / name && is_checkpoint_file(name)) {
       STARLING_TRY(create_store_file(data_dir / name, [&] { return archive.read(); }));
     } else {
@@ -398,8 +397,7 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   if (error) return file_error(folder, error);
   STARLING_TRY(store.checkpoint((path / store_name).string()));
   manifest.checksum.clear();
-  const auto checksum = STARLING_TRY(checksum_of(to_text(manifest), path / store_name));
-  manifest.checksum = checksum;
+  manifest.checksum = STARLING_TRY(checksum_of(to_text(manifest), path / store_name));
   STARLING_TRY(write_file(path / manifest_name, to_text(manifest)));
   STARLING_TRY(make_durable(path));
   return make_durable(path / "..");  // Holds the entry of the new directory.

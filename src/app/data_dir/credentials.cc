@@ -333,10 +333,8 @@ core::Result<identity::Certificate> recall_client_certificate(
   const auto key = STARLING_TRY(read_private(folder / certificate_key_name));
   if (chain && key) return identity::Certificate{*chain, *key};
   auto made = STARLING_TRY(identity::make_certificate(title, names));
-  for (const auto& [name, bytes] :
-       {std::pair{certificate_key_name, &made.key}, std::pair{certificate_name, &made.chain}}) {
-    STARLING_TRY(write_private(folder / name, *bytes));
-  }
+  STARLING_TRY(write_private(folder / certificate_key_name, made.key));
+  STARLING_TRY(write_private(folder / certificate_name, made.chain));
   return made;
 }
 

@@ -63,8 +63,8 @@ core::Result<void> check_host(
     static_cast<void>(write_private(marks_path, encoded));
     return {};
   }
-  auto handled = on_moved(is_copy ? "the data directory is a copy" : "host_id has changed");
-  return handled ? write_private(marks_path, encoded) : handled;
+  STARLING_TRY(on_moved(is_copy ? "the data directory is a copy" : "host_id has changed"));
+  return write_private(marks_path, encoded);
 }
 
 }

@@ -100,9 +100,8 @@ core::Result<policy::DocumentChanges> as_records(policy::DocumentChanges changes
   for (auto& [name, document] : changes) {
     const bool is_specification = name.starts_with("spec/");
     if (!document || !(is_specification || name.starts_with("precedent/"))) continue;
-    auto value = STARLING_TRY(identity::sign_text(
+    document->text = STARLING_TRY(identity::sign_text(
         key, document->text, is_specification ? specification_use : precedent_use));
-    document->text = std::move(value);
   }
   return changes;
 }

@@ -249,8 +249,7 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   }
   const bool is_about_else = order.guarded || !order.permit.empty() || !order.documents.empty();
   if (draft.voters.empty() || !order.voters.empty() || !is_about_else) {
-    const auto voters = STARLING_TRY(voters_for(order));
-    draft.voters = voters;
+    draft.voters = STARLING_TRY(voters_for(order));
   }
   for (const auto& [key, document] : order.documents) {
     draft.documents.erase(key);
