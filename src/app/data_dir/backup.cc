@@ -287,9 +287,7 @@ core::Result<void> begin_restore(const fs::path& data_dir) {
 core::Result<void> revoke_stored_tokens(ports::Store& store) {
   auto roster = STARLING_TRY(read_roster(store));
   roster.distrust_tokens();
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, roster.encode());
-  return write_durably(store, batch);
+  return write_meta(store, {{ports::Meta::roster, roster.encode()}});
 }
 
 // A restored store that had other members must join them. Any other begins a new cluster.
@@ -303,9 +301,7 @@ core::Result<void> await_members(ports::Store& store, const std::string& data_di
 core::Result<void> renew_restored_store(const std::string& data_dir, const Manifest& manifest) {
   auto store = STARLING_TRY(store::RocksStore::open({.path = data_dir}));
   STARLING_TRY(renew_identity(*store));
-  ports::Batch thaw;
-  thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
-  STARLING_TRY(write_durably(*store, thaw));
+  STARLING_TRY(write_meta(*store, {{ports::Meta::frozen, core::Bytes(1, '\0')}}));
   return await_members(*store, data_dir, manifest);
 }
 

@@ -118,15 +118,13 @@ core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
         old ? *old : fresh, {identity::VoucherKind::new_id, stored.id, fresh.hash()}));
     entry.voucher = old ? extended_chain(made, stored.voucher) : made;
   }
-  ports::Batch batch;
   if (is_new) {
-    batch.meta = {
-        node::StoredIdentity{.phase = IdentityPhase::member, .id = entry.id, .key = entry.key}
-            .fact()};
+    STARLING_TRY(
+        write_identity(store, {.phase = IdentityPhase::member, .id = entry.id, .key = entry.key}));
   } else {
-    batch.meta = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
+    auto facts = STARLING_TRY(node::facts_of_entry(stored, std::move(entry)));
+    STARLING_TRY(write_meta(store, std::move(facts)));
   }
-  STARLING_TRY(write_durably(store, batch));
   return finish_change(folder, fresh.hash());
 }
 

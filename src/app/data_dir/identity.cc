@@ -40,8 +40,8 @@ struct Facts {
   }
 };
 
-void set_first_sync(ports::Batch& batch, node::FirstSync state) {
-  batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(std::to_underlying(state)));
+std::pair<ports::Meta, core::Bytes> first_sync_fact(node::FirstSync state) {
+  return {ports::Meta::first_sync, core::little_endian(std::to_underlying(state))};
 }
 
 // The former process found that its clock had been ahead. `name` says how it wants to go back.
@@ -50,12 +50,9 @@ core::Result<void> go_back_if_due(ports::Store& store, ports::Meta name) {
   if (bound == 0) return {};
   STARLING_TRY(name == ports::Meta::rewind_to ? store::rewind_to(store, {bound})
                                               : store::set_aside_above(store, {bound}));
-  ports::Batch batch;
-  batch.meta.emplace_back(name, core::little_endian(0));
-  // It has the newest stamps. Above those the node would send no root until real time has come so
-  // far.
-  batch.meta.emplace_back(ports::Meta::tree, core::Bytes{});
-  return write_durably(store, batch);
+  // The saved tree has the newest stamps. Above those the node would send no root until real time
+  // has come so far.
+  return write_meta(store, {{name, core::little_endian(0)}, {ports::Meta::tree, core::Bytes{}}});
 }
 
 // The store has joined without its data.
@@ -63,9 +60,7 @@ core::Result<void> discard_dead_keys_if_due(ports::Store& store) {
   const auto at = STARLING_TRY(read_number(store, ports::Meta::discard_dead_at));
   if (at == 0) return {};
   STARLING_TRY(store::discard_dead_keys(store, {at}));
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::discard_dead_at, core::little_endian(0));
-  return write_durably(store, batch);
+  return write_meta(store, {{ports::Meta::discard_dead_at, core::little_endian(0)}});
 }
 
 // Gives `visit` each key of the range and its value, which is empty if it is corrupt or not wanted.
@@ -101,6 +96,13 @@ core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta n
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch) {
   STARLING_TRY(store.write_blocking(batch));
   return store.sync();
+}
+
+core::Result<void> write_meta(ports::Store& store,
+                              std::vector<std::pair<ports::Meta, core::Bytes>> facts) {
+  ports::Batch batch;
+  batch.meta = std::move(facts);
+  return write_durably(store, batch);
 }
 
 core::Result<Identity> recall_identity(ports::Store& store) {
@@ -161,9 +163,7 @@ core::Result<node::StoredIdentity> read_identity(const ports::Store& store) {
 }
 
 core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity) {
-  ports::Batch batch;
-  batch.meta = {identity.fact()};
-  return write_durably(store, batch);
+  return write_meta(store, {identity.fact()});
 }
 
 core::Result<membership::Roster> read_roster(const ports::Store& store) {
@@ -184,9 +184,7 @@ core::Result<bool> forget_id_if_alone(ports::Store& store) {
   auto history = roster.membership_history();
   for (const auto id : roster.ids()) history.forget(id, {});
   STARLING_TRY(roster.follow(std::move(history)));
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, roster.encode());
-  STARLING_TRY(write_durably(store, batch));
+  STARLING_TRY(write_meta(store, {{ports::Meta::roster, roster.encode()}}));
   return true;
 }
 
@@ -199,7 +197,7 @@ core::Result<void> note_loss(ports::Store& store) {
   if (!facts.outcome) return facts.outcome;
   ports::Batch batch;
   if (roster.size() > 1 && first_sync != std::to_underlying(node::FirstSync::blocking))
-    set_first_sync(batch, node::FirstSync::after_loss);
+    batch.meta.push_back(first_sync_fact(node::FirstSync::after_loss));
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
   // Records that it lacks now are not held.
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
@@ -218,9 +216,7 @@ core::Result<void> note_loss(ports::Store& store) {
 core::Result<void> await_join_if_new(ports::Store& store) {
   const auto identity = STARLING_TRY(read_identity(store));
   if (identity.phase != node::StoredIdentity::Phase::fresh) return {};
-  ports::Batch batch;
-  set_first_sync(batch, node::FirstSync::blocking);
-  return write_durably(store, batch);
+  return write_meta(store, {first_sync_fact(node::FirstSync::blocking)});
 }
 
 core::Result<bool> await_join_if_unused(ports::Store& store) {
@@ -229,9 +225,7 @@ core::Result<bool> await_join_if_unused(ports::Store& store) {
   const auto listed = STARLING_TRY(store.snapshot()->list(
       core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1}));
   if (!listed.records.empty()) return false;
-  ports::Batch batch;
-  set_first_sync(batch, node::FirstSync::blocking);
-  STARLING_TRY(write_durably(store, batch));
+  STARLING_TRY(write_meta(store, {first_sync_fact(node::FirstSync::blocking)}));
   return true;
 }
 

@@ -3,6 +3,9 @@
 // store and is the origin of every write that the node accepts. It changes when the store joins a
 // cluster (see node/api/entry.h).
 
+#include <utility>
+#include <vector>
+
 #include "core/ids.h"
 #include "core/result.h"
 #include "node/api/options.h"
@@ -42,9 +45,11 @@ core::Result<void> await_join_if_new(ports::Store& store);
 // whether this is such a store.
 core::Result<bool> await_join_if_unused(ports::Store& store);
 
-// Both functions block. A number that is not stored reads as zero.
+// These functions block. A number that is not stored reads as zero.
 core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name);
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch);
+core::Result<void> write_meta(ports::Store& store,
+                              std::vector<std::pair<ports::Meta, core::Bytes>> facts);  // Durably.
 
 // 64 bits from the system's random generator, the clocks and the process id. One source is not
 // enough: on some machines the generator returned only zeros.

@@ -78,9 +78,7 @@ core::Result<bool> recover_identity(ports::Store& store, const std::string& data
   auto retired = identity_in(copy);
   retired.phase = node::StoredIdentity::Phase::retired;
   copy[Meta::identity] = retired.fact().second;
-  ports::Batch batch;
-  batch.meta.assign(copy.begin(), copy.end());
-  STARLING_TRY(write_durably(store, batch));
+  STARLING_TRY(write_meta(store, {copy.begin(), copy.end()}));
   STARLING_TRY(forget_id_if_alone(store));
   return true;
 }

@@ -1,5 +1,7 @@
 #include "app/governance/fleet_policy.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -317,11 +319,9 @@ void FleetPolicy::store_followed() {
   auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   is_storing_ = workers_.submit(
       [this, result, present, drop = dropped_for_] {
-        ports::Batch batch;
-        batch.meta.emplace_back(ports::Meta::followed,
-                                core::Bytes{drop_note} + core::to_hex(drop.at.value) + " " +
-                                    core::to_hex(drop.ends_ms) + "\n" + policy::encode(present));
-        *result = write_durably(store_, batch);
+        const auto text = fmt::format("{}{} {}\n{}", drop_note, core::to_hex(drop.at.value),
+                                      core::to_hex(drop.ends_ms), policy::encode(present));
+        *result = write_meta(store_, {{ports::Meta::followed, text}});
       },
       [this, result, present, drop = dropped_for_] {
         if (!*result) return callbacks_.give_up(result->error());
