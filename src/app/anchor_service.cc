@@ -9,6 +9,7 @@
 #include "anchors/table.h"
 #include "anchors/tally.h"
 #include "app/data_dir/identity.h"
+#include "app/runtime/submit_job.h"
 #include "core/hex.h"
 #include "identity/signed_text.h"
 #include "reports/anchors_json.h"
@@ -50,7 +51,6 @@ struct AnchorService::Tally {
   policy::AnchoredHours hours{};
   std::vector<core::Cut> changed{};
   std::map<core::Cut, core::Bytes> unpublished{};
-  core::Result<void> status{};
 
   core::Result<void> run(ports::Store& store) {
     hours = STARLING_TRY(anchors::read_hours(*store.snapshot()));
@@ -106,6 +106,12 @@ AnchorService::AnchorService(Parts parts) : parts_{std::move(parts)} {
   if (anchors::LeafCursor{*parts_.store.snapshot()}.peek() != nullptr)
     expiry_due_at_ =
         parts_.loop.now().instant + std::chrono::seconds{parts_.settings.anchor_seconds};
+}
+
+void AnchorService::run(auto job, auto completion) {
+  if (!workers_) workers_ = std::make_unique<net::WorkerPool>(parts_.loop, anchor_workers);
+  const bool is_taken = submit_job(*workers_, std::move(job), std::move(completion));
+  STARLING_ASSERT(is_taken);
 }
 
 core::Duration AnchorService::pause() const {
@@ -186,19 +192,18 @@ void AnchorService::begin_pass() {
   auto source = make_paced_source();
 
   if (is_witness()) expiry_due_at_ = parts_.loop.now().instant;
-  auto anchor = std::make_shared<core::Result<policy::Anchor>>();  // Filled by the worker.
   is_passing_ = true;
   run(
       [=, this, from = std::move(source), prefixes = terms().prefixes, signs = is_witness(),
        key = parts_.peers.credentials().key, bytes_max = parts_.settings.history_bytes] {
-        *anchor = signs ? anchors::sign_anchor(from, hour, prefixes, {parts_.store, key, bytes_max})
-                        : anchors::compute_anchor(from, hour, prefixes);
+        return signs ? anchors::sign_anchor(from, hour, prefixes, {parts_.store, key, bytes_max})
+                     : anchors::compute_anchor(from, hour, prefixes);
       },
-      [=, this, began = parts_.loop.now().instant] {
+      [=, this, began = parts_.loop.now().instant](const core::Result<policy::Anchor>& anchor) {
         is_passing_ = false;
-        if (*anchor)
+        if (anchor)
           metrics_.pass_ms = (parts_.loop.now().instant - began) / std::chrono::milliseconds{1};
-        on_pass(hour, *anchor);
+        on_pass(hour, anchor);
       });
 }
 
@@ -232,16 +237,15 @@ void AnchorService::expire_leaves() {
   auto oldest = core::cut_of(source.node.now);
   oldest.second -= std::min<std::uint64_t>(
       oldest.second, policy::anchored_hours_max * parts_.settings.anchor_seconds);
-  auto are_gone = std::make_shared<core::Result<bool>>();  // Filled by the worker.
   is_passing_ = true;
   run(
       [=, this, from = std::move(source)] {
-        *are_gone = anchors::drop_expired_anchors(from, oldest, parts_.store);
+        return anchors::drop_expired_anchors(from, oldest, parts_.store);
       },
-      [=, this] {
+      [this](const core::Result<bool>& are_gone) {
         is_passing_ = false;
-        if (!*are_gone) return parts_.give_up(are_gone->error());
-        if (**are_gone) expiry_due_at_.reset();
+        if (!are_gone) return parts_.give_up(are_gone.error());
+        if (*are_gone) expiry_due_at_.reset();
       });
 }
 
@@ -266,13 +270,13 @@ void AnchorService::begin_tally(bool is_whole) {
     if (is_witness()) tally->publisher = core::to_hex(parts_.peers.credentials().key.hash());
   }
   is_tallying_ = true;
-  run([this, tally] { tally->status = tally->run(parts_.store); },
-      [this, tally] { on_tally(*tally); });
+  run([this, tally] { return tally->run(parts_.store); },
+      [this, tally](const core::Result<void>& status) { on_tally(*tally, status); });
 }
 
-void AnchorService::on_tally(Tally& tally) {
+void AnchorService::on_tally(Tally& tally, const core::Result<void>& status) {
   is_tallying_ = false;
-  if (!tally.status) return parts_.give_up(tally.status.error());
+  if (!status) return parts_.give_up(status.error());
   if (!followed_) return;
   hours_ = std::move(tally.hours);
   if (due_) align_hours_with(*due_);
@@ -387,15 +391,14 @@ void AnchorService::answer(const node::OnReply& reply, const policy::AnchorReque
   if (std::exchange(is_proving_, true))
     return reply(node::AdminResult{
         false, "another evidence request is in progress; try again when it finishes"});
-  auto lines = std::make_shared<core::Result<std::string>>();  // Filled by the worker.
   run(
       [=, this, source = make_source(), seconds = parts_.settings.anchor_seconds] {
-        *lines = anchors::make_evidence(source, parts_.store, request, seconds);
+        return anchors::make_evidence(source, parts_.store, request, seconds);
       },
-      [=, this] {
+      [this, reply](core::Result<std::string> lines) {
         is_proving_ = false;
-        reply(*lines ? node::AdminResult{true, std::move(**lines)}
-                     : node::AdminResult{false, lines->error().detail});
+        reply(lines ? node::AdminResult{true, *std::move(lines)}
+                    : node::AdminResult{false, lines.error().detail});
       });
 }
 
@@ -416,13 +419,6 @@ anchors::Source AnchorService::make_paced_source() const {
     return !is_stopping_ && !is_disk_low_;
   };
   return source;
-}
-
-void AnchorService::run(std::move_only_function<void()> job,
-                        std::move_only_function<void()> completion) {
-  if (!workers_) workers_ = std::make_unique<net::WorkerPool>(parts_.loop, anchor_workers);
-  const bool is_taken = workers_->submit(std::move(job), std::move(completion));
-  STARLING_ASSERT(is_taken);
 }
 
 }

@@ -68,14 +68,14 @@ class AnchorService {
   void on_pass(core::Cut hour, const core::Result<policy::Anchor>& anchor);
   void expire_leaves();
   void begin_tally(bool is_whole);
-  void on_tally(Tally& tally);
+  void on_tally(Tally& tally, const core::Result<void>& status);
   void align_hours_with(core::Cut due);
   void publish(core::Cut hour, core::Bytes document);
   void find_problem();
   void note(core::Cut hour, const char* id, const std::string& text);
   anchors::Source make_source() const;
   anchors::Source make_paced_source() const;
-  void run(std::move_only_function<void()> job, std::move_only_function<void()> completion);
+  void run(auto job, auto completion);  // See submit_job().
 
   Parts parts_;
   std::optional<policy::Specification> followed_;  // The first one with [anchors].

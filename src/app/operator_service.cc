@@ -1,12 +1,12 @@
 #include "app/operator_service.h"
 
 #include <map>
-#include <memory>
 #include <variant>
 
 #include "anchors/tally.h"
 #include "api/report.h"
 #include "app/data_dir/backup.h"
+#include "app/runtime/submit_job.h"
 #include "reports/report_json.h"
 #include "reports/rules_json.h"
 
@@ -175,18 +175,14 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupReques
       reply_to.answer(std::move(reply));
     };
   }
-  answer_from_worker(
-      is_backing_up_, answer, [this, folder = request.folder, manifest = std::move(manifest)] {
-        if (folder.empty()) {
-          const auto made =
-              back_up_for_client(parts_.store, parts_.configuration.settings().data_dir, manifest);
-          return made ? node::AdminResult{true, *made}
-                      : node::AdminResult{false, made.error().detail};
-        }
-        const auto made = back_up(parts_.store, folder, manifest);
-        return made ? node::AdminResult{true, "backed up to " + folder}
-                    : node::AdminResult{false, made.error().detail};
-      });
+  auto job = [this, folder = request.folder,
+              manifest = std::move(manifest)]() -> core::Result<std::string> {
+    const auto& data_dir = parts_.configuration.settings().data_dir;
+    if (folder.empty()) return back_up_for_client(parts_.store, data_dir, manifest);
+    STARLING_TRY(back_up(parts_.store, folder, manifest));
+    return "backed up to " + folder;
+  };
+  answer_from_worker(is_backing_up_, answer, std::move(job));
 }
 
 // If the workers are busy, the end of the next client tries again.
@@ -218,37 +214,32 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportReques
       is_reporting_, reply_to.answer,
       [=, source = &parts_.store, snapshot = parts_.store.snapshot(),
        unwritten = parts_.audit.unwritten(),
-       key = parts_.secure_peers.credentials().key]() mutable {
+       key = parts_.secure_peers.credentials().key]() mutable -> core::Result<std::string> {
         using enum policy::AuditKind;
         policy::Observations observed;
         for (const auto kind : {violation, correction, metrics, event}) {
-          if (auto read = observed.read(*snapshot, kind, since); !read)
-            return node::AdminResult{false, read.error().detail};
+          STARLING_TRY(observed.read(*snapshot, kind, since));
         }
         for (const auto& entry : unwritten) observed.add(entry.second);
         observed.drop_before(since);
         if (is_full) {
-          auto hours = anchors::signed_hours_since(*source, since, reported_signature_bytes_max);
-          if (!hours) return node::AdminResult{false, hours.error().detail};
-          annexes["anchors"] = *std::move(hours);
+          annexes["anchors"] = STARLING_TRY(
+              anchors::signed_hours_since(*source, since, reported_signature_bytes_max));
         }
         const auto text = reports::finish_report(begun, observed, annexes);
-        const auto signature = key.sign(text, api::report_use);
-        if (!signature) return node::AdminResult{false, signature.error().detail};
-        return node::AdminResult{
-            true, text + "\n" + reports::signature_json(key.public_key(), *signature)};
+        const auto signature = STARLING_TRY(key.sign(text, api::report_use));
+        return text + "\n" + reports::signature_json(key.public_key(), signature);
       });
 }
 
 void OperatorService::answer_from_worker(bool& is_busy, const node::OnReply& answer,
-                                         std::move_only_function<node::AdminResult()> job) {
-  // Filled by the worker, read by the loop.
-  auto said = std::make_shared<node::AdminResult>();
-  is_busy = parts_.workers.submit([said, job = std::move(job)]() mutable { *said = job(); },
-                                  [&is_busy, said, answer] {
-                                    is_busy = false;
-                                    answer(std::move(*said));
-                                  });
+                                         std::move_only_function<core::Result<std::string>()> job) {
+  is_busy = submit_job(parts_.workers, std::move(job),
+                       [&is_busy, answer](core::Result<std::string> text) {
+                         is_busy = false;
+                         answer(text ? node::AdminResult{true, *std::move(text)}
+                                     : node::AdminResult{false, text.error().detail});
+                       });
   if (is_busy) return;
   answer(node::AdminResult{false, "too many operations are waiting, try again"});
 }

@@ -76,7 +76,7 @@ class OperatorService final : public resp::Administration {
   bool is_missing_permit(const node::Event& event) const;
   // `is_busy` is true until the job has ended.
   void answer_from_worker(bool& is_busy, const node::OnReply& answer,
-                          std::move_only_function<node::AdminResult()> job);
+                          std::move_only_function<core::Result<std::string>()> job);
 
   Parts parts_;
   bool is_backing_up_ = false;

@@ -5,6 +5,8 @@
 #include <system_error>
 #include <utility>
 
+#include "app/runtime/submit_job.h"
+
 namespace starling::app {
 
 SecretLinks::SecretLinks(const config::Settings& settings, std::function<void()> on_switched)
@@ -14,18 +16,15 @@ SecretLinks::SecretLinks(const config::Settings& settings, std::function<void()>
 }
 
 void SecretLinks::poll(net::WorkerPool& workers) {
-  struct Job {
-    Targets targets;
-    bool has_switched = false;
-  };
-  const auto job = std::make_shared<Job>(Job{configured()});  // Filled by the worker.
-  if (is_resolving_ || job->targets.empty()) return;
-  is_resolving_ = workers.submit([job] { job->has_switched = resolve(job->targets); },
-                                 [this, job] {
-                                   is_resolving_ = false;
-                                   targets_ = job->targets;
-                                   if (job->has_switched) on_switched_();
-                                 });
+  const auto targets = std::make_shared<Targets>(configured());  // Updated by the worker.
+  if (is_resolving_ || targets->empty()) return;
+  is_resolving_ = submit_job(
+      workers, [targets] { return resolve(*targets); },
+      [this, targets](bool has_switched) {
+        is_resolving_ = false;
+        targets_ = *targets;
+        if (has_switched) on_switched_();
+      });
 }
 
 SecretLinks::Targets SecretLinks::configured() const {

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "app/data_dir/identity.h"
+#include "app/runtime/submit_job.h"
 
 namespace starling::app {
 namespace {
@@ -26,9 +27,8 @@ void AuditLog::add(const policy::AuditEntry& entry) {
 
 void AuditLog::on_time(core::Instant now, core::WallTime trusted_now, bool is_disk_full) {
   if (is_writing_ || is_disk_full || unwritten_.empty()) return;
-  // Both are shared by the worker and the loop, which use them in turn.
+  // Shared by the worker and the loop, which use it in turn.
   auto batch = std::make_shared<ports::Batch>();
-  auto result = std::make_shared<core::Result<void>>();
   for (const auto& [key, entry] : unwritten_) batch->tables.push_back(change_of(entry));
   const bool trims = now >= trim_due_at_;
   if (trims) trim_due_at_ = now + std::chrono::hours{1};
@@ -39,17 +39,14 @@ void AuditLog::on_time(core::Instant now, core::WallTime trusted_now, bool is_di
     }
     return write_durably(store_, *batch);
   };
-  is_writing_ =
-      workers_.submit([=] { *result = write(); },
-                      [=, this] {
-                        is_writing_ = false;
-                        if (!*result) return give_up_(result->error());
-                        for (const auto& written : batch->tables) {
-                          const auto entry = unwritten_.find(written.key);
-                          if (entry != unwritten_.end() && entry->second.text == written.value)
-                            unwritten_.erase(entry);
-                        }
-                      });
+  is_writing_ = submit_job(workers_, write, [=, this](const core::Result<void>& result) {
+    is_writing_ = false;
+    if (!result) return give_up_(result.error());
+    for (const auto& written : batch->tables) {
+      const auto entry = unwritten_.find(written.key);
+      if (entry != unwritten_.end() && entry->second.text == written.value) unwritten_.erase(entry);
+    }
+  });
 }
 
 }

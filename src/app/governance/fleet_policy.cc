@@ -8,6 +8,7 @@
 
 #include "app/data_dir/identity.h"
 #include "app/governance/governed.h"
+#include "app/runtime/submit_job.h"
 #include "config/specification.h"
 #include "core/hex.h"
 #include "core/hybrid_clock.h"
@@ -246,14 +247,14 @@ std::optional<double> FleetPolicy::score(core::Duration uptime) const {
 }
 
 void FleetPolicy::read() {
-  auto documents = std::make_shared<policy::Documents>();
-  is_reading_ = workers_.submit(
-      [this, documents, self = self_, decision = votes_.followed(), now = callbacks_.now().wall] {
-        *documents = read_documents(store_, decision.get(), self, core::hlc_of(now).ms());
+  is_reading_ = submit_job(
+      workers_,
+      [this, self = self_, decision = votes_.followed(), now = callbacks_.now().wall] {
+        return read_documents(store_, decision.get(), self, core::hlc_of(now).ms());
       },
-      [this, documents, waiting = after_reading_] {
+      [this, waiting = after_reading_](policy::Documents documents) {
         is_reading_ = false;
-        documents_ = std::move(*documents);
+        documents_ = std::move(documents);
         corrector_.set_documents(documents_, {});
         follow_precedents(now_, changes_read_.value_or(0));
         follow_history_rules();
@@ -316,15 +317,15 @@ void FleetPolicy::store_followed() {
   if ((present == followed_ && dropped_for_ == noted_drop_) || is_storing_ ||
       !callbacks_.may_store())
     return;
-  auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  is_storing_ = workers_.submit(
-      [this, result, present, drop = dropped_for_] {
+  is_storing_ = submit_job(
+      workers_,
+      [this, present, drop = dropped_for_] {
         const auto text = fmt::format("{}{} {}\n{}", drop_note, core::to_hex(drop.at.value),
                                       core::to_hex(drop.ends_ms), policy::encode(present));
-        *result = write_meta(store_, {{ports::Meta::followed, text}});
+        return write_meta(store_, {{ports::Meta::followed, text}});
       },
-      [this, result, present, drop = dropped_for_] {
-        if (!*result) return callbacks_.give_up(result->error());
+      [this, present, drop = dropped_for_](const core::Result<void>& written) {
+        if (!written) return callbacks_.give_up(written.error());
         is_storing_ = false;
         followed_ = present;
         if (std::exchange(noted_drop_, drop) == drop) return;
@@ -425,16 +426,15 @@ void FleetPolicy::vote(policy::VoteOrder order, Answered answered) {
 
 void FleetPolicy::remove_unapproved(bool is_last, Answered done) {
   if (!votes_.followed()) return done({true, ""});
-  // Filled by the worker, read by the loop.
-  auto removals = std::make_shared<core::Result<policy::DocumentChanges>>();
-  const bool is_taken = workers_.submit(
-      [this, removals, is_last, decision = votes_.followed(), now = callbacks_.now().wall] {
-        *removals = unapproved_records(store_, *decision, is_last, core::hlc_of(now).ms());
+  const bool is_taken = submit_job(
+      workers_,
+      [this, is_last, decision = votes_.followed(), now = callbacks_.now().wall] {
+        return unapproved_records(store_, *decision, is_last, core::hlc_of(now).ms());
       },
-      [this, removals, is_last, done] {
-        if (!*removals) return done({false, removals->error().detail});
-        if ((*removals)->empty()) return done({true, ""});
-        write(**removals, [this, is_last, done](const node::AdminResult& said) {
+      [this, is_last, done](const core::Result<policy::DocumentChanges>& removals) {
+        if (!removals) return done({false, removals.error().detail});
+        if (removals->empty()) return done({true, ""});
+        write(*removals, [this, is_last, done](const node::AdminResult& said) {
           said.is_done ? remove_unapproved(is_last, done) : done(said);
         });
       });
@@ -660,20 +660,19 @@ void FleetPolicy::drop_erased_files() {
   const auto all = std::ranges::find(documents_.erasures, "", &policy::Erasure::prefix);
   if (is_dropping_ || all == documents_.erasures.end()) return;
   if (dropped_for_.at >= all->at || dropped_for_.ends_ms == all->ends_ms) return;
-  auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  is_dropping_ =
-      workers_.submit([drop = callbacks_.drop_past, result, at = all->at] { *result = drop(at); },
-                      [this, result, drop = DroppedPast{all->at, all->ends_ms}] {
-                        if (!*result) {
-                          return callbacks_.notice(
-                              {core::Severity::alarm, "history",
-                               "cannot delete the erased history files until the next restart: " +
-                                   result->error().detail});
-                        }
-                        is_dropping_ = false;
-                        dropped_for_ = drop;
-                        store_followed();
-                      });
+  is_dropping_ = submit_job(
+      workers_, std::bind_front(callbacks_.drop_past, all->at),
+      [this, drop = DroppedPast{all->at, all->ends_ms}](const core::Result<void>& dropped) {
+        if (!dropped) {
+          return callbacks_.notice(
+              {core::Severity::alarm, "history",
+               "cannot delete the erased history files until the next restart: " +
+                   dropped.error().detail});
+        }
+        is_dropping_ = false;
+        dropped_for_ = drop;
+        store_followed();
+      });
 }
 
 // ---- trials -------------------------------------------------------------------------------------

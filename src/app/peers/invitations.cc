@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "app/runtime/submit_job.h"
 #include "identity/voucher.h"
 #include "merkle/hash.h"
 #include "reports/findings.h"
@@ -44,7 +45,6 @@ struct Invitations::Job {
   Done done;
   std::set<core::NodeId> expelled{};
   std::vector<std::uint64_t> ended{};
-  Outcome outcome{};
 
   Outcome run() {
     const auto stored = STARLING_TRY(read_private(path));
@@ -157,15 +157,15 @@ void Invitations::on_roster_changed() {
 void Invitations::run(Step step, Done done) {
   const auto job = std::make_shared<Job>(path_, ours_.key, std::move(step), std::move(done));
   job->expelled = membership::ids_of_expelled_hosts(roster_);
-  const auto finish = [this, job] {
+  const auto finish = [this, job](Outcome outcome) {
     for (const auto id : job->ended) {
       on_notice_({core::Severity::info, "roster",
                   "the invitation " + core::to_hex(id) +
                       " is no longer valid because a host that used it was expelled"});
     }
-    job->done(std::move(job->outcome));
+    job->done(std::move(outcome));
   };
-  if (worker_.submit([job] { job->outcome = job->run(); }, finish)) return;
+  if (submit_job(worker_, [job] { return job->run(); }, finish)) return;
   job->done(core::fail(core::Errc::refused, "the member is busy, try again"));
 }
 

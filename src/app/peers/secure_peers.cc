@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "app/runtime/submit_job.h"
 #include "merkle/hash.h"
 
 namespace starling::app {
@@ -172,20 +173,17 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
     return done(core::fail(core::Errc::refused, "this node is already changing its id or key"));
   }
   attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
-  auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.
-  const bool is_taken = workers_.submit(
-      [this, failure, present = credentials_] {
-        auto key = next_key_for(data_dir_, present, invitation_id_of(attempt_->credential));
-        auto tls = key ? identity::Tls::make(*key) : std::unexpected(key.error());
-        if (!tls) {
-          *failure = std::unexpected(tls.error());
-          return;
-        }
-        attempt_->key = *std::move(key);
-        attempt_->tls = *std::move(tls);
+  const bool is_taken = submit_job(
+      workers_,
+      [this, present = credentials_]() -> core::Result<void> {
+        auto key =
+            STARLING_TRY(next_key_for(data_dir_, present, invitation_id_of(attempt_->credential)));
+        attempt_->tls = STARLING_TRY(identity::Tls::make(key));
+        attempt_->key = std::move(key);
+        return {};
       },
-      [this, failure, wait] {
-        if (!*failure) return end_attempt(std::unexpected(failure->error()));
+      [this, wait](const core::Result<void>& prepared) {
+        if (!prepared) return end_attempt(std::unexpected(prepared.error()));
         auto& attempt = *attempt_;
         attempt.self.node = attempt.key->id();
         attempt.enrolment = std::make_unique<transport::Enrolment>(
@@ -210,28 +208,28 @@ Admission SecurePeers::admission_by(const wire::Welcome& welcome) const {
 }
 
 void SecurePeers::confirm() {
-  auto written = std::make_shared<core::Result<void>>();  // Filled by the worker.
-  static_cast<void>(workers_.submit([this, written] { *written = confirm_admission(data_dir_); },
-                                    [this, written] {
-                                      if (*written) credentials_.admission = Admission::confirmed;
-                                    }));
+  static_cast<void>(submit_job(
+      workers_, [this] { return confirm_admission(data_dir_); },
+      [this](const core::Result<void>& written) {
+        if (written) credentials_.admission = Admission::confirmed;
+      }));
 }
 
 void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   if (!welcome) return end_attempt(std::unexpected(welcome.error()));
-  auto kept = std::make_shared<core::Result<void>>();  // Filled by the worker.
   // Copied first: the argument that moves `welcome` may be evaluated before the other.
   auto secret = welcome->secret;
   auto decision = welcome->decision;
   const auto admission = admission_by(*welcome);
-  const bool is_taken = workers_.submit(
-      [this, kept, secret = std::move(secret), decision = std::move(decision),
-       id = invitation_id_of(attempt_->credential), admission] {
-        *kept = set_next_decision(data_dir_, decision);
-        if (*kept) *kept = keep_next_secret(data_dir_, secret, id, admission);
+  const bool is_taken = submit_job(
+      workers_,
+      [this, secret = std::move(secret), decision = std::move(decision),
+       id = invitation_id_of(attempt_->credential), admission]() -> core::Result<void> {
+        STARLING_TRY(set_next_decision(data_dir_, decision));
+        return keep_next_secret(data_dir_, secret, id, admission);
       },
-      [this, kept, welcome = *std::move(welcome)]() mutable {
-        if (!*kept) return end_attempt(std::unexpected(kept->error()));
+      [this, welcome = *std::move(welcome)](const core::Result<void>& kept) mutable {
+        if (!kept) return end_attempt(std::unexpected(kept.error()));
         end_attempt(Joined{attempt_->key->hash(), std::move(welcome),
                            attempt_->enrolment->address(), attempt_->enrolment->member_key()});
       });
@@ -255,25 +253,20 @@ void SecurePeers::rotate_key(Rotating done) {
     return done(core::fail(core::Errc::refused, "this node is already changing its id or key"));
   }
   next_ = std::make_shared<Credentials>(credentials_);
-  auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.
   auto shared_done = std::make_shared<Rotating>(std::move(done));
-  const bool is_taken = workers_.submit(
-      [this, failure, next = next_] {
-        *failure = discard_next_key(data_dir_, *next);
-        if (!*failure) return;
-        auto made = prepare_rotation(data_dir_, *next);
-        if (made) {
-          *next = *std::move(made);
-        } else {
-          *failure = std::unexpected(made.error());
-        }
+  const bool is_taken = submit_job(
+      workers_,
+      [this, next = next_]() -> core::Result<void> {
+        STARLING_TRY(discard_next_key(data_dir_, *next));
+        *next = STARLING_TRY(prepare_rotation(data_dir_, *next));
+        return {};
       },
-      [this, failure, shared_done] {
-        if (*failure) {
+      [this, shared_done](const core::Result<void>& prepared) {
+        if (prepared) {
           return (*shared_done)(node::KeyRotated{{}, next_->key.hash(), next_->vouchers});
         }
         next_.reset();
-        (*shared_done)(std::unexpected(failure->error()));
+        (*shared_done)(std::unexpected(prepared.error()));
       });
   if (is_taken) return;
   next_.reset();
@@ -282,15 +275,16 @@ void SecurePeers::rotate_key(Rotating done) {
 
 void SecurePeers::use_key(std::move_only_function<void()> done) {
   if (!next_) return;
-  auto tls = std::make_shared<std::unique_ptr<identity::Tls>>();  // Filled by the worker.
-  static_cast<void>(workers_.submit(
-      [this, tls, next = next_] {
+  static_cast<void>(submit_job(
+      workers_,
+      [this, next = next_] {
         // If this fails, the next start finishes the change.
         static_cast<void>(finish_change(data_dir_, next->key.hash()));
-        if (auto made = identity::Tls::make(next->key)) *tls = *std::move(made);
+        return identity::Tls::make(next->key);
       },
-      [this, tls, done = std::move(done)]() mutable {
-        if (!*tls) return;
+      [this,
+       done = std::move(done)](const core::Result<std::unique_ptr<identity::Tls>>& tls) mutable {
+        if (!tls) return;
         credentials_ = *std::exchange(next_, nullptr);
         tls_->swap(**tls);
         security_.voucher = credentials_.vouchers;

@@ -1,8 +1,8 @@
 #include "app/peers/token_service.h"
 
-#include <memory>
 #include <utility>
 
+#include "app/runtime/submit_job.h"
 #include "config/text_file.h"
 #include "reports/membership_json.h"
 
@@ -27,12 +27,12 @@ void TokenService::on_time(core::WallTime now) {
 void TokenService::read_again() {
   const auto& path = parts_.settings.token_file;
   if (path.empty() || is_reading_) return;
-  const auto text = std::make_shared<core::Result<std::string>>();  // Filled by the worker.
-  is_reading_ = parts_.workers.submit([text, path] { *text = config::read_token(path); },
-                                      [this, text] {
-                                        is_reading_ = false;
-                                        on_read(*text);
-                                      });
+  is_reading_ = submit_job(
+      parts_.workers, [path] { return config::read_token(path); },
+      [this](const core::Result<std::string>& text) {
+        is_reading_ = false;
+        on_read(text);
+      });
 }
 
 void TokenService::on_read(const core::Result<std::string>& text) {

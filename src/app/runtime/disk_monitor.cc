@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
+
+#include "app/runtime/submit_job.h"
 
 namespace starling::app {
 namespace {
@@ -41,28 +42,27 @@ bool DiskMonitor::is_alive() const {
 
 void DiskMonitor::probe() {
   if (is_probing_) return;
-  // Filled by the worker, read by the loop.
-  auto disk = std::make_shared<store::DiskUse>();
-  is_probing_ = parts_.workers.submit(
-      [this, disk] {
+  is_probing_ = submit_job(
+      parts_.workers,
+      [this] {
         static_cast<void>(parts_.store.fetch("probe", ports::Want::heads));
-        *disk = parts_.store.measure_disk();
+        return parts_.store.measure_disk();
       },
-      [this, disk] {
+      [this](const store::DiskUse& disk) {
         is_probing_ = false;
         probed_at_ = parts_.loop.now().instant;
-        if (disk->is_out_of_space) out_of_space_at_ = probed_at_;
-        if (disk->is_stuck && !is_stopping_) {
+        if (disk.is_out_of_space) out_of_space_at_ = probed_at_;
+        if (disk.is_stuck && !is_stopping_) {
           parts_.restart(
               "the disk has free space again, but RocksDB did not resume; a restart fixes this "
               "without losing acknowledged writes");
         }
-        report(*disk);
-        if (disk->is_short || parts_.node.disk().is_low_on_space()) {
-          free_space(disk->stale);
+        report(disk);
+        if (disk.is_short || parts_.node.disk().is_low_on_space()) {
+          free_space(disk.stale);
           timer_.arm(parts_.loop.now().instant + low_disk_interval);
         }
-        if (disk->history.bytes > 0) trim_history();
+        if (disk.history.bytes > 0) trim_history();
       });
 }
 
@@ -74,14 +74,14 @@ void DiskMonitor::report(const store::DiskUse& disk) {
 
 void DiskMonitor::trim_history() {
   if (is_stopping_) return;
-  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   // Refused while the last job runs.
-  static_cast<void>(space_worker_.submit(
-      [this, done, now = trusted_time(), is_undoing = parts_.node.is_undoing()] {
-        *done = parts_.store.trim_history(now, is_undoing);
+  static_cast<void>(submit_job(
+      space_worker_,
+      [this, now = trusted_time(), is_undoing = parts_.node.is_undoing()] {
+        return parts_.store.trim_history(now, is_undoing);
       },
-      [this, done] {
-        if (!*done) parts_.give_up(done->error());
+      [this](const core::Result<void>& done) {
+        if (!done) parts_.give_up(done.error());
       }));
 }
 
@@ -91,9 +91,8 @@ void DiskMonitor::free_space(std::uint64_t stale) {
   const bool is_growing = std::exchange(stale_seen_, stale) != stale;
   const auto due = space_rests_until_ + (is_growing ? deletes_collected : core::Duration{});
   if (is_stopping_ || began < due) return;
-  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  const auto finish = [this, began, done] {
-    if (!*done) return parts_.give_up(done->error());
+  const auto finish = [this, began](const core::Result<void>& done) {
+    if (!done) return parts_.give_up(done.error());
     const auto now = parts_.loop.now().instant;
     space_rests_until_ =
         now +
@@ -102,11 +101,12 @@ void DiskMonitor::free_space(std::uint64_t stale) {
     probe();
   };
   // Refused while the last job runs.
-  static_cast<void>(space_worker_.submit(
-      [this, done, is_full = parts_.node.disk().is_full(), now = trusted_time(),
-       is_undoing = parts_.node.is_undoing()] {
-        *done = parts_.store.trim_history(now, is_undoing);
-        if (*done) *done = parts_.store.free_space(is_full);
+  static_cast<void>(submit_job(
+      space_worker_,
+      [this, is_full = parts_.node.disk().is_full(), now = trusted_time(),
+       is_undoing = parts_.node.is_undoing()]() -> core::Result<void> {
+        STARLING_TRY(parts_.store.trim_history(now, is_undoing));
+        return parts_.store.free_space(is_full);
       },
       finish));
 }
