@@ -45,7 +45,7 @@ core::Result<void> check_part(const Part& part, core::NodeId sender) {
     return core::fail(core::Errc::over_limit, "too many member updates in one datagram");
   }
   for (const auto& update : part.updates) {
-    if (auto fine = check(update); !fine) return fine;
+    STARLING_TRY(check(update));
   }
   return {};
 }
@@ -152,7 +152,7 @@ void Membership::set_role(Role role, Effects& effects) {
 core::Result<void> Membership::on_part(const Address& from, core::NodeId sender, const Part& part,
                                        core::Instant now, Effects& effects) {
   if (state_ != State::running) return core::fail(core::Errc::refused, "membership is not running");
-  if (auto fine = check_part(part, sender); !fine) return fine;
+  STARLING_TRY(check_part(part, sender));
   if (sender == self_.id) return core::fail(core::Errc::refused, "the sender has this node's id");
 
   // A forgotten node learns over a link that it was forgotten.
@@ -184,7 +184,7 @@ void Membership::speak_up(const Address& from, core::NodeId sender, core::Instan
 core::Result<void> Membership::add(std::span<const MemberUpdate> updates, core::Instant now,
                                    Effects& effects) {
   for (const auto& update : updates) {
-    if (auto fine = check(update); !fine) return fine;
+    STARLING_TRY(check(update));
   }
   for (const auto& update : updates) apply(update, now, effects);
   return {};

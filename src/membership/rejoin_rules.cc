@@ -71,14 +71,14 @@ core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings
 }
 
 core::Result<void> may_link_to_inviter(const Rejoin& rejoin) {
-  if (auto fine = check_inviter(rejoin); !fine) return fine;
+  STARLING_TRY(check_inviter(rejoin));
   if (is_by_operator(inherited_removal(rejoin.ours, inviter_of(rejoin), rejoin.theirs)))
     return core::fail(core::Errc::refused, "only a removed host vouches for that member");
   return {};
 }
 
 core::Result<void> may_rejoin(const Rejoin& rejoin) {
-  if (auto fine = check_inviter(rejoin); !fine) return fine;
+  STARLING_TRY(check_inviter(rejoin));
   const auto reason = may_trace_inviters(rejoin)
                           ? inherited_removal(rejoin.theirs, rejoin.self, rejoin.ours)
                           : rejoin.theirs.membership_history().removal_reason(rejoin.self);

@@ -344,7 +344,7 @@ core::NodeId Roster::forgotten_by(core::NodeId id) const {
 core::Result<Roster> Roster::from(RosterContents contents) {
   std::vector<stability::MembershipInterval> members;
   for (const auto& entry : contents.entries) {
-    if (auto fine = check_entry(entry); !fine) return std::unexpected{fine.error()};
+    STARLING_TRY(check_entry(entry));
     members.push_back(entry.interval);
   }
   Roster roster;
@@ -362,7 +362,7 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   if (membership_history.intervals().size() != members.size() + contents.forgotten.size()) {
     return core::fail(core::Errc::malformed, "a node is listed as both a member and forgotten");
   }
-  if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
+  STARLING_TRY(check_size(membership_history));
   contacts.reserve(members.size());
   for (auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
        contents.entries) {
@@ -373,13 +373,10 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   for (const auto& [id, by] : contents.removals | std::views::take(limits::roster_removals_max))
     removals.emplace(id, by);
   roster.shared_->add_removals(removals);
-  auto tokens = TokenTable::from(contents.tokens);
-  if (!tokens) return std::unexpected{tokens.error()};
-  roster.shared_->tokens = *std::move(tokens);
+  roster.shared_->tokens = STARLING_TRY(TokenTable::from(contents.tokens));
   roster.shared_->add_expulsions({contents.expulsions.begin(), contents.expulsions.end()});
   for (const auto& entry : contents.return_keys) {
-    if (auto fine = check_entry({.interval = {}, .name = entry.name, .key = entry.key}); !fine)
-      return std::unexpected{fine.error()};
+    STARLING_TRY(check_entry({.interval = {}, .name = entry.name, .key = entry.key}));
     if (entry.replaced.size() > limits::replaced_keys_max)
       return core::fail(core::Errc::over_limit, "too many replaced keys");
     roster.shared_->merge_return_key(entry);
@@ -493,7 +490,7 @@ RosterContents Roster::contents(PartSet parts) const {
 
 core::Result<void> Roster::follow(stability::MembershipHistory membership_history,
                                   const Roster& theirs) {
-  if (auto fine = check_size(membership_history); !fine) return fine;
+  STARLING_TRY(check_size(membership_history));
   const auto members = membership_history.members();
   core::IdMap<Contact> followed;
   followed.reserve(members.size());

@@ -25,7 +25,7 @@ ports::TableChange change_of(const AuditEntry& entry) {
 core::Result<std::vector<AuditEntry>> read_audit(const ports::Snapshot& store, AuditKind kind,
                                                  core::WallTime since) {
   std::vector<AuditEntry> entries;
-  const auto read = store.walk(
+  STARLING_TRY(store.walk(
       ports::Table::audit, audit_prefix(kind, since.ms),
       [&](core::BytesView key, core::BytesView text) {
         if (key.size() < audit_prefix_bytes || AuditKind{key[0]} != kind) return false;
@@ -33,8 +33,7 @@ core::Result<std::vector<AuditEntry>> read_audit(const ports::Snapshot& store, A
         entries.push_back(
             {kind, {ms}, std::string{key.substr(audit_prefix_bytes)}, core::Bytes{text}});
         return true;
-      });
-  if (!read) return std::unexpected(read.error());
+      }));
   return entries;
 }
 

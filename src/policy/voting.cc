@@ -275,7 +275,7 @@ core::Result<void> Voting::may_sign(const VotingPort& port, const SignedDecision
 }
 
 core::Result<void> Voting::sign(const VotingPort& port, SignedDecision& proposal, bool is_by_hand) {
-  if (auto allowed = may_sign(port, proposal); !allowed) return allowed;
+  STARLING_TRY(may_sign(port, proposal));
   const bool is_new_list = !followed_ || proposal.voters != followed_->voters;
   if (is_new_list && !has_quorum(port.alive(), proposal.voters)) {
     return vote_refusal("less than two thirds of the new voters are alive; see starling members");

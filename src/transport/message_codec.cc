@@ -116,11 +116,10 @@ bool MessageCodec::has_uncompressed_database(std::span<const node::Frame> bundle
 
 core::Result<void> MessageCodec::decode(core::BytesView message, std::uint16_t version,
                                         core::FunctionRef<void(node::Frame&)> take) {
-  core::Result<core::Bytes> plain;
+  core::Bytes plain;
   if (is_compressed(message)) {
-    plain = compressor_.decompress(message);
-    if (!plain) return std::unexpected(plain.error());
-    message = *plain;
+    plain = STARLING_TRY(compressor_.decompress(message));
+    message = plain;
   }
   const auto parts = STARLING_TRY(split_bundle(message));
   for (const auto part : parts) {

@@ -151,8 +151,7 @@ core::Result<Pulls::Position> Pulls::check(const Question& question, const PullR
 core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "unrequested records");
-  auto at = check(found->second, reply);
-  if (!at) return std::unexpected{at.error()};
+  const auto at = STARLING_TRY(check(found->second, reply));
 
   // Every check has passed. From here on nothing can fail.
   auto question = std::move(found->second);
@@ -170,7 +169,7 @@ core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
   } else if (reply.withholds && wishes.front().streamed > 0) {
     for (auto& wish : wishes) to_list.push_back(std::move(wish.wanted.range));
   } else if (!reply.is_complete) {
-    while (wishes.size() > at->wish + 1) {
+    while (wishes.size() > at.wish + 1) {
       wishes.back().round = question.round;
       wait_first(std::move(wishes.back()));
       wishes.pop_back();
@@ -180,11 +179,11 @@ core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
     rest.wanted.range.begin = reply.records.back().key + '\0';
     auto& keys = rest.wanted.keys;
     if (rest.streamed > 0) {
-      const auto expected = std::min(at->key, rest.streamed - 1);
+      const auto expected = std::min(at.key, rest.streamed - 1);
       rest.streamed -= expected;
-      rest.surplus += at->key - expected;
+      rest.surplus += at.key - expected;
     } else {
-      keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(at->key));
+      keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(at.key));
       rest.is_split = rest.is_split || should_split(keys);
     }
     if (rest.records() == 0 || rest.wanted.range.is_empty()) return to_list;

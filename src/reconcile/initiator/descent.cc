@@ -61,7 +61,7 @@ core::Result<void> Descent::on_opening_division(const std::vector<Division>& ope
     return {};
   }
   const auto& whole = opening_division.front();
-  if (auto good = check(whole); !good) return good;
+  STARLING_TRY(check(whole));
   if (opening_division.size() > 1 || whole.range != core::all_keys()) {
     return fail(Errc::malformed, "an opening division that does not cover the whole key space");
   }
@@ -163,25 +163,24 @@ core::Result<std::vector<Leaf>> Descent::on_reply(const DescendReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "an unrequested division");
   auto& question = found->second;
-  auto harvest = check_reply(question, reply);
-  if (!harvest) return std::unexpected{harvest.error()};
+  auto harvest = STARLING_TRY(check_reply(question, reply));
 
   // Every check has passed. From here on nothing can fail.
-  const auto waiting = to_cut_.size() + to_list_.size() + harvest->pieces.size();
+  const auto waiting = to_cut_.size() + to_list_.size() + harvest.pieces.size();
   // Too many pieces to walk one by one: list the ranges of the question as a whole.
   if (waiting > limits::session_ranges_max) {
     for (auto& piece : question.cut) piece.level = list_level;
-    harvest->pieces = std::move(question.cut);
+    harvest.pieces = std::move(question.cut);
   }
-  wait_for(std::move(harvest->pieces), question.round);
-  for (auto& range : harvest->unlisted) list_again(std::move(range), question.round);
+  wait_for(std::move(harvest.pieces), question.round);
+  for (auto& range : harvest.unlisted) list_again(std::move(range), question.round);
   std::vector<Leaf> leaves;
   leaves.reserve(reply.lists.size());
   for (const auto& list : reply.lists) {
     leaves.push_back({list, question.basis.cut, question.round, leaves.size() < reply.outlines});
   }
   rounds_ = std::max(rounds_, question.round);
-  ranges_compared_ += harvest->compared;
+  ranges_compared_ += harvest.compared;
   questions_.erase(found);
   return leaves;
 }
@@ -196,21 +195,18 @@ core::Result<Descent::Harvest> Descent::check_reply(const Question& question,
   }
   Harvest harvest;
   for (const auto& division : reply.divisions) {
-    auto pieces = pieces_of(question, division);
-    if (!pieces) return std::unexpected{pieces.error()};
-    std::ranges::move(*pieces, std::back_inserter(harvest.pieces));
+    auto pieces = STARLING_TRY(pieces_of(question, division));
+    std::ranges::move(pieces, std::back_inserter(harvest.pieces));
     harvest.compared += division.fingerprints.size();
   }
   harvest.compared += reply.lists.size();
-  auto unlisted = unlisted_of(question, reply.lists);
-  if (!unlisted) return std::unexpected{unlisted.error()};
-  harvest.unlisted = std::move(*unlisted);
+  harvest.unlisted = STARLING_TRY(unlisted_of(question, reply.lists));
   return harvest;
 }
 
 core::Result<std::vector<Piece>> Descent::pieces_of(const Question& question,
                                                     const Division& theirs) const {
-  if (auto good = check(theirs); !good) return std::unexpected{good.error()};
+  STARLING_TRY(check(theirs));
   const auto* asked = asked_about(question.cut, theirs.range);
   if (asked == nullptr) return fail(Errc::unexpected, "an unrequested range");
   // A single piece means that the range differs but was not cut. Continue from our question.

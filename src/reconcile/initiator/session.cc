@@ -209,7 +209,7 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
     return {};
   }
   if (begins) {
-    if (auto good = begin(reply); !good) return good;
+    STARLING_TRY(begin(reply));
   }
   on_answer(now);
   if (!begins && state_ == State::verifying) {
@@ -232,9 +232,9 @@ core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now
 }
 
 core::Result<void> Session::begin(const ProbeReply& reply) {
-  auto good = reply.sketch ? begin_sketch(reply)
-                           : descent_.on_opening_division(reply.opening_division, basis_, rounds());
-  if (!good) return good;
+  STARLING_TRY(reply.sketch
+                   ? begin_sketch(reply)
+                   : descent_.on_opening_division(reply.opening_division, basis_, rounds()));
   method_ = reply.sketch ? Method::sketch : Method::walk;
   options_.cut = std::max(options_.cut, basis_.cut);
   if (replacements_.state() == HeldReplacements::State::collecting) {

@@ -27,7 +27,7 @@ core::Result<void> Session::begin_sketch(const ProbeReply& reply) {
   if (!has_offered_sketch_ || reply.gives_only || reply.takes_deletes_only) {
     return core::fail(core::Errc::unexpected, "cells in a session that may not use them");
   }
-  if (auto good = Decoding::check(*reply.sketch); !good) return good;
+  STARLING_TRY(Decoding::check(*reply.sketch));
 
   // Every check has passed. From here on nothing can fail.
   has_used_sketch_ = true;
@@ -39,7 +39,7 @@ core::Result<void> Session::begin_sketch(const ProbeReply& reply) {
 
 core::Result<void> Session::on(CellsReply reply, core::Instant now, Effects& effects) {
   if (!decoding_) return core::fail(core::Errc::unexpected, "unrequested cells");
-  if (auto good = decoding_->on_reply(reply); !good) return good;
+  STARLING_TRY(decoding_->on_reply(reply));
   heard_at_ = now;
   // A slow link may need longer for all cells than a session may go without a record.
   if (reply.cells.of_keys.size() == core::limits::cells_per_message_max) moved_at_ = now;
@@ -121,7 +121,7 @@ void Session::ask_sought(core::Instant now, Effects& effects) {
 
 core::Result<void> Session::on(SeekReply reply, core::Instant now, Effects& effects) {
   if (!key_lookup_) return core::fail(core::Errc::unexpected, "unrequested records");
-  if (auto good = key_lookup_->on_reply(reply); !good) return good;
+  STARLING_TRY(key_lookup_->on_reply(reply));
   on_answer(now);
   std::size_t bytes = 0;
   for (const auto& one : reply.records) {

@@ -74,10 +74,9 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
     if (state_ == State::walking) look_again(State::probing, now, effects);
     return {};
   }
-  auto leaves = descent_.on_reply(reply);
-  if (!leaves) return std::unexpected{leaves.error()};
+  auto leaves = STARLING_TRY(descent_.on_reply(reply));
   on_answer(now);
-  for (auto& leaf : *leaves) leaves_.add(std::move(leaf));
+  for (auto& leaf : leaves) leaves_.add(std::move(leaf));
   pump(now, effects);
   return {};
 }
@@ -136,13 +135,12 @@ void Session::handle_compared(Differing differing, std::uint64_t round) {
 // ---- the exchange -----------------------------------------------------------------------------
 
 core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effects) {
-  auto to_list = pulls_.on_reply(reply);
-  if (!to_list) return std::unexpected{to_list.error()};
+  auto to_list = STARLING_TRY(pulls_.on_reply(reply));
   on_answer(now);
   pull_size_.on_done(size_of(reply), options_.round_trip, now);
   pulls_.set_batch_bytes(pull_size_.bytes());
-  is_withheld_ |= reply.withholds && to_list->empty();
-  for (auto& range : *to_list) descent_.list_again(std::move(range), pulls_.rounds());
+  is_withheld_ |= reply.withholds && to_list.empty();
+  for (auto& range : to_list) descent_.list_again(std::move(range), pulls_.rounds());
   merge(std::move(reply.records), now, effects);
   // Only a new session can ask the peer again whether it takes records. The peer admits it only if
   // this node still lacks many, and held replacements would have to be fetched again.
@@ -256,24 +254,23 @@ core::Result<void> Session::on(PushReply reply, core::Instant now, Effects& effe
 }
 
 core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& effects) {
-  auto answer = offers_.on_reply(reply);
-  if (!answer) return std::unexpected{answer.error()};
+  auto answer = STARLING_TRY(offers_.on_reply(reply));
   on_answer(now);
-  for (auto& key : answer->wanted) want_last(std::move(key));
-  for (auto& key : answer->requested) pushes_.offer({.key = std::move(key), .is_requested = true});
+  for (auto& key : answer.wanted) want_last(std::move(key));
+  for (auto& key : answer.requested) pushes_.offer({.key = std::move(key), .is_requested = true});
   const auto has_passed = [this](const auto& one) {
     return context_.index.has_passed(one.key, one.head);
   };
-  has_moved_old_ |= !answer->requested.empty() || std::ranges::any_of(answer->leave, has_passed);
-  if (!answer->leave.empty()) {
-    stats_.records_left += answer->leave.size();
+  has_moved_old_ |= !answer.requested.empty() || std::ranges::any_of(answer.leave, has_passed);
+  if (!answer.leave.empty()) {
+    stats_.records_left += answer.leave.size();
     ++leaving_;
     const auto done = [this](core::Instant then, Effects& next) {
       --leaving_;
       pump(then, next);
     };
     effects.push_back(
-        SetAside{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
+        SetAside{options_.peer, std::move(answer.leave), terms_, lifetime_.guard(done)});
   }
   pump(now, effects);
   return {};

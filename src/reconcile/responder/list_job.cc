@@ -30,7 +30,7 @@ Division name_only(core::Range range) {
 core::Result<void> ListJob::check(const Descend& descend) {
   const auto tree = core::all_keys();
   for (const auto& division : descend.divisions) {
-    if (auto good = reconcile::check(division); !good) return good;
+    STARLING_TRY(reconcile::check(division));
     if (division.range.begin < tree.begin || division.range.end > tree.end) {
       return fail(Errc::malformed, "a division outside the tree");
     }

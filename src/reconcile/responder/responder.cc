@@ -323,7 +323,7 @@ core::Result<void> Responder::on_message(core::NodeId from, Message message, cor
 
 core::Result<void> Responder::on(const PeerSession& asker, const Descend& descend,
                                  core::Instant now, Effects& effects) {
-  if (auto good = ListJob::check(descend); !good) return good;
+  STARLING_TRY(ListJob::check(descend));
   if (!index_.is_kept(descend.basis.cut)) {
     effects.push_back(
         Send{asker.peer,
@@ -336,7 +336,7 @@ core::Result<void> Responder::on(const PeerSession& asker, const Descend& descen
 
 core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Instant now,
                                  Effects& effects) {
-  if (auto good = PullJob::check(pull); !good) return good;
+  STARLING_TRY(PullJob::check(pull));
   if (pull.is_stream()) {
     begin<StreamJob>(asker, effects, index_, std::move(pull), asker.terms);
   } else {
@@ -358,7 +358,7 @@ core::Result<void> Responder::on(PeerSession& asker, Push push, Effects& effects
 }
 
 core::Result<void> Responder::on(const PeerSession& asker, Offer offer, Effects& effects) {
-  if (auto good = OfferJob::check(offer); !good) return good;
+  STARLING_TRY(OfferJob::check(offer));
   if (!asker.terms.are_we_current || asker.terms.is_peer_current) {
     return fail(Errc::unexpected, "an offer must go from a node that is behind to a current one");
   }
@@ -395,7 +395,7 @@ core::Result<void> Responder::on(const PeerSession& asker, Seek seek, core::Inst
   if (!asker.has_sketch) {
     return fail(Errc::unexpected, "a search in a session without a sketch");
   }
-  if (auto good = SeekJob::check(seek); !good) return good;
+  STARLING_TRY(SeekJob::check(seek));
   const auto job = std::ranges::find_if(jobs_, [&](const Job& one) {
     return one.peer == asker.peer && one.session == asker.session &&
            std::holds_alternative<SeekJob>(one.work);
@@ -406,7 +406,7 @@ core::Result<void> Responder::on(const PeerSession& asker, Seek seek, core::Inst
     begin<SeekJob>(asker, effects, index_, std::move(seek), now);
     return {};
   }
-  if (auto good = std::get<SeekJob>(job->work).on_question(seek, now); !good) return good;
+  STARLING_TRY(std::get<SeekJob>(job->work).on_question(seek, now));
   go_on(job, effects);
   return {};
 }
