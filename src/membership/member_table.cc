@@ -81,7 +81,6 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   if (row == nullptr) {
     if (!ensure_capacity()) return false;
     row = (rows_[update.id] = std::make_unique<Member>()).get();
-    row->id = update.id;
     row->since = row->heard_at = row->present_since = now;
   } else {
     STARLING_ASSERT(overrules(update, *row));
@@ -93,16 +92,7 @@ bool MemberTable::put(const MemberUpdate& update, core::Instant now) {
   if ((member.condition & (condition::differs | condition::uncompared)) == 0)
     member.unequal_since = now;
   if (member.incarnation != update.incarnation) member.told_incarnation.reset();
-  member.name = update.name;
-  member.address = update.address;
-  member.state = update.state;
-  member.incarnation = update.incarnation;
-  member.accuser = update.accuser;
-  member.sync_later_ms = update.sync_later_ms;
-  member.condition = update.condition;
-  member.site = update.site;
-  member.release = update.release;
-  member.role = update.role;
+  static_cast<MemberUpdate&>(member) = update;
   count(member);
   return true;
 }

@@ -19,12 +19,8 @@
 
 namespace starling::membership {
 
-struct Member {
-  core::NodeId id;
-  std::string name;
-  Address address;
-  MemberState state = MemberState::alive;
-  std::uint64_t incarnation = 0;
+// The newest claim about a member, and what this node has observed of it.
+struct Member : MemberUpdate {
   core::Instant since;     // When this state began.
   core::Instant heard_at;  // Last packet from the member, or when we first learned of it.
   std::optional<core::Instant> reminded_at;  // Last time that may_remind was true.
@@ -34,21 +30,12 @@ struct Member {
   std::optional<std::uint64_t> told_incarnation;
 
   // The content of this row, as a claim to send to others.
-  MemberUpdate claim() const {
-    return {id,        state, incarnation, address, name, accuser, sync_later_ms,
-            condition, site,  release,     role};
-  }
+  MemberUpdate claim() const { return *this; }
   // Whether the member is dead or has left. It then receives only an occasional probe.
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
 
-  core::NodeId accuser;  // The node that claimed the state suspect or dead.
   // A packet has come from the member, and no probe of this node has failed since.
   bool is_reachable = false;
-  std::uint16_t sync_later_ms = 0;  // These five as in MemberUpdate.
-  Condition condition = 0;
-  std::string site{};
-  std::string release{};
-  Role role = Role::unknown;
   core::Instant present_since{};  // When it was first known, or last returned from dead or left.
   core::Instant unequal_since{};  // When it began to report `differs` or `uncompared`.
   bool is_metered = false;        // See Membership::set_metered.
