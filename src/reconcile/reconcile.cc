@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "reconcile/limits.h"
@@ -96,10 +97,15 @@ void Reconcile::push_passed_winners(SessionId session, const std::set<core::Byte
   if (found != sessions_.end()) found->second->push_passed_winners(keys);
 }
 
+Session* Reconcile::session_with(core::NodeId peer) const {
+  for (const auto& [id, session] : sessions_) {
+    if (session->options().peer == peer) return session.get();
+  }
+  return nullptr;
+}
+
 bool Reconcile::has_repair_with(core::NodeId peer) const {
-  return responder_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
-           return one.second->options().peer == peer;
-         });
+  return responder_.has_repair_from(peer) || session_with(peer) != nullptr;
 }
 
 std::size_t Reconcile::batch_bytes() const {
@@ -121,7 +127,7 @@ bool Reconcile::may_open(core::NodeId peer, core::Instant now) const {
 
 void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effects) {
   if (!may_open(peer, now)) return;
-  open({.id = {prng_.next()}, .peer = peer, .cut = index_.newest_cut()}, now, effects);
+  open(peer, index_.newest_cut(), now, effects);
   reap(now);
 }
 
@@ -131,13 +137,14 @@ void Reconcile::open_due(core::Instant now, Effects& effects) {
   for (const auto& [peer, cut, root] : scheduler_.take_due(now)) {
     const bool is_stale = !index_.is_kept(cut) || index_.root(cut) == root;
     if (is_stale || !may_open(peer, now)) continue;
-    open({.id = {prng_.next()}, .peer = peer, .cut = cut}, now, effects);
+    open(peer, cut, now, effects);
   }
 }
 
-Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& effects) {
-  const auto id = options.id;
-  auto& hints = hints_[options.peer];
+void Reconcile::open(core::NodeId peer, core::Cut cut, core::Instant now, Effects& effects) {
+  STARLING_ASSERT(session_with(peer) == nullptr);
+  SessionOptions options{.id = {prng_.next()}, .peer = peer, .cut = cut};
+  auto& hints = hints_[peer];
   const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
   options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
   options.shares_link = hints.shared_round_trip.has_value();
@@ -145,10 +152,9 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   options.passed_winners = std::exchange(hints.passed_winners, {});
   options.outline_records = options_.outline_records;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
-  auto& session = sessions_[id];
+  auto& session = sessions_[options.id];
   session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
   session->start(now, effects);
-  return *session;
 }
 
 // ---- messages ---------------------------------------------------------------------------------
@@ -225,8 +231,7 @@ void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& eff
 
 Responder::DeclineReason Reconcile::reason_to_decline(core::NodeId from, const Probe& probe,
                                                       core::Instant now) const {
-  const bool has_own = std::ranges::any_of(
-      sessions_, [&](const auto& one) { return one.second->options().peer == from; });
+  const bool has_own = session_with(from) != nullptr;
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
   if (has_own && options_.self < from && !is_its_turn) return Responder::DeclineReason::crossed;
@@ -264,56 +269,42 @@ void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant no
 
 void Reconcile::on_link_down(core::NodeId peer, core::Instant now, Effects& effects) {
   responder_.on_link_down(peer);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->on_link_down(now, effects);
-  }
+  if (auto* const session = session_with(peer)) session->on_link_down(now, effects);
   reap(now);
 }
 
 void Reconcile::on_messages_lost(core::NodeId peer, core::Instant now, Effects& effects) {
   responder_.close_repairs(effects, peer);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer)
-      session->give_up("the link dropped messages", now, effects);
-  }
+  if (auto* const session = session_with(peer))
+    session->give_up("the link dropped messages", now, effects);
   reap(now);
 }
 
 void Reconcile::leave_to_others(core::NodeId peer, core::Instant now, Effects& effects) {
   responder_.close_repairs(effects, peer);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->leave_to_others(now, effects);
-  }
+  if (auto* const session = session_with(peer)) session->leave_to_others(now, effects);
   reap(now);
 }
 
 void Reconcile::on_link_paused(core::NodeId peer) {
   responder_.on_link_paused(peer);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->pause();
-  }
+  if (auto* const session = session_with(peer)) session->pause();
 }
 
 void Reconcile::on_link_up(core::NodeId peer, core::Instant now) {
   scheduler_.on_heard(peer);
   responder_.on_link_up(peer, now);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->go_on(now);
-  }
+  if (auto* const session = session_with(peer)) session->go_on(now);
 }
 
 void Reconcile::on_link_moved(core::NodeId peer, core::Instant now) {
   responder_.on_link_moved(peer, now);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->on_link_moved(now);
-  }
+  if (auto* const session = session_with(peer)) session->on_link_moved(now);
 }
 
 void Reconcile::on_part_moved(core::NodeId peer, core::Instant now) {
   responder_.on_part_moved(peer, now);
-  for (auto& [id, session] : sessions_) {
-    if (session->options().peer == peer) session->on_part_moved(now);
-  }
+  if (auto* const session = session_with(peer)) session->on_part_moved(now);
 }
 
 // ---- time -------------------------------------------------------------------------------------

@@ -128,9 +128,11 @@ class Reconcile {
     std::set<core::Bytes> passed_winners;
   };
 
+  // The session that this node has opened with the peer, or null. There is at most one.
+  Session* session_with(core::NodeId peer) const;
   bool has_repair_with(core::NodeId peer) const;
   std::size_t repairs_out() const;
-  Session& open(SessionOptions options, core::Instant now, Effects& effects);
+  void open(core::NodeId peer, core::Cut cut, core::Instant now, Effects& effects);
   bool may_open(core::NodeId peer, core::Instant now) const;
   void open_due(core::Instant now, Effects& effects);
   // Ends bulk repairs with costly peers, unless `giver` is costly too.

@@ -147,8 +147,7 @@ bool Responder::is_missing_many(const Probe& probe) const {
 bool Responder::ensure_capacity(core::NodeId from, bool is_small, core::Instant now,
                                 Effects& effects) {
   // A peer opens one repair with us at a time. A new one shows that the peer has ended the old one.
-  const auto old =
-      std::ranges::find_if(askers_, [&](const PeerSession& one) { return one.peer == from; });
+  const auto old = std::ranges::find(askers_, from, &PeerSession::peer);
   if (old != askers_.end()) remove(from, old->session);
   auto alike = askers_ | std::views::filter([&](const PeerSession& one) {
                  return !one.is_paused && one.is_small == is_small;
@@ -260,14 +259,13 @@ void Responder::on_time(core::Instant now) {
 std::optional<core::Instant> Responder::next_deadline() const {
   std::optional<core::Instant> next;
   for (const auto& one : askers_) {
-    const auto at = one.deadline();
-    if (!one.is_paused && (!next || at < *next)) next = at;
+    if (!one.is_paused) core::keep_earlier(next, {one.deadline()});
   }
   return next;
 }
 
 bool Responder::has_repair_from(core::NodeId peer) const {
-  return std::ranges::any_of(askers_, [&](const PeerSession& one) { return one.peer == peer; });
+  return std::ranges::contains(askers_, peer, &PeerSession::peer);
 }
 
 bool Responder::has_session(core::NodeId peer, SessionId session) const {
