@@ -110,8 +110,7 @@ struct SessionStats {
   std::uint64_t exchange_received = 0;
   std::uint64_t records_sent = 0;
   std::uint64_t records_received = 0;
-  std::uint64_t records_left = 0;  // Records that left our tree, as a current peer decided.
-  std::uint64_t ranges_compared = 0;
+  std::uint64_t records_left = 0;   // Records that left our tree, as a current peer decided.
   std::uint64_t leaves_differ = 0;  // Listed ranges that contained a difference.
   std::uint64_t keys_differ = 0;
   core::Duration took{};

@@ -65,7 +65,6 @@ core::Result<void> Descent::on_opening_division(const std::vector<Division>& ope
   if (opening_division.size() > 1 || whole.range != core::all_keys()) {
     return fail(Errc::malformed, "an opening division that does not cover the whole key space");
   }
-  ranges_compared_ += whole.fingerprints.size();
   wait_for(differing(index_, whole, whole.level, basis, Width::half), round);
   return {};
 }
@@ -180,7 +179,6 @@ core::Result<std::vector<Leaf>> Descent::on_reply(const DescendReply& reply) {
     leaves.push_back({list, question.basis.cut, question.round, leaves.size() < reply.outlines});
   }
   rounds_ = std::max(rounds_, question.round);
-  ranges_compared_ += harvest.compared;
   questions_.erase(found);
   return leaves;
 }
@@ -197,9 +195,7 @@ core::Result<Descent::Harvest> Descent::check_reply(const Question& question,
   for (const auto& division : reply.divisions) {
     auto pieces = STARLING_TRY(pieces_of(question, division));
     std::ranges::move(pieces, std::back_inserter(harvest.pieces));
-    harvest.compared += division.fingerprints.size();
   }
-  harvest.compared += reply.lists.size();
   harvest.unlisted = STARLING_TRY(unlisted_of(question, reply.lists));
   return harvest;
 }

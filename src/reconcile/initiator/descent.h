@@ -67,7 +67,6 @@ class Descent {
   bool has_pieces() const { return !to_cut_.empty() || !to_list_.empty(); }
   bool is_done() const { return !has_pieces() && questions_.empty(); }
   std::uint64_t rounds() const { return rounds_; }
-  std::uint64_t ranges_compared() const { return ranges_compared_; }
 
  private:
   struct Waiting {
@@ -84,7 +83,6 @@ class Descent {
   struct Harvest {
     std::vector<Piece> pieces;
     std::vector<core::Range> unlisted;
-    std::uint64_t compared = 0;
   };
 
   void wait_for(std::vector<Piece> pieces, std::uint64_t round);
@@ -99,7 +97,6 @@ class Descent {
   std::vector<Waiting> to_list_;
   std::map<std::uint32_t, Question> questions_;
   std::uint64_t rounds_ = 1;  // The opening division is the first.
-  std::uint64_t ranges_compared_ = 0;
 };
 
 }

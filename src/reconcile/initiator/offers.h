@@ -19,7 +19,6 @@ class Offers {
   // `is_there`: the peer holds an older record of the key, or may hold one.
   void offer(merkle::KeyHead head, std::uint64_t round, bool is_there);
   std::optional<Offer> take_question(std::uint32_t request);
-  bool has_asked(std::uint32_t request) const { return questions_.contains(request); }
   // `leave` are the records that must leave our tree. `wanted` are the keys among them whose record
   // must be fetched from the peer afterwards; before that it would lose the merge against ours.
   // `requested` are the keys whose record the peer wants although this node is behind.

@@ -376,7 +376,6 @@ void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, co
   state_ = State::finished;
   outcome_ = outcome;
   stats_.cut = basis_.cut;
-  stats_.ranges_compared = descent_.ranges_compared();
   stats_.round_trips = rounds() + std::max(probes_, std::size_t{1}) - 1;
   stats_.took = now - started_at_;
   effects.push_back(Ended{.peer = options_.peer,
