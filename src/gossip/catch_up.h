@@ -16,11 +16,8 @@ namespace starling::gossip {
 class CatchUp {
  public:
   void on_sign(core::Instant now) {
-    if (!is_quiet(now)) {
-      last_ = now;
-      return;
-    }
-    first_ = last_ = now;
+    if (is_quiet(now)) first_ = now;
+    last_ = now;
   }
   bool is_on(core::Instant now) const {
     return !is_quiet(now) && now - *first_ < limits::catch_up_max;

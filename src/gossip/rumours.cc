@@ -529,16 +529,14 @@ core::Hlc RumourLog::gap_end(core::NodeId id) const {
 
 std::optional<core::Hlc> RumourLog::oldest_not_held() const {
   std::optional<core::Hlc> oldest;
-  const auto consider = [&oldest](core::Hlc stamp) {
-    if (!oldest || stamp < *oldest) oldest = stamp;
-  };
   for (const auto& [id, peer] : peers_) {
-    if (peer.gap_end != core::Hlc{}) consider(peer.gap_begin);
+    if (peer.gap_end != core::Hlc{}) core::keep_earlier(oldest, {peer.gap_begin});
     if (!peer.on_its_way.empty() && peer.on_its_way.back().newest > peer.held) {
-      consider(peer.on_its_way.front().oldest);
+      core::keep_earlier(oldest, {peer.on_its_way.front().oldest});
     }
     const auto chunk = chunk_at(peer.answered);
-    if (chunk != chunks_.end() && chunk->newest > peer.held) consider(chunk->oldest);
+    if (chunk != chunks_.end() && chunk->newest > peer.held)
+      core::keep_earlier(oldest, {chunk->oldest});
   }
   return oldest;
 }

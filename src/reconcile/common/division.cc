@@ -23,30 +23,6 @@ Division division_of(const core::Range& range, int level, std::span<const merkle
   return division;
 }
 
-// Adds up a peer's fingerprints between two common boundaries.
-class Adder {
- public:
-  explicit Adder(const Division& theirs) : theirs_{theirs} {}
-
-  merkle::Fingerprint up_to(std::uint32_t boundary) {
-    merkle::Fingerprint sum = 0;
-    while (next_ < theirs_.fingerprints.size()) {
-      sum += theirs_.fingerprints[next_++];
-      if (next_ <= theirs_.boundaries.size() && theirs_.boundaries[next_ - 1] == boundary) break;
-    }
-    return sum;
-  }
-  merkle::Fingerprint rest() {
-    merkle::Fingerprint sum = 0;
-    while (next_ < theirs_.fingerprints.size()) sum += theirs_.fingerprints[next_++];
-    return sum;
-  }
-
- private:
-  const Division& theirs_;
-  std::size_t next_ = 0;
-};
-
 bool is_equal(merkle::Fingerprint a, merkle::Fingerprint b, Width width) {
   return width == Width::whole ? a == b
                                : static_cast<std::uint32_t>(a) == static_cast<std::uint32_t>(b);
@@ -101,13 +77,19 @@ std::vector<Piece> differing(const merkle::Index& index, const Division& theirs,
                              const Basis& basis, Width width) {
   const auto ours = index.cut_range_at(theirs.range, theirs.boundaries, basis.cut);
   if (!ours) return {{theirs.range, list_level}};
-  Adder adder{theirs};
+  std::size_t added = 0;  // How many of the peer's fingerprints have been used.
   std::vector<Piece> found;
   std::size_t run = 0;  // Pieces in the last of `found`.
   for (std::size_t i = 0; i < ours->size(); ++i) {
     const auto& piece = (*ours)[i];
     const bool is_last = i + 1 == ours->size();
-    const auto sum = is_last ? adder.rest() : adder.up_to((*ours)[i + 1].boundary);
+    // Add up the peer's fingerprints as far as the next common boundary.
+    merkle::Fingerprint sum = 0;
+    while (added < theirs.fingerprints.size()) {
+      sum += theirs.fingerprints[added++];
+      if (is_last || added > theirs.boundaries.size()) continue;
+      if (theirs.boundaries[added - 1] == (*ours)[i + 1].boundary) break;
+    }
     if (is_equal(sum, merkle::fingerprint(piece.summary, basis.salt), width)) continue;
     auto next = piece.summary.count <= small_piece_records
                     ? Piece{piece.range, list_level}

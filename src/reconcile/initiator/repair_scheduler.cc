@@ -69,14 +69,10 @@ void RepairScheduler::forget_failures() {
 
 std::vector<RepairScheduler::Candidate> RepairScheduler::take_due(core::Instant now) {
   std::vector<Candidate> due;
-  for (auto planned = planned_.begin(); planned != planned_.end();) {
-    if (now < planned->second.due) {
-      ++planned;
-      continue;
-    }
-    due.push_back(planned->second.candidate);
-    planned = planned_.erase(planned);
+  for (const auto& [peer, planned] : planned_) {
+    if (now >= planned.due) due.push_back(planned.candidate);
   }
+  for (const auto& candidate : due) planned_.erase(candidate.peer);
   return due;
 }
 

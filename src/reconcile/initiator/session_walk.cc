@@ -319,8 +319,7 @@ void Session::pump(core::Instant now, Effects& effects) {
 
 bool Session::may_spend(std::uint64_t bytes, core::Instant now) {
   if (context_.pace == nullptr || context_.pace->take(bytes, now)) return true;
-  const auto when = context_.pace->when(bytes, now);
-  paced_until_ = paced_until_ ? std::min(*paced_until_, when) : when;
+  core::keep_earlier(paced_until_, {context_.pace->when(bytes, now)});
   return false;
 }
 
