@@ -44,6 +44,11 @@ void append(core::Bytes& bytes, std::initializer_list<std::uint64_t> numbers) {
   for (const auto number : numbers) core::append_little_endian(bytes, number, number_bytes);
 }
 
+void append_length_prefixed(core::Bytes& bytes, core::BytesView field, std::size_t width) {
+  core::append_little_endian(bytes, field.size(), width);
+  bytes += field;
+}
+
 RosterEntry read_entry(core::ByteReader& in) {
   RosterEntry entry;
   entry.interval.id = in.node_id();
@@ -145,10 +150,8 @@ void append_returns(core::Bytes& bytes, const RosterContents& contents) {
   core::append_little_endian(bytes, contents.return_keys.size(), 2);
   for (const auto& [id, key, name, replaced] : contents.return_keys) {
     append(bytes, {id.value});
-    core::append_little_endian(bytes, key.size(), 1);
-    bytes += key;
-    core::append_little_endian(bytes, name.size(), 1);
-    bytes += name;
+    append_length_prefixed(bytes, key, 1);
+    append_length_prefixed(bytes, name, 1);
     core::append_little_endian(bytes, replaced.size(), 1);
     for (const auto earlier : replaced) append(bytes, {earlier});
   }
@@ -579,12 +582,9 @@ core::Bytes Roster::encode() const {
        entries) {
     append(bytes,
            {interval.id.value, interval.since.value, interval.lost.value, interval.former.value});
-    core::append_little_endian(bytes, name.size(), 1);
-    bytes += name;
-    core::append_little_endian(bytes, address.size(), 2);
-    bytes += address;
-    core::append_little_endian(bytes, key.size(), 1);
-    bytes += key;
+    append_length_prefixed(bytes, name, 1);
+    append_length_prefixed(bytes, address, 2);
+    append_length_prefixed(bytes, key, 1);
     append(bytes, {inviter.value});
     core::append_little_endian(bytes, key_changes.size(), 1);
     for (const auto& change : key_changes) append(bytes, {change.key, change.seen.value});
@@ -606,8 +606,7 @@ core::Bytes Roster::encode() const {
   for (const auto& [id, key, answer_key, state] : tokens) {
     append(bytes, {id});
     bytes += key;
-    core::append_little_endian(bytes, answer_key.size(), 1);
-    bytes += answer_key;
+    append_length_prefixed(bytes, answer_key, 1);
     core::append_little_endian(bytes, std::to_underlying(state), 1);
   }
   core::append_little_endian(bytes, expulsions.size(), 2);

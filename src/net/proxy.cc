@@ -7,6 +7,7 @@
 #include "net/address.h"
 #include "text/encoding.h"
 #include "text/numbers.h"
+#include "text/words.h"
 
 namespace starling::net {
 namespace {
@@ -50,10 +51,7 @@ bool is_within_domain(std::string_view host, std::string_view domain) {
   const auto normalised = [](std::string_view name) {
     if (name.starts_with("*.")) name.remove_prefix(1);
     if (name.ends_with('.')) name.remove_suffix(1);
-    std::string text = name.starts_with('.') ? "" : ".";
-    for (const char byte : name)
-      text += static_cast<char>(std::tolower(static_cast<unsigned char>(byte)));
-    return text;
+    return (name.starts_with('.') ? "" : ".") + text::upper_case(name);
   };
   return normalised(host).ends_with(normalised(domain));
 }

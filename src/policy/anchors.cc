@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "core/hex.h"
+#include "text/encoding.h"
 #include "text/numbers.h"
 
 namespace starling::policy {
@@ -45,9 +46,7 @@ std::optional<Anchor> Anchor::parse(std::string_view text) {
                 .root = std::string{values[5]},
                 .previous = std::string{values[6]}};
   for (const auto digits : values | std::views::drop(fixed_lines)) {
-    auto& prefix = anchor.prefixes.emplace_back();
-    for (std::size_t at = 0; at < digits.size(); at += 2)
-      prefix += static_cast<char>(core::from_hex(digits.substr(at, 2)).value_or(0));
+    anchor.prefixes.push_back(text::from_hex(digits).value_or(""));
   }
   const bool is_valid = anchor.text() == text && is_hash_text(anchor.witness) &&
                         is_hash_text(anchor.root) && is_hash_text(anchor.previous);

@@ -2,7 +2,6 @@
 // Stream framing. A frame consists of a three-byte little-endian length, one byte for the kind, and
 // the payload. An empty frame is a keepalive.
 
-#include <array>
 #include <cstddef>
 #include <functional>
 
@@ -47,8 +46,7 @@ class FrameReader {
   core::Result<void> read_header(core::BytesView& bytes);
 
   std::size_t payload_bytes_max_;
-  std::array<unsigned char, frame_header_bytes> header_{};
-  std::size_t header_bytes_ = 0;
+  core::Bytes header_;
   std::size_t payload_bytes_ = 0;  // This and the kind are known once the header is complete.
   FrameKind kind_ = FrameKind::whole;
   core::Bytes payload_;

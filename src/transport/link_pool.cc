@@ -25,9 +25,7 @@ constexpr core::Duration asleep_looked_at = std::chrono::seconds{1};
 
 bool is_repair_batch(const node::StreamBody& body) {
   const auto* const message = std::get_if<reconcile::Message>(&body);
-  return message != nullptr && (std::holds_alternative<reconcile::Push>(*message) ||
-                                std::holds_alternative<reconcile::PullReply>(*message) ||
-                                std::holds_alternative<reconcile::SeekReply>(*message));
+  return message != nullptr && reconcile::records_in(*message) != nullptr;
 }
 
 bool is_awaited_by_client(const node::StreamBody& body) {
@@ -280,12 +278,7 @@ struct LinkPool::Impl final : LinkOwner {
 
   // ---- links that continue ---------------------------------------------------------------------
   PeerLink* earlier_link_of(const PeerLink& link) {
-    const auto peer = link.peer().node;
-    PeerLink* earlier = nullptr;
-    if (const auto found = up.find(peer); found != up.end()) earlier = found->second.get();
-    if (const auto found = asleep.find(peer); found != asleep.end()) {
-      earlier = found->second.link.get();
-    }
+    auto* const earlier = link_to(link.peer().node);
     // Another process of the peer, or one with another key, does not know the link.
     const bool is_same = earlier != nullptr && earlier->buffer() != nullptr &&
                          earlier->peer().run == link.peer().run && link.has_key_of(*earlier);
@@ -455,6 +448,13 @@ struct LinkPool::Impl final : LinkOwner {
     return found != up.end() && found->second.get() == &link;
   }
 
+  // The link to the peer, whether it is up or asleep, or null.
+  PeerLink* link_to(core::NodeId peer) const {
+    if (const auto old = asleep.find(peer); old != asleep.end()) return old->second.link.get();
+    const auto found = up.find(peer);
+    return found == up.end() ? nullptr : found->second.get();
+  }
+
   // The caller reports LinkDown.
   void put_to_sleep(core::NodeId peer) {
     auto link = std::move(up.extract(peer).mapped());
@@ -532,9 +532,7 @@ struct LinkPool::Impl final : LinkOwner {
   }
 
   void close_up(core::NodeId peer) {
-    const auto found = up.find(peer);
-    auto link = std::move(found->second);
-    up.erase(found);
+    auto link = std::move(up.extract(peer).mapped());
     if (terms.security.trust_of(peer, link->tls().peer_key()) == node::PeerTrust::forgotten) {
       terms.security.channels.close(peer);
     }
@@ -713,11 +711,7 @@ void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
 
 bool LinkPool::send(core::NodeId peer, std::span<const node::Frame> frames) {
   auto& in = *impl_;
-  PeerLink* link = nullptr;
-  if (const auto found = in.up.find(peer); found != in.up.end()) link = found->second.get();
-  if (const auto found = in.asleep.find(peer); found != in.asleep.end()) {
-    link = found->second.link.get();
-  }
+  auto* const link = in.link_to(peer);
   if (link == nullptr) {
     in.counters.dropped_no_link += frames.size();
     return false;

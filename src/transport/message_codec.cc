@@ -22,9 +22,8 @@ const gossip::Rumours* rumours_in(const node::Frame& frame) {
 std::span<const ports::KeyedRecord> records_in(const node::Frame& frame) {
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame.body)) return *rumours->records;
   const auto* const message = std::get_if<reconcile::Message>(&frame.body);
-  if (const auto* push = std::get_if<reconcile::Push>(message)) return push->records;
-  if (const auto* pulled = std::get_if<reconcile::PullReply>(message)) return pulled->records;
-  if (const auto* found = std::get_if<reconcile::SeekReply>(message)) return found->records;
+  if (message == nullptr) return {};
+  if (const auto* const records = reconcile::records_in(*message)) return *records;
   return {};
 }
 

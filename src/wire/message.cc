@@ -37,10 +37,6 @@ std::uint32_t number_at(core::BytesView bytes, std::size_t offset) {
   return static_cast<std::uint32_t>(core::from_little_endian(bytes.substr(offset, 4)));
 }
 
-void append_number(core::Bytes& out, std::uint32_t number) {
-  core::append_little_endian(out, number, 4);
-}
-
 // Bytes of the table: number of segments minus one, the words of each segment, padding to a whole
 // word.
 constexpr std::size_t table_bytes(std::size_t segments) { return (segments / 2 + 1) * word_bytes; }
@@ -119,8 +115,8 @@ core::Bytes encode_message(std::size_t words_expected,
   const auto segments = message.getSegmentsForOutput();
   if (segments.size() > 1) return encode_message(message.sizeInWords(), fill);
   core::Bytes table;
-  append_number(table, 0);
-  append_number(table, static_cast<std::uint32_t>(segments[0].size()));
+  core::append_little_endian(table, 0, 4);
+  core::append_little_endian(table, segments[0].size(), 4);
   out.resize(table.size() + segments[0].size() * word_bytes);
   std::ranges::copy(table, out.begin());
   return out;
