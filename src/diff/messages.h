@@ -8,7 +8,6 @@
 //   C ─▶ A   Run, Page          the result, for a client of a third node
 
 #include <cstdint>
-#include <optional>
 #include <variant>
 #include <vector>
 

@@ -1,7 +1,6 @@
 #pragma once
 // Converts a query's filters to key ranges, and counts differences by key prefix.
 
-#include <cstdint>
 #include <vector>
 
 #include "core/range.h"

@@ -1,7 +1,5 @@
 #include "identity/voucher.h"
 
-#include <utility>
-
 #include "core/little_endian.h"
 
 namespace starling::identity {

@@ -2,7 +2,6 @@
 // Accepts connections on a TCP address or a unix socket. When the process runs out of descriptors,
 // the listener pauses and tries again later; waiting connections are not lost.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>

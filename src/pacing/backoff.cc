@@ -1,6 +1,5 @@
 #include "pacing/backoff.h"
 
-#include <algorithm>
 #include <cstdint>
 
 #include "core/assert.h"

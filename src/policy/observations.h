@@ -4,7 +4,6 @@
 #include <map>
 #include <string>
 #include <tuple>
-#include <vector>
 
 #include "policy/audit.h"
 #include "policy/enforcer.h"

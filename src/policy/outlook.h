@@ -3,7 +3,6 @@
 // informational and never trigger a correction.
 
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "policy/forecast.h"

@@ -1,7 +1,6 @@
 #include "policy/pop_permissions.h"
 
 #include <algorithm>
-#include <cstdint>
 
 #include "core/byte_reader.h"
 #include "core/little_endian.h"

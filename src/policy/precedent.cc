@@ -1,7 +1,6 @@
 #include "policy/precedent.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 namespace starling::policy {

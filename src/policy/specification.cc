@@ -1,6 +1,5 @@
 #include "policy/specification.h"
 
-#include <algorithm>
 #include <array>
 
 #include "core/assert.h"

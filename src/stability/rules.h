@@ -18,7 +18,6 @@
 // TTL, and a node whose copy is unreadable accepts the same or a newer version from any member.
 
 #include <algorithm>
-#include <cstdint>
 
 #include "core/guards.h"
 #include "core/ids.h"

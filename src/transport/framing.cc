@@ -1,7 +1,5 @@
 #include "transport/framing.h"
 
-#include <algorithm>
-#include <cstdint>
 #include <string>
 
 #include "core/assert.h"

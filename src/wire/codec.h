@@ -7,8 +7,6 @@
 // proportion to the input (see intake.h). Input that is 8-byte aligned is read in place; other
 // input is copied first.
 
-#include <string>
-
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/result.h"

@@ -1,9 +1,7 @@
 // The part of a session that uses the sketches: it decodes the peer's cells, and has both stores
 // searched for the keys. The records then move like those that a walk has found.
 
-#include <algorithm>
 #include <chrono>
-#include <functional>
 #include <utility>
 
 #include "core/limits.h"
