@@ -281,8 +281,18 @@ void RumourLog::on_link_up(core::NodeId id) {
 
 void RumourLog::on_link_down(core::NodeId id) {
   linked_.erase(id);
-  const auto peer = peers_.find(id);
-  if (peer != peers_.end()) rewind(peer->second, begin(), gone_);
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return;
+  auto& peer = found->second;
+  // Continue with the oldest unacknowledged record that is still in the log.
+  if (!peer.on_its_way.empty() && peer.answered < begin()) {
+    note_gap(peer, peer.on_its_way.front().oldest, gone_);
+  }
+  peer.answered = std::max(peer.answered, begin());
+  peer.next = peer.answered;
+  peer.on_its_way.clear();
+  peer.has_acknowledged = false;
+  peer.bytes_on_its_way = 0;
 }
 
 void RumourLog::on_link_resumed(core::NodeId id, core::Instant now) {
@@ -304,19 +314,6 @@ void RumourLog::skip_small_remainder(core::NodeId id) {
 
 void RumourLog::on_link_moved(core::NodeId id, core::Instant now) {
   if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.moved_at = now;
-}
-
-// Continues with the oldest unacknowledged record that is still in the log, which starts at
-// `begin`.
-void RumourLog::rewind(Peer& peer, std::uint64_t begin, core::Hlc gone) {
-  if (!peer.on_its_way.empty() && peer.answered < begin) {
-    note_gap(peer, peer.on_its_way.front().oldest, gone);
-  }
-  peer.answered = std::max(peer.answered, begin);
-  peer.next = peer.answered;
-  peer.on_its_way.clear();
-  peer.has_acknowledged = false;
-  peer.bytes_on_its_way = 0;
 }
 
 // A message larger than the window is sent alone.

@@ -200,7 +200,6 @@ class RumourLog {
   void give_up_front();
   void drop_front();
   void trim();
-  static void rewind(Peer& peer, std::uint64_t begin, core::Hlc gone);
   static void note_gap(Peer& peer, core::Hlc begin, core::Hlc end);
   void check_chunks() const;
   void check_peer(const Peer& peer) const;
