@@ -1,5 +1,7 @@
 #include "app/anchor_service.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <ranges>
@@ -178,8 +180,8 @@ void AnchorService::follow(const policy::Enforcer& enforcer) {
   are_recent_hours_stale_ = true;
   std::string keys;
   for (const auto& key : terms().witnesses) keys += " " + key.substr(0, 16);
-  note_now("anchoring is enabled by specification " + followed_->id + " version " +
-           std::to_string(followed_->version) + "; witness keys:" + keys);
+  note_now(fmt::format("anchoring is enabled by specification {} version {}; witness keys:{}",
+                       followed_->id, std::to_string(followed_->version), keys));
 }
 
 // ---- the pass -----------------------------------------------------------------------------------
@@ -333,8 +335,8 @@ void AnchorService::find_problem() {
   };
   if (is_halted()) return say(anchors_halted, "starling status");
   if (!ignored_.empty())
-    return say("the [anchors] section of " + ignored_ + " is ignored because " + followed_->id +
-                   " also has one",
+    return say(fmt::format("the [anchors] section of {} is ignored because {} also has one",
+                           ignored_, followed_->id),
                "starling policy spec remove " + ignored_);
   if (parts_.settings.history_bytes == 0 && computes_roots())
     return say("this node cannot compute roots because it keeps no history",

@@ -1,5 +1,6 @@
 #include "app/assembly.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -519,8 +520,8 @@ void Assembly::Impl::housekeep() {
   anchoring->on_time(rules->enforcer(), status);
   load_meter->on_time();
   supervisor.status(!status.is_ready() ? status.why_not_ready()
-                                       : "in sync with " + std::to_string(equal) + " of " +
-                                             std::to_string(status.members.size() - 1) + " peers");
+                                       : fmt::format("in sync with {} of {} peers", equal,
+                                                     status.members.size() - 1));
   if (disk->is_alive()) {
     was_serving ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }

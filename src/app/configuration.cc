@@ -1,5 +1,7 @@
 #include "app/configuration.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "identity/voucher.h"
@@ -103,11 +105,11 @@ core::Result<void> Configuration::load_users() {
 std::vector<core::Notice> Configuration::check_against_host() const {
   std::vector<core::Notice> advice;
   if (descriptors_.clients_served() < settings_.resp.clients_max) {
-    advice.push_back({core::Severity::warning, "start",
-                      "the open file limit is low, so this node accepts only " +
-                          std::to_string(descriptors_.clients_served()) + " clients instead of " +
-                          std::to_string(settings_.resp.clients_max) +
-                          "; raise the limit, for example with LimitNOFILE in the unit file"});
+    advice.push_back(
+        {core::Severity::warning, "start",
+         fmt::format("the open file limit is low, so this node accepts only {} clients instead of "
+                     "{}; raise the limit, for example with LimitNOFILE in the unit file",
+                     descriptors_.clients_served(), settings_.resp.clients_max)});
   }
   if (!net::is_bbr_offered()) {
     advice.push_back(

@@ -1,5 +1,7 @@
 #include "app/data_directory.h"
 
+#include <fmt/core.h>
+
 #include "app/data_dir/backup.h"
 #include "app/data_dir/host_check.h"
 #include "app/data_dir/identity.h"
@@ -90,10 +92,9 @@ core::Result<void> DataDirectory::prepare_identity() {
       if (read_number(*store_, ports::Meta::left_as).value_or(0) == stored->id.value)
         return core::Result<void>{};
       notice({core::Severity::warning, "identity",
-              evidence +
-                  ", so this node is taking a new id. If the original node is no longer running, "
-                  "run: " +
-                  "starling cluster forget " + core::to_text(stored->id),
+              fmt::format("{}, so this node is taking a new id. If the original node is no longer "
+                          "running, run: starling cluster forget {}",
+                          evidence, core::to_text(stored->id)),
               core::Notice::Kind::other, stored->id});
     }
     return renew_identity(*store_);

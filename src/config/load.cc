@@ -1,5 +1,6 @@
 #include "config/load.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -203,10 +204,10 @@ std::string checked(std::span<const Assignment> assignments,
   const auto count = [&](Source source) {
     return std::to_string(std::ranges::count(assignments, source, &Assignment::source));
   };
-  std::string text = "the configuration is valid: " + count(Source::file) +
-                     " settings from the file, " + count(Source::environment) +
-                     " from the environment, " + count(Source::flag) +
-                     " from flags, the rest are defaults\n";
+  std::string text = fmt::format(
+      "the configuration is valid: {} settings from the file, {} from the environment, {} from "
+      "flags, the rest are defaults\n",
+      count(Source::file), count(Source::environment), count(Source::flag));
   for (const auto& warning : warnings) text += "warning: " + warning + "\n";
   return text;
 }

@@ -1,5 +1,7 @@
 #include "config/specification.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -170,9 +172,10 @@ class Reader {
     if (kind == kinds.end()) {
       std::vector<std::string> names;
       for (const auto& known : kinds) names.emplace_back(known.name);
-      return core::fail(core::Errc::bad_setting, at.location + ": [" + at.section +
-                                                     "]: no such check" + suggestion(name, names) +
-                                                     "; starling policy spec checks lists them");
+      return core::fail(
+          core::Errc::bad_setting,
+          fmt::format("{}: [{}]: no such check{}; starling policy spec checks lists them",
+                      at.location, at.section, suggestion(name, names)));
     }
     auto rule = std::ranges::find(made_.rules, kind->check, &Rule::check);
     if (rule == made_.rules.end()) {

@@ -1,6 +1,7 @@
 #include "config/text_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -45,8 +46,7 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
     length += static_cast<std::size_t>(got);
   }
   if (length > bytes_max) {
-    return fail(Errc::bad_setting,
-                path + " is larger than " + std::to_string(bytes_max) + " bytes");
+    return fail(Errc::bad_setting, fmt::format("{} is larger than {} bytes", path, bytes_max));
   }
   bytes.resize(length);
   return bytes;

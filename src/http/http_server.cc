@@ -1,5 +1,6 @@
 #include "http/http_server.h"
 
+#include <fmt/core.h>
 #include <microhttpd.h>
 #include <sys/socket.h>
 
@@ -143,8 +144,8 @@ struct HttpServer::Impl {
     if (daemon == nullptr) {
       std::string why = library_errors.last.data();
       while (why.ends_with('\n')) why.pop_back();
-      return core::fail(core::Errc::unavailable,
-                        "cannot listen on " + settings.address.to_text() + " for HTTP: " + why);
+      return core::fail(core::Errc::unavailable, fmt::format("cannot listen on {} for HTTP: {}",
+                                                             settings.address.to_text(), why));
     }
     const auto* info = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD);
     watch.emplace(loop, info->epoll_fd, net::Ready{.readable = true},

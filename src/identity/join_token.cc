@@ -1,5 +1,7 @@
 #include "identity/join_token.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 #include <string>
@@ -21,8 +23,8 @@ std::unexpected<core::Error> bad_token(const std::string& rule) {
 core::Result<JoinToken> JoinToken::parse(std::string_view text) {
   text = core::trimmed(text);
   if (text.size() < limits::token_bytes_min || text.size() > limits::token_bytes_max) {
-    return bad_token("have " + std::to_string(limits::token_bytes_min) + " to " +
-                     std::to_string(limits::token_bytes_max) + " characters");
+    return bad_token(
+        fmt::format("have {} to {} characters", limits::token_bytes_min, limits::token_bytes_max));
   }
   if (!std::ranges::all_of(text, [](char letter) { return letter > ' ' && letter <= '~'; }))
     return bad_token("be one word of printable ASCII characters");

@@ -1,5 +1,7 @@
 #include "membership/founding.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -96,7 +98,7 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
     const auto& report = chosen->report;
     if (admits(report)) return Join{chosen->address};
     if (report.stage == unready)
-      return Wait{"the member " + report.name + " is not ready" + seed_error(answers)};
+      return Wait{fmt::format("the member {} is not ready{}", report.name, seed_error(answers))};
     return Wait{"the founders (" + list_of_names(report.founders) + ") must join first"};
   }
   if (std::ranges::contains(answers, SeedAnswer::Kind::refused, &SeedAnswer::kind))

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <numeric>
@@ -414,10 +416,11 @@ void Node::watch_horizon() {
   if (!horizon_watch_.take_due(now)) return;
   const auto& held = *horizon_watch_.held();
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(now - held.since).count();
-  out_.notice(core::Severity::warning, "horizon",
-              "held back by " + name_of(held.by) + " for " + std::to_string(minutes) + " min, so " +
-                  std::to_string(storage_.records.tombstones()) +
-                  " tombstones cannot be purged; run starling doctor for advice");
+  out_.notice(
+      core::Severity::warning, "horizon",
+      fmt::format("held back by {} for {} min, so {} tombstones cannot be purged; run starling "
+                  "doctor for advice",
+                  name_of(held.by), std::to_string(minutes), storage_.records.tombstones()));
 }
 
 PairProblem Node::pair_problem_of(const membership::Member& member) const {

@@ -1,5 +1,7 @@
 #include "policy/anchors.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <ranges>
 
@@ -26,9 +28,9 @@ bool Anchor::covers(core::Space database, core::BytesView prefix) const {
 }
 
 std::string Anchor::text() const {
-  auto lines = "cluster " + core::to_hex(cluster.value) + "\nhour " + std::to_string(hour.second) +
-               "\nwitness " + witness + "\nexcluded " + std::to_string(excluded) + "\nitems " +
-               std::to_string(items) + "\nroot " + root + "\nprevious " + previous + "\n";
+  auto lines = fmt::format(
+      "cluster {}\nhour {}\nwitness {}\nexcluded {}\nitems {}\nroot {}\nprevious {}\n",
+      core::to_hex(cluster.value), hour.second, witness, excluded, items, root, previous);
   for (const auto& prefix : prefixes) lines += "prefix " + core::to_hex(prefix) + "\n";
   return lines;
 }

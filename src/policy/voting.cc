@@ -1,5 +1,7 @@
 #include "policy/voting.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -43,10 +45,10 @@ bool has_hash(const VotingPort& port, core::BytesView record, const std::string&
 }
 
 std::string rival_text(const SignedDecision& pending, const SignedDecision& rival) {
-  return "this voter has signed " + pending.title() +
-         ", which this proposal would undo if both passed; to abandon the signed one, run on this "
-         "voter: starling policy approve --force " +
-         rival.hash.substr(0, safe_hash_digits);
+  return fmt::format(
+      "this voter has signed {}, which this proposal would undo if both passed; to abandon the "
+      "signed one, run on this voter: starling policy approve --force {}",
+      pending.title(), rival.hash.substr(0, safe_hash_digits));
 }
 
 // Empty if any vote is invalid, comes from a stranger, or repeats a key.
@@ -381,8 +383,9 @@ core::Result<void> Voting::trust(const VotingPort& port, const std::string& hash
                         " that reached a quorum; see starling policy voters");
   if (followed_ && newest->hash == followed_->hash) return {};
   if (newest->number <= followed_number() && !may_go_back) {
-    return vote_refusal("this node follows " + followed_->title() + ", and " + newest->title() +
-                        " is not newer; to trust it anyway, pass --force");
+    return vote_refusal(
+        fmt::format("this node follows {}, and {} is not newer; to trust it anyway, pass --force",
+                    followed_->title(), newest->title()));
   }
   followed_ = newest;
   kept_ = std::move(successor.kept_);

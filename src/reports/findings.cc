@@ -1,5 +1,7 @@
 #include "reports/findings.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -231,7 +233,7 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
 void members(const Status& status, Findings& findings) {
   const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
   const auto summary =
-      std::to_string(alive) + " of " + std::to_string(status.members.size()) + " members are alive";
+      fmt::format("{} of {} members are alive", std::to_string(alive), status.members.size());
   const auto first = findings.size();
   std::size_t shown = 0;
   for (const auto& member : status.members) {
@@ -248,10 +250,10 @@ void members(const Status& status, Findings& findings) {
     const auto* const advice =
         is_unknown ? "this node only hears about it through other members; restore a link to them"
                    : "wait a few seconds; it may just be slow";
-    findings.push_back(
-        {"member", is_dead ? Level::failure : Level::warning,
-         called(member, status) + " at " + member.address + " has not responded " + silence,
-         is_dead ? advice_about_absent(member, status) : advice});
+    findings.push_back({"member", is_dead ? Level::failure : Level::warning,
+                        fmt::format("{} at {} has not responded {}", called(member, status),
+                                    member.address, silence),
+                        is_dead ? advice_about_absent(member, status) : advice});
   }
   // identity() reports namesakes, because one of them is usually a host's old id.
   const auto stopped = names_of_those(status, [&](const MemberStatus& member) {
@@ -294,14 +296,14 @@ void removals(const Status& status, Findings& findings) {
   constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
   if (status.forgotten_ids < limit * 3 / 4) return;
   const bool is_full = status.forgotten_ids >= limit;
-  findings.push_back({"roster", is_full ? Level::failure : Level::warning,
-                      "this cluster has forgotten " + std::to_string(status.forgotten_ids) +
-                          " ids; forget_after and leave " +
-                          (is_full ? "stopped working" : "stop working") + " at " +
-                          std::to_string(limit) + ", and forget stops at " +
-                          std::to_string(membership::forgotten_max),
-                      "preserve data directories across restarts; to clear the list, move the data "
-                      "to a new cluster with starling kv export and starling kv import"});
+  findings.push_back(
+      {"roster", is_full ? Level::failure : Level::warning,
+       fmt::format("this cluster has forgotten {} ids; forget_after and leave {} at {}, and forget "
+                   "stops at {}",
+                   status.forgotten_ids, is_full ? "stopped working" : "stop working",
+                   std::to_string(limit), membership::forgotten_max),
+       "preserve data directories across restarts; to clear the list, move the data "
+       "to a new cluster with starling kv export and starling kv import"});
 }
 
 void returnable(const Status& status, Findings& findings) {
@@ -403,7 +405,8 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   const auto diff = "starling diff " + called(member, status);
   if (status.is_frozen) return "starling node thaw; to list the keys: " + diff;
   if (member.is_frozen)
-    return there + "starling node thaw; on " + status.name + ", to list the keys: " + diff;
+    return fmt::format("{}starling node thaw; on {}, to list the keys: {}", there, status.name,
+                       diff);
   if (member.sync_problem == node::SyncProblem::no_space)
     return "free up space on the disk that holds data_dir";
   if (member.sync_problem == node::SyncProblem::no_space_there)
@@ -538,9 +541,9 @@ std::string advice_about_wall_error(std::int64_t error_ms) {
 }
 
 std::string lead_text(const Status& status) {
-  return "node time is " + span_text(status.date_lead_ms) +
-         " ahead, because a clock was; it will be right again in " +
-         span_text(stability::end_of_lead_ms(status.date_lead_ms));
+  return fmt::format("node time is {} ahead, because a clock was; it will be right again in {}",
+                     span_text(status.date_lead_ms),
+                     span_text(stability::end_of_lead_ms(status.date_lead_ms)));
 }
 
 // Empty unless the node subtracts an earlier error from the wall clock, without a source to check.
@@ -590,7 +593,7 @@ std::optional<Finding> clock(const Facts& facts) {
     });
     if (!is_recent) return std::nullopt;
     return Finding{"clock", Level::ok,
-                   "largest offset " + std::to_string(offset) + " ms, to " + name};
+                   fmt::format("largest offset {} ms, to {}", std::to_string(offset), name)};
   }
   if (const auto ours = wall_error_ms(status)) {
     const auto theirs = offset + *ours;
@@ -600,7 +603,7 @@ std::optional<Finding> clock(const Facts& facts) {
                    advice_about_wall_error(error_ms)};
   }
   return Finding{"clock", Level::warning,
-                 "the clock on " + name + " is " + offset_text(offset) + " this host's",
+                 fmt::format("the clock on {} is {} this host's", name, offset_text(offset)),
                  "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
@@ -647,9 +650,9 @@ std::optional<Finding> disk(const Facts& facts, const std::string& data_dir) {
 std::optional<Finding> data_permissions(const Measurements& from) {
   if (!from.daemon.is_data_dir_exposed) return std::nullopt;
   const auto& path = from.daemon.data_dir;
-  return Finding{"data", Level::failure,
-                 path + " is accessible to all users, and the node cannot restrict it",
-                 "chown " + std::to_string(from.daemon.user) + " " + path + " && chmod o= " + path};
+  return Finding{
+      "data", Level::failure, path + " is accessible to all users, and the node cannot restrict it",
+      fmt::format("chown {} {} && chmod o= {}", std::to_string(from.daemon.user), path, path)};
 }
 
 // Of the clients' connections.
@@ -676,8 +679,8 @@ Finding certificate(const Measurements& from, core::Now now) {
 }
 
 Finding memory(const Facts& facts) {
-  const auto text = "the process is using " + std::to_string(facts.resident_bytes >> 20) +
-                    " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
+  const auto text = fmt::format("the process is using {} MiB, with a budget of {} MiB",
+                                facts.resident_bytes >> 20, facts.memory_bytes >> 20);
   if (!fails(Check::memory, facts)) return {"memory", Level::ok, text};
   return {"memory", Level::warning, text,
           "increase the memory setting, or find the client that is using the memory: redis-cli "
@@ -697,9 +700,8 @@ Finding horizon(const Measurements& from) {
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (fails(Check::horizon, {status})) {
     return {"horizon", Level::warning,
-            held->name + " has blocked the purge of " +
-                plural(status.tombstones, "delete", "deletes") + " for " +
-                span_text(held->held_for),
+            fmt::format("{} has blocked the purge of {} for {}", held->name,
+                        plural(status.tombstones, "delete", "deletes"), span_text(held->held_for)),
             advice_about_holder(status)};
   }
   if (status.keep_deletes == core::Duration{})
@@ -784,9 +786,9 @@ Finding integrity(const Measurements& from) {
 }
 
 Finding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
-  const auto alive = "voters with weight " + std::to_string(metrics.alive) + " of " +
-                     std::to_string(metrics.total) + " are alive, and a decision needs " +
-                     std::to_string(metrics.needed);
+  const auto alive =
+      fmt::format("voters with weight {} of {} are alive, and a decision needs {}",
+                  std::to_string(metrics.alive), std::to_string(metrics.total), metrics.needed);
   const auto lost = metrics.lost_keys == 0
                         ? ""
                         : "; " + plural(metrics.lost_keys, "voter has", "voters have") +
@@ -826,7 +828,7 @@ void add_proxy_finding(const Measurements& from, Findings& findings) {
     const auto member = std::ranges::find(all, address, &MemberStatus::address);
     if (!is_cut_off && (member == all.end() || !is_away(*member))) continue;
     return findings.push_back({"proxy", Level::warning,
-                               "cannot reach " + address + " through " + why,
+                               fmt::format("cannot reach {} through {}", address, why),
                                "check [peers] proxy or https_proxy, and the proxy's log"});
   }
 }
@@ -888,8 +890,8 @@ void stale_preferences(const policy::Precedents& precedents, const Status& statu
     if (policy::effective_for(precedents, precedent, now_ms) != &entry) continue;
     return findings.push_back(
         {"rules", Level::warning,
-         "conflict rule " + id + " prefers " + core::to_text(node) +
-             ", which is no longer a member",
+         fmt::format("conflict rule {} prefers {}, which is no longer a member", id,
+                     core::to_text(node)),
          "look up its prefix with starling conflicts rules list, and name the successor: starling "
          "conflicts rules add prefer --prefer MEMBER --prefix PREFIX"});
   }
@@ -929,7 +931,7 @@ std::string advice_about_holder(const Status& status) {
       member.sync_problem == node::SyncProblem::no_space_there)
     return advice_about_unequal(member, status) + outlook_for_stuck(status);
   if (member.differs)
-    return "on " + status.name + ": starling diff " + name + "; on " + name + ": starling doctor";
+    return fmt::format("on {}: starling diff {}; on {}: starling doctor", status.name, name, name);
   return "on " + name + ": starling doctor";
 }
 
@@ -974,8 +976,8 @@ std::vector<Finding> findings_of(const Measurements& from, const Sights& sights,
   if (sights.rules != nullptr) {
     for (const auto& [id, refusal] : sights.rules->refusals())
       findings.push_back({"rules", Level::warning,
-                          "this node has rejected version " +
-                              std::to_string(refusal.specification.version) + " of " + id,
+                          fmt::format("this node has rejected version {} of {}",
+                                      std::to_string(refusal.specification.version), id),
                           "starling health --spec " + id});
   }
   if (const auto& anchors = from.daemon.anchors;

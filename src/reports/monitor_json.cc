@@ -55,7 +55,7 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
     case diff::Kind::deleted:
       return "deleted on " + (entry.a.exists() ? b : a);
     case diff::Kind::type:
-      return type + " on " + a + ", " + std::string{crdt::name_of(entry.b.type)} + " on " + b;
+      return fmt::format("{} on {}, {} on {}", type, a, crdt::name_of(entry.b.type), b);
     case diff::Kind::ttl:
       return "TTL differs";
     case diff::Kind::invisible:

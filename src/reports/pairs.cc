@@ -1,5 +1,7 @@
 #include "reports/pairs.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace starling::reports {
@@ -27,8 +29,8 @@ Finding finding_of_alone(const node::Status& status, const node::PairStatus::Lev
   const auto because = [&](const std::string& why, const char* fix) {
     return Finding{
         "pairs", Level::failure,
-        std::string{"writes that require a second "} + (needs_site ? "site" : "node") + " are " +
-            (status.pairs.answers_alone ? "acknowledged without one: " : "refused: ") + why,
+        fmt::format("writes that require a second {} are {}{}", needs_site ? "site" : "node",
+                    status.pairs.answers_alone ? "acknowledged without one: " : "refused: ", why),
         fix};
   };
   const std::string member = needs_site ? "member at another site" : "other member";
@@ -67,8 +69,8 @@ policy::Measured coherence_check(const node::PairStatus& status) {
             status.partner};
   }
   return {static_cast<std::int64_t>(*share / 10'000),
-          "in time (" + std::to_string(status.day.late) + " of " +
-              std::to_string(status.day.writes) + " writes late)",
+          fmt::format("in time ({} of {} writes late)", std::to_string(status.day.late),
+                      std::to_string(status.day.writes)),
           status.partner};
 }
 

@@ -1,5 +1,7 @@
 // The findings of `starling doctor` about job queues.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -30,12 +32,14 @@ Finding overlap_finding(const std::vector<std::string>& names) {
 
 Finding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::string& member) {
   // A worker also moves delayed jobs into the queue, which needs no pop.
-  return {"pops", Level::warning,
-          "refused in the last hour, because allow_pops does not cover the key: " + pop.command +
-              " in database " + std::to_string(pop.database),
-          member.empty()
-              ? "if only this host has workers, set [queues] allow_pops = [\"\"] here"
-              : "stop this worker: " + member + " pops these keys, and delayed jobs can run twice"};
+  return {
+      "pops", Level::warning,
+      fmt::format(
+          "refused in the last hour, because allow_pops does not cover the key: {} in database {}",
+          pop.command, std::to_string(pop.database)),
+      member.empty()
+          ? "if only this host has workers, set [queues] allow_pops = [\"\"] here"
+          : "stop this worker: " + member + " pops these keys, and delayed jobs can run twice"};
 }
 
 }

@@ -27,8 +27,9 @@ std::string voter_name(const core::Bytes& key, const node::Status& status) {
 std::string voters_text(const VoterList& list, const node::Status& status) {
   std::string text;
   for (const auto& [key, weight] : list) {
-    text += "key " + core::to_hex(key).substr(0, policy::safe_hash_digits) + ", weight " +
-            std::to_string(weight) + ": " + voter_name(key, status) + "\n";
+    text += fmt::format("key {}, weight {}: {}\n",
+                        core::to_hex(key).substr(0, policy::safe_hash_digits),
+                        std::to_string(weight), voter_name(key, status));
   }
   return text;
 }
@@ -46,8 +47,8 @@ std::string erased_keys_text(const core::Bytes& prefix) {
   for (core::Space database = 0; database < core::databases; ++database) {
     const auto start = core::range_of_prefix("", database).begin;
     if (prefix.starts_with(start))
-      return "the keys of database " + std::to_string(database) + " under " +
-             prefix.substr(start.size());
+      return fmt::format("the keys of database {} under {}", std::to_string(database),
+                         prefix.substr(start.size()));
   }
   return "the encoded keys under " + prefix;
 }
@@ -80,8 +81,8 @@ std::map<std::string, std::string> decision_contents(const policy::Decision& dec
   for (const auto& command : decision.guarded) contents["guarded commands"] += command + "\n";
   const auto names = names_of(status);
   for (const auto& [command, node, until_ms] : decision.permits) {
-    contents["permits"] += command + " on " + name_in(names, node) + ", ends " +
-                           relative_time(until_ms, status) + "\n";
+    contents["permits"] += fmt::format("{} on {}, ends {}\n", command, name_in(names, node),
+                                       relative_time(until_ms, status));
   }
   for (const auto& [key, document] : decision.documents)
     contents["document " + key] = governed_text(key, document, status);

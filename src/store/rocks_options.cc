@@ -1,5 +1,6 @@
 #include "store/rocks_options.h"
 
+#include <fmt/core.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/flush_block_policy.h>
@@ -305,11 +306,13 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
     return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
   }
   if (status.IsNoSpace()) {
-    return core::fail(core::Errc::unavailable, "the disk is full, so the store at " + path +
-                                                   " cannot continue; free up disk space. " + text);
+    return core::fail(
+        core::Errc::unavailable,
+        fmt::format("the disk is full, so the store at {} cannot continue; free up disk space. {}",
+                    path, text));
   }
   const auto code = status.IsCorruption() ? core::Errc::corrupt : core::Errc::io;
-  return core::fail(code, "the store at " + path + " reported an error: " + text);
+  return core::fail(code, fmt::format("the store at {} reported an error: {}", path, text));
 }
 
 core::Result<void> result_of(const rocksdb::Status& status, const std::string& path) {

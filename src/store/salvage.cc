@@ -1,5 +1,6 @@
 #include "store/salvage.h"
 
+#include <fmt/core.h>
 #include <rocksdb/comparator.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -48,15 +49,15 @@ std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Sta
   if (status.IsNoSpace()) return no_space(path);
   // Missing files are damage. Other errors of the disk may pass, and nothing must be thrown away.
   if (status.IsIOError() && !status.IsPathNotFound()) {
-    return core::fail(core::Errc::io, "the store at " + path +
-                                          " is damaged, and its disk reported " +
-                                          "an error: " + status.ToString());
+    return core::fail(core::Errc::io,
+                      fmt::format("the store at {} is damaged, and its disk reported an error: {}",
+                                  path, status.ToString()));
   }
   return core::fail(core::Errc::corrupt,
-                    "the store at " + path + " is damaged and cannot be repaired (" +
-                        status.ToString() +
-                        "). Move the directory aside and restart, then run starling invite on "
-                        "another member and starling join here to copy the data from the cluster");
+                    fmt::format("the store at {} is damaged and cannot be repaired ({}). Move the "
+                                "directory aside and restart, then run starling invite on another "
+                                "member and starling join here to copy the data from the cluster",
+                                path, status.ToString()));
 }
 
 // ---- one table file ----------------------------------------------------------------------------
@@ -181,11 +182,12 @@ core::Result<void> check_format_of_damaged(const rocksdb::Options& options,
   const auto copy = fs::path{path} / format_file;
   const auto found = peek_format(options, path).value_or(first_line_of(copy));
   if (!found.empty()) return check_format_version(path, found);
-  return core::fail(core::Errc::format_unknown,
-                    "the store at " + path +
-                        " is damaged and its format is unknown, so it was left unchanged. Start "
-                        "the version that wrote it. If this version wrote it, run `echo " +
-                        std::string{format_version} + " > " + copy.string() + "` and restart");
+  return core::fail(
+      core::Errc::format_unknown,
+      fmt::format(
+          "the store at {} is damaged and its format is unknown, so it was left unchanged. Start "
+          "the version that wrote it. If this version wrote it, run `echo {} > {}` and restart",
+          path, format_version, copy.string()));
 }
 
 // The damaged store, opened without checks. Opening writes its log into table files; nothing is

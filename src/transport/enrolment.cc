@@ -1,5 +1,7 @@
 #include "transport/enrolment.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -171,8 +173,8 @@ bool Enrolment::on_hello(core::BytesView payload) {
                                     : wire::cluster_of_hello(payload).value_or(core::ClusterId{});
   const auto theirs = wire::decode_hello(payload, cluster, self_.versions);
   if (!theirs) {
-    end(core::fail(theirs.error().code, "the node at " + address() +
-                                            " cannot invite this node: " + theirs.error().detail));
+    end(core::fail(theirs.error().code, fmt::format("the node at {} cannot invite this node: {}",
+                                                    address(), theirs.error().detail)));
     return false;
   }
   if (!is_incoming_) invitation() ? show_pass() : prove_token(cluster);
@@ -185,10 +187,10 @@ Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
   if (const auto* const at = std::get_if<TokenAt>(&credential_);
       at && welcome.token_proof !=
                 identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
-    return core::fail(core::Errc::refused, "the node at " + address() +
-                                               " does not know the token " +
-                                               core::to_hex(at->token.id()) +
-                                               "; check starling cluster token list on that node");
+    return core::fail(core::Errc::refused,
+                      fmt::format("the node at {} does not know the token {}; check starling "
+                                  "cluster token list on that node",
+                                  address(), core::to_hex(at->token.id())));
   }
   if (!welcome.refusal.empty()) return core::fail(core::Errc::refused, welcome.refusal);
   return welcome;

@@ -1,5 +1,7 @@
 #include "transport/link_pool.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
@@ -626,7 +628,7 @@ struct LinkPool::Impl final : LinkOwner {
     });
     proxy_failures[address] = {why, now};
     if (proxy_errors.emplace(why, now).second) {
-      options.on_proxy_error("cannot reach " + address + " through " + why);
+      options.on_proxy_error(fmt::format("cannot reach {} through {}", address, why));
     }
   }
 

@@ -1,6 +1,7 @@
 #include "wire/codec.h"
 
 #include <capnp/message.h>
+#include <fmt/core.h>
 #include <schema/node.capnp.h>
 
 #include <string>
@@ -61,10 +62,11 @@ bool is_ours(const auto& from, Head head, Intake& intake) {
   Versions theirs{from.getProtocolVersion(), 0};
   if constexpr (requires { from.getNewerVersions(); }) theirs.newer = from.getNewerVersions();
   if (head.versions.common_with(theirs) == 0) {
-    intake.refuse(Errc::format_unknown,
-                  "it speaks protocol version " + std::to_string(theirs.newest()) +
-                      ", this node speaks " + std::to_string(head.versions.newest()) +
-                      "; run the same release of starlingd on both nodes");
+    intake.refuse(
+        Errc::format_unknown,
+        fmt::format("it speaks protocol version {}, this node speaks {}; run the same release of "
+                    "starlingd on both nodes",
+                    std::to_string(theirs.newest()), std::to_string(head.versions.newest())));
   } else if constexpr (HasCluster<decltype(from)>) {
     if (from.getCluster() != head.cluster.value) {
       intake.refuse(Errc::foreign,

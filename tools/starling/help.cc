@@ -1,5 +1,7 @@
 #include "tools/starling/help.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <sstream>
 
@@ -65,8 +67,8 @@ std::string command_rows(const Command& group) {
 std::string help_text(const Command& command, const std::string& path) {
   const auto& runs = command.has_default ? command.subcommands.front() : command;
   const bool is_root = path == command.name;
-  auto text =
-      command.summary + "\n\nExamples:" + command.help + "\nUsage: " + usage_line(command, path);
+  auto text = fmt::format("{}\n\nExamples:{}\nUsage: {}", command.summary, command.help,
+                          usage_line(command, path));
   if (command.has_default) text += "       " + usage_line(runs, path);
   text += command_rows(command);
   if (is_root)

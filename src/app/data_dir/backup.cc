@@ -1,6 +1,7 @@
 #include "app/data_dir/backup.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <fnmatch.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -358,10 +359,10 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
   // The store checks its own format, too, but only after restore() has copied it.
   if (words["format"] != format && words["format"] != previous_format) {
     return core::fail(core::Errc::format_unknown,
-                      "its format is " + words["format"] + ", but this version supports format " +
-                          format + ". Restore it with starlingd " + words["version"] +
-                          ", which wrote it, and run `starling export FILE` there; then run "
-                          "`starling kv import FILE` here");
+                      fmt::format("its format is {}, but this version supports format {}. Restore "
+                                  "it with starlingd {}, which wrote it, and run `starling export "
+                                  "FILE` there; then run `starling kv import FILE` here",
+                                  words["format"], format, words["version"]));
   }
   const auto cluster = core::from_hex(words["cluster"]);
   const auto node = core::from_hex(words["node"]);

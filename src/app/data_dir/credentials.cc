@@ -1,6 +1,7 @@
 #include "app/data_dir/credentials.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -62,10 +63,11 @@ core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
   if (!stored) return std::nullopt;
   auto key = identity::NodeKey::from_stored(*stored);
   if (!key) {
-    return core::fail(core::Errc::bad_setting,
-                      path.string() + " is not a valid node key (" + key.error().detail +
-                          "). Delete it to start under a new id, then run starling invite on "
-                          "another member and starling join --keep-data here");
+    return core::fail(
+        core::Errc::bad_setting,
+        fmt::format("{} is not a valid node key ({}). Delete it to start under a new id, then run "
+                    "starling invite on another member and starling join --keep-data here",
+                    path.string(), key.error().detail));
   }
   return std::move(*key);
 }
@@ -353,9 +355,10 @@ core::Result<resp::Users> read_users(const config::RespOptions& options) {
   if (exposed == options.listen.end() || options.insecure_clients) return users;
   for (const auto& [name, user] : users->all()) {
     if (!user->is_on || user->needs_password) continue;
-    return refuse("the user " + name + " has no password, and " + exposed->to_text() +
-                  " is not a loopback address; set a password, disable the user, or set "
-                  "insecure_clients = true");
+    return refuse(
+        fmt::format("the user {} has no password, and {} is not a loopback address; set a "
+                    "password, disable the user, or set insecure_clients = true",
+                    name, exposed->to_text()));
   }
   return users;
 }

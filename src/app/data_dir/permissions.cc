@@ -1,6 +1,7 @@
 #include "app/data_dir/permissions.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <grp.h>
 #include <pwd.h>
 #include <sys/prctl.h>
@@ -76,8 +77,9 @@ core::Result<PathEnd> follow_path(const std::string& path) {
   link_owners.erase(end.status.st_uid);
   if (link_owners.empty() || !is_root()) return end;
   return core::fail(core::Errc::bad_setting,
-                    "root does not follow " + path + ", because a symbolic link of user " +
-                        user_name(*link_owners.begin()) + " leads to another account's directory");
+                    fmt::format("root does not follow {}, because a symbolic link of user {} leads "
+                                "to another account's directory",
+                                path, user_name(*link_owners.begin())));
 }
 
 core::Result<void> switch_to_owner(const struct stat& directory, const std::string& path) {
@@ -96,9 +98,10 @@ core::Result<void> switch_to_owner(const struct stat& directory, const std::stri
       account != nullptr ? ::initgroups(account->pw_name, group) : ::setgroups(0, nullptr);
   if (grouped != 0 || ::setresgid(group, group, group) != 0 || ::setresuid(user, user, user) != 0) {
     const std::string why = std::strerror(errno);
-    return core::fail(core::Errc::bad_setting, "cannot switch to user " + user_name(user) +
-                                                   ", who owns " + path + ": " + why +
-                                                   "; run the command as that user");
+    return core::fail(
+        core::Errc::bad_setting,
+        fmt::format("cannot switch to user {}, who owns {}: {}; run the command as that user",
+                    user_name(user), path, why));
   }
   // The switch has cleared this signal.
   ::prctl(PR_SET_PDEATHSIG, parent_death_signal);
@@ -156,9 +159,9 @@ core::Result<void> become_owner_of_data(const std::string& data_dir) {
       parent.st_uid != 0) {
     const auto user = user_name(parent.st_uid);
     return core::fail(core::Errc::bad_setting,
-                      data_dir + " belongs to root, but user " + user +
-                          " can replace it. Move it, or give it to that user: chown -R " + user +
-                          " " + data_dir);
+                      fmt::format("{} belongs to root, but user {} can replace it. Move it, or "
+                                  "give it to that user: chown -R {} {}",
+                                  data_dir, user, user, data_dir));
   }
   return switch_to_owner(end.status, data_dir);
 }
@@ -170,8 +173,8 @@ core::Result<void> check_owner_of_files(const std::string& data_dir) {
     struct stat status{};
     if (is_unrelated_file(entry.path()) || ::lstat(entry.path().c_str(), &status) != 0) continue;
     if (status.st_uid == user) continue;
-    const auto found = data_dir + " belongs to user " + user_name(user) +
-                       ", but contains files of user " + user_name(status.st_uid);
+    const auto found = fmt::format("{} belongs to user {}, but contains files of user {}", data_dir,
+                                   user_name(user), user_name(status.st_uid));
     // Root must not adopt a link that has been planted.
     if (user == 0) return core::fail(core::Errc::bad_setting, found + "; start as that user");
     return core::fail(core::Errc::bad_setting,

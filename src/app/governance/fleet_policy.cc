@@ -542,8 +542,8 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
   if (known != documents_.specifications.end() && action == Action::apply) {
     const auto newest = known->second.rbegin()->first;
     if (known->second.rbegin()->second.specification == *parsed) {
-      return answered({true, parsed->id + " version " + std::to_string(newest) +
-                                 " is already applied; nothing changed"});
+      return answered({true, fmt::format("{} version {} is already applied; nothing changed",
+                                         parsed->id, std::to_string(newest))});
     }
     if (parsed->version <= newest) {
       const auto remedy = newest < policy::version_max
@@ -595,10 +595,9 @@ void FleetPolicy::add_point(const std::string& text, Answered answered) {
   if (!point) return answered({false, "invalid restore point"});
   const auto& name = point->name;
   if (std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
-    return answered(
-        {false, "the restore point " + name +
-                    " already exists; choose another name, or run starling history points remove " +
-                    name});
+    return answered({false, fmt::format("the restore point {} already exists; choose another name, "
+                                        "or run starling history points remove {}",
+                                        name, name)});
   }
   if (documents_.points.size() >= policy::points_max) {
     return answered(

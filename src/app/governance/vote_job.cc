@@ -1,5 +1,7 @@
 #include "app/governance/vote_job.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 
@@ -319,10 +321,10 @@ core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool
       policy::has_persons(next.signers(), followed->voters) ||
       !policy::has_quorum(alive(), followed->voters))
     return {};
-  return order_refused("the voters of " + followed->title() + " are alive and have not approved " +
-                       next.title() +
-                       ". Check with them first, because any member can create such a decision; to "
-                       "trust it anyway, pass --force");
+  return order_refused(
+      fmt::format("the voters of {} are alive and have not approved {}. Check with them first, "
+                  "because any member can create such a decision; to trust it anyway, pass --force",
+                  followed->title(), next.title()));
 }
 
 VoteJob::Text VoteJob::trust(const policy::VoteOrder& order) {

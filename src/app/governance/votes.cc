@@ -1,5 +1,7 @@
 #include "app/governance/votes.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -161,11 +163,11 @@ std::optional<std::string> Votes::refusal_of(const std::string& command, core::N
   if (!followed_ || followed_->cluster != callbacks_.cluster() ||
       followed_->allows(command, self, core::hlc_of(now).ms()))
     return std::nullopt;
-  return followed_->title() +
-         " guards this command, and this node has no permit (if no quorum is available to grant "
-         "one, see \"Guard commands\" in the manual); run on a voter: starling policy voters "
-         "propose --permit '" +
-         command + "' --on " + core::to_text(self);
+  return fmt::format(
+      "{} guards this command, and this node has no permit (if no quorum is available to grant "
+      "one, see \"Guard commands\" in the manual); run on a voter: starling policy voters propose "
+      "--permit '{}' --on {}",
+      followed_->title(), command, core::to_text(self));
 }
 
 void Votes::fill(reports::Measurements& measured, const policy::Documents& documents) const {

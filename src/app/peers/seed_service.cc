@@ -1,5 +1,7 @@
 #include "app/peers/seed_service.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -252,7 +254,7 @@ void SeedService::seek_cluster(const SeedRound::Answers& answers) {
   const auto& address = std::get<Founding::Join>(step).address;
   parts_.joins.join_by_token(address, JoinService::Purpose::first_join,
                              [this, address](const std::string& why) {
-                               rest("joining through " + address + " failed: " + why);
+                               rest(fmt::format("joining through {} failed: {}", address, why));
                              });
 }
 

@@ -1,5 +1,7 @@
 #include "node/api/status.h"
 
+#include <fmt/core.h>
+
 #include "stability/date.h"
 
 namespace starling::node {
@@ -14,8 +16,8 @@ std::string progress_text(const FirstSyncProgress& progress) {
   const auto& [records, expected] = progress;
   if (!expected) return std::to_string(records) + " records, waiting for a member that is ready";
   if (records == *expected) return std::to_string(records) + " records, verifying";
-  return std::to_string(records) + " of about " + std::to_string(*expected) + " records (" +
-         std::to_string(100 * records / *expected) + " %)";
+  return fmt::format("{} of about {} records ({} %)", std::to_string(records),
+                     std::to_string(*expected), std::to_string(100 * records / *expected));
 }
 
 }
@@ -92,8 +94,8 @@ std::string ClockGap::text(const std::string& member) const {
   const auto wrong = is_ours ? "this host" : member;
   const auto right = is_ours ? member : "this node";
   const auto distance = span_text(std::abs(ms));
-  const auto lead = "the clock on " + wrong + " was ahead, so its node is still " + distance +
-                    " ahead of " + right;
+  const auto lead = fmt::format("the clock on {} was ahead, so its node is still {} ahead of {}",
+                                wrong, distance, right);
   if (ends_by_itself())
     return lead + "; it will be in sync again in " + span_text(stability::end_of_lead_ms(lead_ms));
   if (lead_ms > core::limits::clock_lead_ms_max)

@@ -1,5 +1,7 @@
 #include "node/clock/clock_guard.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -186,8 +188,9 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
 void ClockGuard::adopt_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
   const auto later_by = date.ms - clock_.date().ms;
   if (std::abs(later_by) > clock_jump_ms) {
-    auto text = "this node now uses the date of " + joining_.name_of(peer) + ", which is " +
-                span_text(std::abs(later_by)) + (later_by > 0 ? " later" : " earlier");
+    auto text =
+        fmt::format("this node now uses the date of {}, which is {}{}", joining_.name_of(peer),
+                    span_text(std::abs(later_by)), later_by > 0 ? " later" : " earlier");
     const bool is_contradicted = clock_.follows_ntp() && rule != DateRule::pause;
     if (is_contradicted) text += ", although NTP disagrees; existing TTLs end that much earlier";
     shared_.out.immediately(
@@ -388,17 +391,18 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
   if (theirs.time > ours.time) {
     if (theirs.date.ms > ours.date.ms) clock_.adopt_date(theirs.date);
     clock_.follow(core::hlc_of({theirs.time}));
-    return {true, "this node moved its clock " + distance + " forward to match " + member};
+    return {true,
+            fmt::format("this node moved its clock {} forward to match {}", distance, member)};
   }
   // After its restart, the node would follow that date again.
   if (ours.wall - theirs.time > clock_near_ms && (ours.follows_ntp || !theirs.date.has_source())) {
-    return {false, "this host's date is " + span_text(ours.wall - theirs.time) + " ahead of " +
-                       member + "; set this host's date first"};
+    return {false, fmt::format("this host's date is {} ahead of {}; set this host's date first",
+                               span_text(ours.wall - theirs.time), member)};
   }
   clock_.adopt_date(theirs.date);
   shared_.replica.writer.save_time();
   go_back_to(theirs.time);
-  auto text = "this node is moving its clock " + distance + " back to match " + member;
+  auto text = fmt::format("this node is moving its clock {} back to match {}", distance, member);
   if (ours.floor <= theirs.time) return {true, text + " and restarting"};
   return {true, text +
                     " and restarting under a new id; to see its writes with future timestamps, run "

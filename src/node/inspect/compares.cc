@@ -1,5 +1,7 @@
 #include "node/inspect/compares.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -96,8 +98,9 @@ core::Result<Compares::Side> Compares::find(const std::string& called) const {
   if (found.size() == 1) return found.front();
   std::string ids;
   for (const auto& side : found) ids += " " + core::to_text(side.id);
-  return core::fail(core::Errc::refused,
-                    "several members are called " + called + "; specify one by its id:" + ids);
+  return core::fail(
+      core::Errc::refused,
+      fmt::format("several members are called {}; specify one by its id:{}", called, ids));
 }
 
 template <typename Predicate>

@@ -1,5 +1,7 @@
 #include "node/inspect/diff_channel.h"
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <utility>
 
@@ -122,12 +124,14 @@ diff::Failure DiffChannel::failure() const {
   const auto* const known = parts_.members.members().find(member_);
   if (known == nullptr) return {"no member has the id " + core::to_text(member_)};
   if (declined_ == DeclinedFor::no_member) {
-    return {known->name + " does not recognise " + parts_.shared.options.name + " as a member"};
+    return {fmt::format("{} does not recognise {} as a member", known->name,
+                        parts_.shared.options.name)};
   }
   if (declined_ == DeclinedFor::not_ready) return {known->name + " is starting or overloaded"};
   if (next_hop() && !declined_) return {known->name + " is not responding"};
   // If a peer asked for the comparison, it gets only this text, which api/legacy.cc recognises.
-  return {"no link to " + known->name + " at " + known->address, diff::FailureCause::no_link};
+  return {fmt::format("no link to {} at {}", known->name, known->address),
+          diff::FailureCause::no_link};
 }
 
 std::optional<core::Instant> DiffChannel::next_deadline() const {

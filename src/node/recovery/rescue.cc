@@ -1,5 +1,7 @@
 #include "node/recovery/rescue.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <ranges>
@@ -468,11 +470,11 @@ void Rescue::end_eviction() {
   const auto ended = *std::exchange(eviction_, std::nullopt);
   evicted_version_ = ended.set_aside_before + dropped_;
   if (ended.records == 0) return;
-  out_.notice(core::Severity::warning, "rescue",
-              "discarded " + std::to_string(ended.records) + " unmarked records (" +
-                  std::to_string(ended.bytes) +
-                  " bytes) from the rescue list to free disk space; " +
-                  "the members had probably deleted them. Unsent records are kept");
+  out_.notice(
+      core::Severity::warning, "rescue",
+      fmt::format("discarded {} unmarked records ({} bytes) from the rescue list to free disk "
+                  "space; the members had probably deleted them. Unsent records are kept",
+                  std::to_string(ended.records), std::to_string(ended.bytes)));
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

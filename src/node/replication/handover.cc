@@ -1,5 +1,7 @@
 #include "node/replication/handover.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <tuple>
@@ -379,11 +381,14 @@ void Handover::finish_shutdown(core::NodeId receiver) {
     const auto taken = "this node took over the data of " + inheritance_->name;
     if (parts_.joining.roster().contains(inheritance_->from)) {
       // A member that was only shut down still has its disk, as on any evening.
-      log(core::Severity::info, taken + " and has not passed it on (" + delay_reason() +
-                                    "). Keep the data directory of at least one of the two nodes");
+      log(core::Severity::info, fmt::format("{} and has not passed it on ({}). Keep the data "
+                                            "directory of at least one of the two nodes",
+                                            taken, delay_reason()));
     } else {
-      log(core::Severity::warning, taken + " and is stopping with what may be the only copy (" +
-                                       delay_reason() + "). Keep its data directory");
+      log(core::Severity::warning,
+          fmt::format(
+              "{} and is stopping with what may be the only copy ({}). Keep its data directory",
+              taken, delay_reason()));
     }
   } else if (has_members) {
     log(core::Severity::info, "no member took over this node's data (" + delay_reason() +

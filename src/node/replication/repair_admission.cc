@@ -1,5 +1,7 @@
 // The part of Sessions that gathers the facts for decide_repair, and acts on its decisions.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <ranges>
@@ -178,10 +180,10 @@ void Sessions::log_backoff(core::NodeId peer) {
   if (wait >= backoff_logged_from &&
       (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
     logged_backoff_at_ = now;
-    out_.immediately(core::Notice{core::Severity::warning, "session",
-                                  "repairs with " + core::to_text(peer) +
-                                      " are making no progress and will run less often: " +
-                                      std::string{text_of(sync_problem_of(peer))}});
+    out_.immediately(core::Notice{
+        core::Severity::warning, "session",
+        fmt::format("repairs with {} are making no progress and will run less often: {}",
+                    core::to_text(peer), text_of(sync_problem_of(peer)))});
   }
 }
 

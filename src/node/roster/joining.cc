@@ -1,5 +1,7 @@
 #include "node/roster/joining.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -508,11 +510,10 @@ void Joining::log_namesakes() {
   for (const auto& [id, member] : rosters_.newest().contacts()) {
     if (id == options_.id || member.name != options_.name) continue;
     out_.notice(core::Severity::warning, "roster",
-                "this node is joining as " + membership::called(rosters_.self()) + ", but " +
-                    membership::called(member) +
-                    " is already a member. If no host uses that id any more, run: starling cluster "
-                    "forget " +
-                    core::to_text(id),
+                fmt::format("this node is joining as {}, but {} is already a member. If no host "
+                            "uses that id any more, run: starling cluster forget {}",
+                            membership::called(rosters_.self()), membership::called(member),
+                            core::to_text(id)),
                 core::Notice::Kind::other, id);
   }
 }
@@ -549,13 +550,13 @@ void Joining::log_second_successors(const membership::Roster& next) {
     const auto former = history.find(id)->former;
     if (history.removal_reason(former) != stability::RemovalReason::absent) continue;
     if (membership::successors_of(former, next).size() < 2) continue;
-    out_.notice(core::Severity::alarm, "roster",
-                membership::called(member) +
-                    " is not the only member that uses the data directory of the removed id " +
-                    core::to_text(former) +
-                    ". If you did not copy it, run starling cluster forget " +
-                    core::to_text(former) + " --expel, and invite your own host again",
-                core::Notice::Kind::other, former);
+    out_.notice(
+        core::Severity::alarm, "roster",
+        fmt::format("{} is not the only member that uses the data directory of the removed id {}. "
+                    "If you did not copy it, run starling cluster forget {} --expel, and invite "
+                    "your own host again",
+                    membership::called(member), core::to_text(former), core::to_text(former)),
+        core::Notice::Kind::other, former);
   }
 }
 

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -84,11 +86,11 @@ void Joining::renew_after_removal() {
 void Joining::renew(const std::string& why) {
   if (!retire_id()) return;
   const auto old = options_.id;
-  std::string text =
-      options_.name + " is rejoining under a new id because " + why + "; it keeps its data";
+  std::string text = fmt::format("{} is rejoining under a new id because {}; it keeps its data",
+                                 options_.name, why);
   if (!rosters_.newest().membership_history().is_forgotten(old)) {
-    text += "; once no other host uses the id " + core::to_text(old) +
-            ", run: starling cluster forget " + core::to_text(old);
+    text += fmt::format("; once no other host uses the id {}, run: starling cluster forget {}",
+                        core::to_text(old), core::to_text(old));
   }
   out_.after_synced(RestartProcess{std::move(text)});
 }
@@ -193,11 +195,11 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   }
   if (auto fine = remove_members(ids, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
-  const auto text = core::to_text(id) + " was already forgotten and is now expelled" + successors +
-                    ". Its invitation is revoked as soon as its inviter learns of this. Hosts that "
-                    "this node lists remain members, and any that it has not heard of are "
-                    "forgotten; check with starling members" +
-                    revoked;
+  const auto text = fmt::format(
+      "{} was already forgotten and is now expelled{}. Its invitation is revoked as soon as its "
+      "inviter learns of this. Hosts that this node lists remain members, and any that it has not "
+      "heard of are forgotten; check with starling members{}",
+      core::to_text(id), successors, revoked);
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
 }
@@ -236,7 +238,8 @@ void Joining::on_forget(const LocalForget& request) {
   if (named.size() > 1) {
     std::string ids;
     for (const auto id : named) ids += " " + core::to_text(id);
-    return refuse("several members are called " + request.member + "; specify one by id:" + ids);
+    return refuse(
+        fmt::format("several members are called {}; specify one by id:{}", request.member, ids));
   }
   const auto id = named.front();
   if (id == options_.id) {
@@ -245,13 +248,12 @@ void Joining::on_forget(const LocalForget& request) {
   const auto contact = *rosters_.newest().find(id);
   const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
-    return refuse(
-        whom +
-        " is alive. Forgetting it would close its links immediately, and its writes "
-        "would not reach any other host until it rejoins. If it was just switched off, "
-        "try again in a minute. To retire it, run starling cluster leave on that host. To remove "
-        "it anyway and permanently revoke all join tokens, run: starling cluster forget " +
-        core::to_text(id) + " --expel");
+    return refuse(fmt::format(
+        "{} is alive. Forgetting it would close its links immediately, and its writes would not "
+        "reach any other host until it rejoins. If it was just switched off, try again in a "
+        "minute. To retire it, run starling cluster leave on that host. To remove it anyway and "
+        "permanently revoke all join tokens, run: starling cluster forget {} --expel",
+        whom, core::to_text(id)));
   }
   const auto revoked = revocations_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
@@ -401,18 +403,18 @@ void Joining::on_welcomed(Welcomed&& event) {
   }
   readiness_.on_join(is_configured);
   for (auto& [name, value] : *facts) storage_.records.write_meta(name, std::move(value));
-  AdminResult result{true, "the member at " + event.address +
-                               " has accepted this node, which is restarting as " +
-                               core::to_text(event.id) + doubts};
+  AdminResult result{
+      true, fmt::format("the member at {} has accepted this node, which is restarting as {}{}",
+                        event.address, core::to_text(event.id), doubts)};
   if (!doubts.empty()) {
     result.code = AdminResult::Code::forgotten_members;
     result.detail = doubts.substr(2);
   }
   out_.after_synced(Reply{event.reply_to.answer, std::move(result)});
-  out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
-                                       event.address + " and is joining as " +
-                                       core::to_text(event.id),
-                                   core::Severity::info});
+  out_.after_synced(
+      RestartProcess{fmt::format("{} was invited by the member at {} and is joining as {}",
+                                 options_.name, event.address, core::to_text(event.id)),
+                     core::Severity::info});
 }
 
 core::Result<void> Joining::may_rotate_key() const {
@@ -431,11 +433,10 @@ core::Result<void> Joining::may_rotate_key() const {
   if (us->key_changes.size() < core::limits::key_changes_max) return {};
   return core::fail(
       core::Errc::refused,
-      "this node has changed its key " + std::to_string(core::limits::key_changes_max) +
-          " times, which is the limit; to get a new key and id, run starling cluster forget " +
-          core::to_text(options_.id) +
-          " --expel and starling invite on a member, then starling join --keep-data INVITATION "
-          "here");
+      fmt::format("this node has changed its key {} times, which is the limit; to get a new key "
+                  "and id, run starling cluster forget {} --expel and starling invite on a member, "
+                  "then starling join --keep-data INVITATION here",
+                  core::limits::key_changes_max, core::to_text(options_.id)));
 }
 
 void Joining::on_key_rotated(KeyRotated&& event) {

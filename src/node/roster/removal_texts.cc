@@ -1,5 +1,7 @@
 #include "node/roster/removal_texts.h"
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <ranges>
 #include <utility>
@@ -43,19 +45,20 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
     using enum stability::RemovalReason;
     case absent:
       if (removed.returns_after != core::Hlc{}) {
-        return who + " has forgotten " + whom +
-               " for a while, because it or another member had no disk space to catch up, which "
-               "blocked the purge of deleted and expired data. It will rejoin by itself after the "
-               "purge";
+        return fmt::format(
+            "{} has forgotten {} for a while, because it or another member had no disk space to "
+            "catch up, which blocked the purge of deleted and expired data. It will rejoin by "
+            "itself after the purge",
+            who, whom);
       }
-      return who + " has forgotten " + whom +
-             ", which had been offline for too long (see forget_after)";
+      return fmt::format(
+          "{} has forgotten {}, which had been offline for too long (see forget_after)", who, whom);
     case left:
       return whom + " has left the cluster";
     case forgotten:
       return who + " has forgotten " + whom;
     case expelled:
-      return who + " has forgotten " + whom + " and expelled it";
+      return fmt::format("{} has forgotten {} and expelled it", who, whom);
   }
   std::unreachable();
 }
@@ -65,12 +68,11 @@ std::string absence_text(const membership::Contact& member, const membership::Ab
   const auto hours = absence.node_time / std::chrono::hours{1};
   const auto time =
       hours < 48 ? std::to_string(hours) + " h" : std::to_string(hours / 24) + " days";
-  return membership::called(member) + " was removed automatically: it had been offline for " +
-         time + " and blocked the purge of " + std::to_string(absence.heads / 1024) +
-         " KiB of deleted and expired data on this node" + urgency_text(reason) +
-         ". It will rejoin by itself when it returns. To prevent such removals, set forget_after "
-         "to "
-         "\"off\"";
+  return fmt::format(
+      "{} was removed automatically: it had been offline for {} and blocked the purge of {} KiB of "
+      "deleted and expired data on this node{}. It will rejoin by itself when it returns. To "
+      "prevent such removals, set forget_after to \"off\"",
+      membership::called(member), time, std::to_string(absence.heads / 1024), urgency_text(reason));
 }
 
 std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,
@@ -144,10 +146,11 @@ std::string revocations_text(const membership::Roster& before) {
   std::string ids;
   for (const auto id : before.tokens().valid()) ids += (ids.empty() ? "" : ", ") + core::to_hex(id);
   if (ids.empty()) return text;
-  return text + ". All join tokens are revoked, because an expelled host could know them: " + ids +
-         ". Members that joined with them remain in the cluster; check them with starling cluster "
-         "token list. For new hosts, run starling cluster token create > FILE and starling cluster "
-         "token add FILE";
+  return fmt::format(
+      "{}. All join tokens are revoked, because an expelled host could know them: {}. Members that "
+      "joined with them remain in the cluster; check them with starling cluster token list. For "
+      "new hosts, run starling cluster token create > FILE and starling cluster token add FILE",
+      text, ids);
 }
 
 }

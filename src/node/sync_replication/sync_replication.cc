@@ -1,5 +1,7 @@
 #include "node/sync_replication/sync_replication.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <tuple>
 
@@ -253,11 +255,11 @@ void SyncReplication::set_fails_clients(Lane& lane, bool fails) {
     return shared_.out.notice(core::Severity::info, "pairs",
                               "writes are reaching a " + second + " again");
   }
-  shared_.out.notice(options_.answers_alone ? core::Severity::alarm : core::Severity::warning,
-                     "pairs",
-                     "no " + second + " is confirming writes, so writes that require one are " +
-                         (options_.answers_alone ? "acknowledged without it" : "refused") +
-                         "; run starling doctor");
+  shared_.out.notice(
+      options_.answers_alone ? core::Severity::alarm : core::Severity::warning, "pairs",
+      fmt::format(
+          "no {} is confirming writes, so writes that require one are {}; run starling doctor",
+          second, options_.answers_alone ? "acknowledged without it" : "refused"));
 }
 
 std::optional<core::Instant> SyncReplication::next_deadline() const {

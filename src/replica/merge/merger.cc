@@ -1,5 +1,7 @@
 #include "replica/merge/merger.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 #include <string>
@@ -287,9 +289,9 @@ void report_rollback(Storage& storage, const core::ElementKey& share) {
   const auto owner =
       share.owner() == storage.options.id ? "this node" : "node " + core::to_text(share.owner());
   storage.notice(core::Severity::warning, "counter",
-                 "increments of key " + core::decode_key(share.base).value_or("") +
-                     " may be missing because " + owner +
-                     " ran on an old copy of its data, such as a snapshot");
+                 fmt::format("increments of key {} may be missing because {} ran on an old copy of "
+                             "its data, such as a snapshot",
+                             core::decode_key(share.base).value_or(""), owner));
 }
 
 }

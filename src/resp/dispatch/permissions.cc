@@ -1,5 +1,7 @@
 #include "resp/dispatch/permissions.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -268,8 +270,8 @@ bool is_in_category(const Command& command, std::string_view name) {
 
 std::string Denial::text(const User& user) const {
   const auto begin = "User " + user.name + " has no permissions to ";
-  if (reason == Reason::key) return begin + "access the '" + object + "' key";
-  if (reason == Reason::channel) return begin + "access the '" + object + "' channel";
+  if (reason == Reason::key) return fmt::format("{}access the '{}' key", begin, object);
+  if (reason == Reason::channel) return fmt::format("{}access the '{}' channel", begin, object);
   if (reason == Reason::database) return begin + "access database " + object;
   return begin + "run the '" + object + "' command" +
          (reason == Reason::all_keys ? ": it can access any key, so it needs the rule ~*" : "");

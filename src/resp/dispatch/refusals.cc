@@ -1,5 +1,7 @@
 #include "resp/dispatch/refusals.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <string_view>
@@ -84,8 +86,7 @@ std::optional<std::string> why_unsupported(core::BytesView name) {
            "' is not supported: Starling does not have this data type; see STARLING HELP types";
   }
   for (const auto& [commands, text] : alternatives) {
-    if (is_among(commands, lower))
-      return "ERR '" + lower + "' is not supported: " + std::string{text};
+    if (is_among(commands, lower)) return fmt::format("ERR '{}' is not supported: {}", lower, text);
   }
   return std::nullopt;
 }

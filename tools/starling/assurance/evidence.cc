@@ -130,11 +130,11 @@ void show_proven(const Proven& proven, const Evidence& command, Output& output) 
     put_bytes(json, "prefix", proven.prefix);
     return output.line(json.dump());
   }
-  output.line("valid: at " + moment_word(proven.hour_ms) + ", database " +
-              std::to_string(proven.database) + " of the cluster " + escaped(proven.cluster) +
-              " had " + plural(proven.items, "item", "items") + " without a TTL under " +
-              shell_word(proven.prefix) + "; the file has " +
-              plural(proven.with_value, "value", "values"));
+  output.line(fmt::format(
+      "valid: at {}, database {} of the cluster {} had {} without a TTL under {}; the file has {}",
+      moment_word(proven.hour_ms), std::to_string(proven.database), escaped(proven.cluster),
+      plural(proven.items, "item", "items"), shell_word(proven.prefix),
+      plural(proven.with_value, "value", "values")));
   const auto signed_by = [&](const std::string& key) {
     return "signed by the key " + key +
            (std::ranges::contains(command.keys, key) ? "" : " (unverified: not given with --key)");

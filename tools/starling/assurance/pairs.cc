@@ -1,5 +1,7 @@
 // pairs, pairs plan: ask all members for their partners and their coherence. Nothing is changed.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <map>
@@ -147,8 +149,9 @@ Outcome<Exit> plan_pairs(const std::optional<std::size_t>& count, Context contex
                          {"enough", is_enough},     {"members", pairs_json(members)}};
     output.line(plan.dump());
   } else {
-    auto text = grouped(paired) + " of " + plural(members.size(), "member has", "members have") +
-                " a partner, " + grouped(remote) + " at another site" + busiest_partner(members);
+    auto text = fmt::format("{} of {} a partner, {} at another site{}", grouped(paired),
+                            plural(members.size(), "member has", "members have"), grouped(remote),
+                            busiest_partner(members));
     if (count) {
       text += (is_enough ? ". That is enough for " : ". That is not enough for ") +
               plural(*count, "pair", "pairs");

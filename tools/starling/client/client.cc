@@ -1,6 +1,7 @@
 #include "tools/starling/client/client.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <hiredis/hiredis.h>
 #include <hiredis/hiredis_ssl.h>
 #include <openssl/ssl.h>
@@ -232,9 +233,9 @@ Outcome<void> Client::send(const std::vector<std::string>& words) {
 Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
   auto reply = STARLING_TRY(receive_within(access_.timeout, while_waiting));
   if (reply) return *std::move(reply);
-  return failure(
-      "no response from " + access_.address.to_text() + " within " + took_text(access_.timeout),
-      "a longer timeout: --timeout 60s");
+  return failure(fmt::format("no response from {} within {}", access_.address.to_text(),
+                             took_text(access_.timeout)),
+                 "a longer timeout: --timeout 60s");
 }
 
 Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
@@ -263,7 +264,7 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
 std::unexpected<Failure> Client::broken() const {
   const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
   return failure(
-      "the connection to " + access_.address.to_text() + " was lost: " + context_->errstr,
+      fmt::format("the connection to {} was lost: {}", access_.address.to_text(), context_->errstr),
       may_want_tls ? "--cacert FILE, if that address requires TLS"
                    : "starling status   (shows whether the node is still running)");
 }

@@ -133,13 +133,14 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
   }
   const auto option = flag + " " + shell_word(typed);
   if (!ms) {
-    return failure(option + ": neither a time nor a restore point" + did_you_mean(typed, names),
-                   flag + " 10m (ago), " + flag + " 15:00 (UTC), " + flag + " " +
-                       moment_word(now_ms_) + ", or a name from starling history points");
+    return failure(
+        option + ": neither a time nor a restore point" + did_you_mean(typed, names),
+        fmt::format("{} 10m (ago), {} 15:00 (UTC), {} {}, or a name from starling history points",
+                    flag, flag, flag, moment_word(now_ms_)));
   }
   if (*ms <= now_ms_ + near_future_ms) return *ms;
-  return failure(option + " is in the future: it is now " + time_text(now_ms_) +
-                     " UTC on this node\n" + reach_text(),
+  return failure(fmt::format("{} is in the future: it is now {} UTC on this node\n{}", option,
+                             time_text(now_ms_), reach_text()),
                  flag + " " + moment_word(now_ms_) + ", or earlier");
 }
 
@@ -159,7 +160,7 @@ Outcome<std::string> Past::id_of(const std::string& typed) const {
   if (typed.size() == 16 && typed.find_first_not_of("0123456789abcdef") == std::string::npos)
     return typed;
   return failure(
-      "--by " + shell_word(typed) + ": no such member" + did_you_mean(typed, names),
+      fmt::format("--by {}: no such member{}", shell_word(typed), did_you_mean(typed, names)),
       program({}) + " history   # shows which members wrote; forgotten members appear by id");
 }
 
@@ -172,8 +173,9 @@ Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>
                          : Outcome<std::uint64_t>{std::max(begin, cut_after(now_ms_) * 1000)});
   if (until && end <= begin) {
     return failure(
-        "--until " + time_text(end) + " is not after --since " + time_text(begin) + " (UTC)",
-        "--since " + moment_word(end) + " --until " + moment_word(std::max(begin, end + 1000)));
+        fmt::format("--until {} is not after --since {} (UTC)", time_text(end), time_text(begin)),
+        fmt::format("--since {} --until {}", moment_word(end),
+                    moment_word(std::max(begin, end + 1000))));
   }
   Selection selection{std::move(scope), begin, end};
   for (const auto& typed : by) {
@@ -270,9 +272,10 @@ Failure Past::query_failure() const {
   const auto writer = escaped(name_of(error.origin_id.value_or("")));
   auto text = time_text(error.at_ms.value_or(0)) + " UTC is not in the history: ";
   if (kind == PastErrorKind::gap) {
-    text += "this node did not receive every write from " +
-            (writer.empty() ? "the other members" : writer) + " at that time. " +
-            (writer.empty() ? "Another member" : writer) + " may have a more complete history";
+    text += fmt::format(
+        "this node did not receive every write from {} at that time. {} may have a more complete "
+        "history",
+        writer.empty() ? "the other members" : writer, writer.empty() ? "Another member" : writer);
   } else {
     text += kind == PastErrorKind::future        ? "it is in the future"
             : kind == PastErrorKind::downsampled ? "this node was busy and downsampled its history"
@@ -322,8 +325,8 @@ std::string Past::undo_command(const Selection& selection) const {
   if (is_all) text += " --all";
   if (key) text += (key->starts_with('-') ? " --key=" : " ") + shell_word(*key);
   for (const auto& prefix : prefixes) text += " --prefix " + shell_word(prefix);
-  text +=
-      " --since " + moment_word(selection.since_ms) + " --until " + moment_word(selection.until_ms);
+  text += fmt::format(" --since {} --until {}", moment_word(selection.since_ms),
+                      moment_word(selection.until_ms));
   for (const auto& id : selection.by) text += " --by " + shell_word(name_of(id));
   return text;
 }

@@ -1,6 +1,8 @@
 // check: waits until every checked member was equal to this node at a cut after the call.
 // upgrade --check: the same for all members, and whether their releases allow another one.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -56,8 +58,8 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
     return "and " + grouped(count - doubts_shown_max) + " more (use --json to list all)";
   };
   for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max)) {
-    output.note(escaped(absent.name) + " was not checked: " + absent.why +
-                "; include it with --all");
+    output.note(fmt::format("{} was not checked: {}; include it with --all", escaped(absent.name),
+                            absent.why));
   }
   if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
   const auto of_all = " of " + plural(verdict.members, "member", "members");
@@ -69,9 +71,9 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
   }
   // A node that has not found its cluster yet has a doubt, but no other members.
   const auto others = std::max(verdict.members, verdict.doubts.size() + 1) - 1;
-  output.line(output.painted(Paint::bad, "not in sync") + ": " + grouped(verdict.doubts.size()) +
-              " of " + plural(others, "other member", "other members") +
-              " did not match this node within " + took_text(took));
+  output.line(fmt::format("{}: {} of {} did not match this node within {}",
+                          output.painted(Paint::bad, "not in sync"), grouped(verdict.doubts.size()),
+                          plural(others, "other member", "other members"), took_text(took)));
   for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }
@@ -149,10 +151,10 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
       context.output.end_progress();
       return Checked{roster, verdict, cut, took, status.version};
     }
-    context.output.progress("in sync with " + grouped(verdict.equal) + " of " +
-                            plural(verdict.members, "member", "members") + ", " + took_text(took) +
-                            "; waiting for " + escaped(verdict.doubts.front().name) + ": " +
-                            verdict.doubts.front().why);
+    context.output.progress(
+        fmt::format("in sync with {} of {}, {}; waiting for {}: {}", grouped(verdict.equal),
+                    plural(verdict.members, "member", "members"), took_text(took),
+                    escaped(verdict.doubts.front().name), verdict.doubts.front().why));
     // The list of a thousand members takes the node some milliseconds.
     const auto pause = std::max(between_looks, Milliseconds{roster.members.size() / 2});
     std::this_thread::sleep_for(std::min(pause, command.within - took));

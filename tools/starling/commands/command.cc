@@ -1,5 +1,7 @@
 #include "tools/starling/commands/command.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "text/numbers.h"
@@ -42,8 +44,9 @@ Outcome<std::uint64_t> Option::read_number(const std::string& text) const {
   const auto number = text::parse_number(text);
   const auto [least, most] = range;
   if (number && *number >= least && *number <= most) return *number;
-  return failure(name() + " " + escaped(text) + ": expected a whole number" +
-                 (most == UINT64_MAX ? "" : " from " + grouped(least) + " to " + grouped(most)));
+  return failure(
+      name() + " " + escaped(text) + ": expected a whole number" +
+      (most == UINT64_MAX ? "" : fmt::format(" from {} to {}", grouped(least), grouped(most))));
 }
 
 Option& Command::add(const char* syntax, std::string text) {

@@ -160,7 +160,8 @@ void show_conflicts(const Conflicts& command, const std::vector<api::Conflict>& 
       (context.access.database.value_or(0) != 0 || std::ranges::any_of(conflicts, has_database)
            ? " --db N"
            : database_option(context.access));
-  output.next(is_list ? program + " conflicts show KEY        " + program + " conflicts restore KEY"
+  output.next(is_list ? fmt::format("{} conflicts show KEY        {} conflicts restore KEY",
+                                    program, program)
                       : command_for("restore", command, context.access));
 }
 

@@ -3,6 +3,7 @@
 // release. Only --at needs a node with a history.
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <array>
@@ -276,8 +277,9 @@ std::string json_of(const Export& command, const Exporter::Totals& totals) {
 }
 
 std::string text_of(const Exporter::Totals& totals) {
-  auto text = "exported " + plural(totals.keys, "key", "keys") + " from " +
-              plural(totals.databases, "database", "databases") + ", " + size_text(totals.bytes);
+  auto text =
+      fmt::format("exported {} from {}, {}", plural(totals.keys, "key", "keys"),
+                  plural(totals.databases, "database", "databases"), size_text(totals.bytes));
   if (totals.left_out == 0) return text;
   text += "\n" + plural(totals.left_out, "key is", "keys are") + " missing from the file:";
   for (const auto& reason : totals.reasons) text += "\n  " + reason;

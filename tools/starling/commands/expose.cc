@@ -2,6 +2,7 @@
 // restarts the service once. If the node does not start then, the former configuration returns.
 
 #include <arpa/inet.h>
+#include <fmt/core.h>
 #include <openssl/rand.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -203,8 +204,8 @@ Outcome<Exit> run(const Expose& command, Context context) {
                                           : ""} +
               "other hosts can connect to " + command.address +
               " with TLS; local clients do not need TLS");
-  output.line("give remote clients the certificate " + certificate + " and the password in " +
-              password.string());
+  output.line(fmt::format("give remote clients the certificate {} and the password in {}",
+                          certificate, password.string()));
   output.next("REDISCLI_AUTH=PASSWORD redis-cli --tls --cacert clients.crt -h HOST -p " +
               command.address.substr(command.address.rfind(':') + 1) + " ping");
   return Exit::yes;

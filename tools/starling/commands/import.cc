@@ -2,6 +2,8 @@
 // writes are in flight together, and each one that is counted is safe on the node's disk.
 // Keys that may replace others are collected in batches and compared with those of the node first.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <csignal>
 #include <deque>
@@ -677,7 +679,8 @@ Outcome<Exit> run(const Import& command, Context context) {
     const auto name = is_server             ? "the server's keys"
                       : command.file == "-" ? "standard input"
                                             : escaped(command.file);
-    return failure("import of " + name + " stopped: " + done.error().what, done.error().remedy);
+    return failure(fmt::format("import of {} stopped: {}", name, done.error().what),
+                   done.error().remedy);
   }
   const auto comparison = is_server || (file.is_regular() && command.file != "-")
                               ? outside_diff_command(command.file, command.certificate_file)

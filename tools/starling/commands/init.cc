@@ -145,13 +145,13 @@ Outcome<Exit> initialise(const Init& command, Context context) {
     return Exit::yes;
   }
   if (!is_new) {
-    context.output.line(paths.config.string() + " already configures " + command.name +
-                        "; nothing was changed");
+    context.output.line(fmt::format("{} already configures {}; nothing was changed",
+                                    paths.config.string(), command.name));
     return Exit::yes;
   }
   if (context.output.is_quiet()) return Exit::yes;
-  context.output.line("created " + paths.config.string() +
-                      "; data directory: " + paths.data.string());
+  context.output.line(
+      fmt::format("created {}; data directory: {}", paths.config.string(), paths.data.string()));
   if (paths.is_service) {
     context.output.next("systemctl enable --now starlingd");
     context.output.next("starling status");

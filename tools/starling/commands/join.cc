@@ -1,5 +1,6 @@
 // invite and join: add a host to a cluster.
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <array>
@@ -154,10 +155,11 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
   const auto deletes = status.tombstones;
   const auto expired = status.expired_records;
   if (deletes + expired == 0) return true;
-  context.output.note("This node will bring " + plural(deletes, "delete", "deletes") + " and " +
-                      plural(expired, "expired record", "expired records") +
-                      " into the cluster, including any that the cluster already has.\n"
-                      "If you emptied this node on purpose, join without --keep-data.");
+  context.output.note(fmt::format(
+      "This node will bring {} and {} into the cluster, including any that the cluster already "
+      "has.\n"
+      "If you emptied this node on purpose, join without --keep-data.",
+      plural(deletes, "delete", "deletes"), plural(expired, "expired record", "expired records")));
   return agreed(command.has_yes, "They will delete older values of the same keys on every member.",
                 "starling join --keep-data INVITATION");
 }

@@ -64,8 +64,10 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
   const bool lifts = command.ttl.count() == 0;
   const auto effect =
       lifts ? "New values in database " + database + " will have no maximum TTL, on all members."
-            : "Every value in database " + database + " will expire at most " +
-                  age_text(command.ttl) + " after it was written, on all members.";
+            : fmt::format(
+                  "Every value in database {} will expire at most {} after it was written, on all "
+                  "members.",
+                  database, age_text(command.ttl));
   const auto meant = agreed(command.has_yes, effect,
                             "starling kv max-ttl " + command.typed + " --db " + database +
                                 (command.allows_database_0 ? " --allow-db-0" : ""));

@@ -1,5 +1,7 @@
 #include "tools/starling/commands/outside_diff.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -55,8 +57,8 @@ class OutsideComparison {
     }
     if (!done) end_.failure = done.error();
     if (changing_ > 0) {
-      end_.notes.push_back(grouped(changing_) + " of these kept changing and differed in all " +
-                           std::to_string(looks_max) + " passes");
+      end_.notes.push_back(fmt::format("{} of these kept changing and differed in all {} passes",
+                                       grouped(changing_), looks_max));
     }
     end_.figures = {{"keys_compared", compared_}, {"keys_changing", changing_}};
     end_.cost = plural(compared_, "key", "keys") + " compared";

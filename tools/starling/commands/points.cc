@@ -1,5 +1,7 @@
 // points and history erase. Both write a document for all members, and then ask who holds it.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <set>
@@ -42,7 +44,7 @@ struct Followers {
 
   std::size_t count() const { return members - unreached.size(); }
   std::string text() const {
-    return "on " + grouped(count()) + " of " + plural(members, "member", "members");
+    return fmt::format("on {} of {}", grouped(count()), plural(members, "member", "members"));
   }
 };
 
@@ -159,8 +161,8 @@ Outcome<Exit> add_point(const Points& command, Context context) {
   json.update(api::parse_json(found->point.json));
   const auto& here = found->point.here;
   const auto exit = show_followers(followers, std::move(json),
-                                   command.name + " marks " + at + " " + followers.text() +
-                                       ", kept for " + age_text(command.lasts),
+                                   fmt::format("{} marks {} {}, kept for {}", command.name, at,
+                                               followers.text(), age_text(command.lasts)),
                                    context.output);
   if (here == api::PointState::exact) return exit;
   context.output.note("the restore point is not exact on this node: " + escaped(here.text));
@@ -195,7 +197,7 @@ Outcome<Exit> erase_history(const Erase& command, Context context) {
   std::string options = "--everything";
   if (const auto& prefix = command.prefix) {
     words = {"STARLING", "ERASE", "PREFIX", *prefix};
-    keys = "the keys under " + shell_word(*prefix) + " in database " + database;
+    keys = fmt::format("the keys under {} in database {}", shell_word(*prefix), database);
     options = "--prefix " + shell_word(*prefix) + (database == "0" ? "" : " --db " + database);
     const auto is_alive = STARLING_TRY(has_live_keys(client, *prefix));
     if (is_alive) {
@@ -218,7 +220,7 @@ Outcome<Exit> erase_history(const Erase& command, Context context) {
   if (followers.count() > 1) std::this_thread::sleep_for(document_delay);
   const auto exit =
       show_followers(followers, {{"type", "erase"}, {"id", id.text}},
-                     "the history of " + keys + " is hidden " + followers.text(), output);
+                     fmt::format("the history of {} is hidden {}", keys, followers.text()), output);
   if (exit != Exit::yes)
     output.note(
         "the other members will apply the erasure if they reconnect or are upgraded within 30 "

@@ -1,6 +1,7 @@
 // undo: takes selected changes back, page by page. The node keeps no state between two pages, and
 // skips what is restored already. So the same command goes on after an interruption.
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -289,10 +290,12 @@ class UndoRun {
       return elsewhere(selection_) + "   # on a member that stayed connected, if any did" + stale;
     auto own = selection_;
     if (own.by.empty()) own.by = {past_.roster().self()->id};
-    auto text = elsewhere(own) + "   # on " + escaped(partner) + ", once it is connected";
+    auto text = fmt::format("{}   # on {}, once it is connected", elsewhere(own), escaped(partner));
     if (selection_.by.empty()) {
-      text += ", if the mistake was made here\n or: " + here + " --by " + shell_word(partner) +
-              " --dry-run   # if the mistake was made on " + escaped(partner);
+      text += fmt::format(
+          ", if the mistake was made here\n"
+          " or: {} --by {} --dry-run   # if the mistake was made on {}",
+          here, shell_word(partner), escaped(partner));
     }
     return text + stale;
   }
@@ -352,7 +355,8 @@ class UndoRun {
           other.until_ms = past_.next_second().value_or(other.until_ms);
         caveat = "   # also undoes VALID changes to these keys in that period";
       }
-      refused.remedy = command_for(other) + " --dry-run" + caveat + "\n or: " + refused.remedy;
+      refused.remedy =
+          fmt::format("{} --dry-run{}\n or: {}", command_for(other), caveat, refused.remedy);
     }
     return refused;
   }
@@ -424,9 +428,9 @@ class UndoRun {
     std::string by;
     for (const auto& id : selection_.by)
       by += (by.empty() ? " by " : ", ") + escaped(past_.name_of(id));
-    output_.line(plural(totals_.keys, "key was", "keys were") + " changed" + by + " from " +
-                 past_.time_text(selection_.since_ms) + " to " +
-                 past_.time_text(selection_.until_ms) + " UTC");
+    output_.line(fmt::format(
+        "{} changed{} from {} to {} UTC", plural(totals_.keys, "key was", "keys were"), by,
+        past_.time_text(selection_.since_ms), past_.time_text(selection_.until_ms)));
     std::vector<std::vector<std::string>> rows;
     for (std::size_t at = 0; at < totals_.by_row.size(); ++at) {
       const auto& row = undo_rows[at];

@@ -1,6 +1,7 @@
 // watch: prints changes of keys as they happen, or runs a command after them.
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <spawn.h>
 #include <sys/file.h>
 #include <sys/wait.h>
@@ -417,8 +418,8 @@ class Watcher {
       retry_after_ =
           std::clamp(2 * retry_after_, Milliseconds{retry_least}, Milliseconds{retry_most});
       retry_at_ = Clock::now() + retry_after_;
-      return output_.note("the command failed (" + ended_ + "); retrying in " +
-                          took_text(retry_after_));
+      return output_.note(
+          fmt::format("the command failed ({}); retrying in {}", ended_, took_text(retry_after_)));
     }
     retry_after_ = {};
     retry_at_ = {};

@@ -1,5 +1,7 @@
 #include "tools/starling/copy/exported.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -182,15 +184,16 @@ std::unexpected<Failure> ExportReader::refused(std::span<const std::string> word
 Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
   const auto expected = checksum_word + checksum_.text();
   if (!mark.ends_with(expected)) {
-    return failure("the file is damaged: bytes " + std::to_string(checked_) + " to " +
-                       std::to_string(position()) + " do not match their checksum",
+    return failure(fmt::format("the file is damaged: bytes {} to {} do not match their checksum",
+                               checked_, position()),
                    "export or copy it again");
   }
   checked_ = position();
   if (mark == expected) return ExportCheck{};
   if (mark != text_of_end(keys_) + ", " + expected) {
-    return damaged("the end mark is \"" + shortened(mark, key_columns_max) + "\", but " +
-                   plural(keys_, "key precedes", "keys precede") + " it");
+    return damaged(fmt::format("the end mark is \"{}\", but {} it",
+                               shortened(mark, key_columns_max),
+                               plural(keys_, "key precedes", "keys precede")));
   }
   begin_ = position();
   const auto has_more = STARLING_TRY(fill());
@@ -224,9 +227,9 @@ Outcome<char> ExportReader::read_byte() {
 Outcome<void> ExportReader::expect(char expected) {
   const auto found = STARLING_TRY(read_byte());
   if (found == expected) return {};
-  return damaged("not a valid export command: found \"" + escaped({&found, 1}) +
-                 "\" instead of \"" + escaped({&expected, 1}) + "\" at byte " +
-                 std::to_string(position() - 1));
+  return damaged(
+      fmt::format("not a valid export command: found \"{}\" instead of \"{}\" at byte {}",
+                  escaped({&found, 1}), escaped({&expected, 1}), position() - 1));
 }
 
 Outcome<std::uint64_t> ExportReader::read_number(char kind) {
@@ -266,9 +269,10 @@ Outcome<std::string> ExportReader::read_word() {
 }
 
 std::unexpected<Failure> ExportReader::ended_early() const {
-  return failure("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
-                     ", at byte " + std::to_string(position()) + ", without the end mark",
-                 remedy_for_file(checked_));
+  return failure(
+      fmt::format("the file is incomplete: it ends after {}, at byte {}, without the end mark",
+                  plural(keys_, "key", "keys"), position()),
+      remedy_for_file(checked_));
 }
 
 std::unexpected<Failure> ExportReader::damaged(const std::string& what) const {

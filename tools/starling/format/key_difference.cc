@@ -1,5 +1,7 @@
 #include "tools/starling/format/key_difference.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -39,7 +41,7 @@ std::string elements_text(const std::string& type, std::uint64_t count) {
 
 std::string expiry_text(std::uint64_t expiry_ms) {
   if (expiry_ms == 0) return "no TTL";
-  return "expires " + date_text(expiry_ms) + " " + clock_text(expiry_ms, false) + " UTC";
+  return fmt::format("expires {} {} UTC", date_text(expiry_ms), clock_text(expiry_ms, false));
 }
 
 std::string what_differs(const KeyDifference& difference, const SideNames& names) {
@@ -61,7 +63,7 @@ std::string what_differs(const KeyDifference& difference, const SideNames& names
     case DiffKind::deleted:
       return "deleted on " + (a.exists() ? names.b : names.a) + size;
     case DiffKind::type:
-      return escaped(a.type) + " on " + names.a + ", " + escaped(b.type) + " on " + names.b;
+      return fmt::format("{} on {}, {} on {}", escaped(a.type), names.a, escaped(b.type), names.b);
     case DiffKind::value:
       return difference.elements_differ == 0 ? "value differs" : escaped(a.type) + ", " + elements;
     case DiffKind::ttl:

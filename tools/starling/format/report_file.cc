@@ -304,7 +304,8 @@ std::string report_file(const SignedReport& report, ReportFormat format) {
   if (format == ReportFormat::json) return lines;
   const auto sheet = sheet_of(api::parse_json(report.data));
   if (format == ReportFormat::html) {
-    return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
+    return fmt::format("{}<script type=\"application/json\">\n{}</script>\n", as_html(sheet),
+                       lines);
   }
   return as_text(sheet) +
          "\nThe data signed by the node follows. To verify this file, run: starling audit report "
