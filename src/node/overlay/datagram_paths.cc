@@ -1,7 +1,5 @@
 #include "node/overlay/datagram_paths.h"
 
-#include <algorithm>
-
 namespace starling::node {
 namespace {
 

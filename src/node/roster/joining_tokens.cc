@@ -1,7 +1,6 @@
 // The part of Joining that adds and revokes join tokens.
 
 #include <algorithm>
-#include <utility>
 
 #include "node/roster/joining.h"
 

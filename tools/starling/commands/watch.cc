@@ -20,7 +20,6 @@
 #include <mutex>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "api/members.h"
 #include "api/status.h"
