@@ -17,9 +17,6 @@
 namespace starling::cli {
 namespace {
 
-using ftxui::Element;
-using ftxui::Elements;
-
 constexpr int narrow_columns = 80;
 constexpr int standard_columns = 100;
 constexpr int low_rows = 36;
@@ -35,10 +32,10 @@ std::string size(std::optional<std::int64_t> bytes) {
   return bytes ? size_text(static_cast<std::uint64_t>(std::max<std::int64_t>(*bytes, 0))) : "?";
 }
 
-Element row(const std::string& label, const std::string& value) {
+ftxui::Element row(const std::string& label, const std::string& value) {
   return ftxui::hbox({ftxui::text("  " + label), ftxui::filler(), ftxui::text(value + " ")});
 }
-Element heading(const std::string& name) { return ftxui::text(" " + name) | ftxui::bold; }
+ftxui::Element heading(const std::string& name) { return ftxui::text(" " + name) | ftxui::bold; }
 
 ftxui::Decorator paint_of(const api::Code<api::Level>& level) {
   return ftxui::color(level == api::Level::ok        ? ftxui::Color::Green
@@ -50,7 +47,7 @@ std::string sign_of(const api::Code<api::Level>& level) {
   return level == api::Level::ok ? "ok    " : level == api::Level::warning ? "warn  " : "FAIL  ";
 }
 
-Element line_of(const api::Finding& finding) {
+ftxui::Element line_of(const api::Finding& finding) {
   auto line = ftxui::hbox({ftxui::text(" " + sign_of(finding.level)),
                            ftxui::paragraph(escaped(finding.text)) | ftxui::flex}) |
               paint_of(finding.level);
@@ -62,8 +59,8 @@ Element line_of(const api::Finding& finding) {
 }
 
 // The worst first. If nothing is wrong, the sentence about the data.
-Element verdict(const std::vector<api::Finding>& findings) {
-  Elements lines;
+ftxui::Element verdict(const std::vector<api::Finding>& findings) {
+  ftxui::Elements lines;
   const api::Finding* data = nullptr;
   for (const auto level : {api::Level::failure, api::Level::warning}) {
     for (const auto& finding : findings) {
@@ -110,7 +107,7 @@ std::string record_lag(const api::MonitorGauges& metrics) {
   return slashed(time(median.value_or(std::nullopt)), time(metrics.record_lag_p99_ms));
 }
 
-Element members_and_data(const api::Monitor& reply) {
+ftxui::Element members_and_data(const api::Monitor& reply) {
   const auto& metrics = reply.figures;
   const auto& members = reply.members;
   const auto others = std::max<std::int64_t>(members.total, 1) - 1;
@@ -126,15 +123,15 @@ Element members_and_data(const api::Monitor& reply) {
        row("Per-second / daily", metrics.history_on ? reach : "off")});
 }
 
-Element clock_and_store(const View& view) {
+ftxui::Element clock_and_store(const View& view) {
   const auto& metrics = view.reply.figures;
   const auto& held = view.reply.horizon_held_by;
   const auto& ratio = metrics.disk_free_ratio;
   const auto free = ratio ? fmt::format("{} %", static_cast<int>(*ratio * 100)) : "?";
-  Elements rows{heading("Clocks and links"),
-                row("Largest clock offset", largest_offset(view.reply)),
-                row("Future records refused", count(view.reply.counters.future_records)),
-                row("Links", links(view.reply))};
+  ftxui::Elements rows{heading("Clocks and links"),
+                       row("Largest clock offset", largest_offset(view.reply)),
+                       row("Future records refused", count(view.reply.counters.future_records)),
+                       row("Links", links(view.reply))};
   if (!view.peer_traffic.empty()) rows.push_back(row("Peer traffic in / out", view.peer_traffic));
   rows.push_back(heading("Store"));
   rows.push_back(row("Keys / tombstones", slashed(count(metrics.keys), count(metrics.tombstones))));
@@ -145,8 +142,8 @@ Element clock_and_store(const View& view) {
   return ftxui::vbox(std::move(rows));
 }
 
-Element assurance(const api::Monitor& reply) {
-  Elements lines{heading("Assurance")};
+ftxui::Element assurance(const api::Monitor& reply) {
+  ftxui::Elements lines{heading("Assurance")};
   for (const auto& line : reply.assurance) {
     lines.push_back(ftxui::hbox({ftxui::text(fmt::format("  {}  ", escaped(line.label))),
                                  ftxui::paragraphAlignRight(escaped(line.text)) | ftxui::flex,
@@ -165,7 +162,7 @@ std::string strip(const std::vector<std::uint32_t>& cells) {
   return drawn;
 }
 
-Element key_space(const api::Monitor& reply) {
+ftxui::Element key_space(const api::Monitor& reply) {
   return ftxui::vbox(
       {ftxui::hbox({heading("Key space, first to last key"), ftxui::filler(),
                     ftxui::text("· in sync   ░ ▒ █ keys that differ ") | ftxui::dim}),
@@ -180,12 +177,12 @@ std::string verdict_of(const api::MonitoredMember& shown) {
   return found && found->invisible > 0 ? "invisible" : "differs";
 }
 
-Element column(const std::string& text, int width) {
+ftxui::Element column(const std::string& text, int width) {
   return ftxui::text(shortened(text, static_cast<std::size_t>(width - 1))) |
          ftxui::size(ftxui::WIDTH, ftxui::EQUAL, width);
 }
 
-Element member_line(const api::MonitoredMember& shown) {
+ftxui::Element member_line(const api::MonitoredMember& shown) {
   const auto& member = shown.member;
   return ftxui::hbox(
       {column(" " + escaped(member.name), 20), column(escaped(member.state.text), 9),
@@ -194,8 +191,8 @@ Element member_line(const api::MonitoredMember& shown) {
        column(member.heard_ago_ms ? age(member.heard_ago_ms) + " ago" : "–", 14)});
 }
 
-Element members(const View& view) {
-  Elements lines{
+ftxui::Element members(const View& view) {
+  ftxui::Elements lines{
       ftxui::hbox({column(" MEMBER", 20), column("STATE", 9), column("RTT", 9),
                    column("DIFFERS", 14), column("OUT OF SYNC", 14), column("LAST SEEN", 14)}) |
       ftxui::bold};
@@ -222,7 +219,7 @@ Element members(const View& view) {
   return ftxui::vbox(std::move(lines));
 }
 
-Element chart(const std::vector<int>& differing) {
+ftxui::Element chart(const std::vector<int>& differing) {
   const auto most = std::max(1, differing.empty() ? 1 : *std::ranges::max_element(differing));
   const auto heights = [differing, most](int width, int height) {
     std::vector<int> drawn(static_cast<std::size_t>(width), 0);
@@ -250,13 +247,13 @@ std::string about_key(const std::string& command, const api::Key& named) {
   return command + database + (key->starts_with('-') ? " -- " : " ") + shell_word(*key);
 }
 
-Element difference(const View& view) {
+ftxui::Element difference(const View& view) {
   const auto& worst = view.reply.members.worst;
   if (view.selected >= worst.size()) return ftxui::text(" no member is selected");
   const auto& shown = worst[view.selected];
   const auto name = escaped(shown.member.name);
   const auto found = shown.difference.value_or(api::MemberDifference{});
-  Elements lines{
+  ftxui::Elements lines{
       heading(fmt::format("{} at {}", name, escaped(shown.member.address))),
       ftxui::text(fmt::format("  {}, out of sync for {}, oldest difference {}", verdict_of(shown),
                               age(shown.unequal_ms), age(found.oldest_ms))),
@@ -269,8 +266,8 @@ Element difference(const View& view) {
   return ftxui::vbox(std::move(lines));
 }
 
-Element conflicts(const api::Monitor& reply) {
-  Elements lines{heading("Writes that lost to concurrent writes, newest first")};
+ftxui::Element conflicts(const api::Monitor& reply) {
+  ftxui::Elements lines{heading("Writes that lost to concurrent writes, newest first")};
   for (const auto& conflict : reply.conflicts) {
     lines.push_back(
         ftxui::text(fmt::format("  {}  {} lost to {}   {}", clock_text(conflict.found_ms, false),
@@ -281,13 +278,13 @@ Element conflicts(const api::Monitor& reply) {
   return ftxui::vbox(std::move(lines));
 }
 
-Element health(const api::Monitor& reply) {
-  Elements lines{heading("Health")};
+ftxui::Element health(const api::Monitor& reply) {
+  ftxui::Elements lines{heading("Health")};
   for (const auto& finding : reply.findings) lines.push_back(line_of(finding));
   return ftxui::vbox(std::move(lines));
 }
 
-Element help() {
+ftxui::Element help() {
   return ftxui::vbox(
       {heading("Keys"),
        ftxui::text("  up, down   select a member         d   show its differences"),
@@ -301,7 +298,7 @@ Element help() {
        ftxui::text("  ?: unknown, or not measured yet.")});
 }
 
-Element panel_of(const View& view) {
+ftxui::Element panel_of(const View& view) {
   switch (view.panel) {
     case Panel::members:
       break;
@@ -335,7 +332,7 @@ void to_ascii(std::string& character) {
 
 class Ascii final : public ftxui::Node {
  public:
-  explicit Ascii(Element element) : Node{Elements{std::move(element)}} {}
+  explicit Ascii(ftxui::Element element) : Node{ftxui::Elements{std::move(element)}} {}
 
   void ComputeRequirement() override {
     Node::ComputeRequirement();
@@ -373,7 +370,7 @@ ftxui::Element draw(const View& view, int columns, int rows) {
                      ? ftxui::vbox({members_and_data(view.reply), clock_and_store(view)})
                      : ftxui::hbox({members_and_data(view.reply) | ftxui::flex, ftxui::separator(),
                                     clock_and_store(view) | ftxui::flex});
-  Elements parts{
+  ftxui::Elements parts{
       ftxui::hbox(
           {ftxui::text(" STARLING  " + escaped(node.name)) | ftxui::bold,
            ftxui::text(fmt::format("  up {}  ", age(node.uptime_ms))), ftxui::filler(),
