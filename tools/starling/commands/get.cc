@@ -77,15 +77,14 @@ Outcome<Exit> get_past(const Get& command, Context context) {
   auto past = STARLING_TRY(Past::open(context.access, context.output));
   KeyPart whole{command.key};
   std::uint64_t missing = 0;
-  const auto done =
-      past.read_at(*command.at, {context.access.database.value_or(0), command.key},
-                   "get " + shell_word(command.key), [&](PastPart one, unsigned) {
-                     whole.type = one.content.type;
-                     std::ranges::move(one.content.elements, std::back_inserter(whole.elements));
-                     missing += one.not_kept + one.expired_since;
-                     return Outcome<void>{};
-                   });
-  if (!done) return std::unexpected(done.error());
+  const auto take = [&](PastPart one, unsigned) {
+    whole.type = one.content.type;
+    std::ranges::move(one.content.elements, std::back_inserter(whole.elements));
+    missing += one.not_kept + one.expired_since;
+    return Outcome<void>{};
+  };
+  STARLING_TRY(past.read_at(*command.at, {context.access.database.value_or(0), command.key},
+                            "get " + shell_word(command.key), take));
   const bool has_elements = whole.type != nullptr && !whole.elements.empty();
   if (has_elements) {
     put_in_order(whole);

@@ -148,7 +148,7 @@ class Watcher {
     STARLING_TRY(claim_state_file());
     STARLING_TRY(load());
     while (true) {
-      const auto broken = follow();
+      const auto broken = follow().error();
       // A wrong address or password is reported immediately.
       if (!has_begun_) return std::unexpected(broken);
       // The node may be away for long.
@@ -162,34 +162,27 @@ class Watcher {
   }
 
  private:
-  // Returns only when the connection is broken.
-  Failure follow() {
-    auto events = Client::connect(access_);
-    if (!events) return events.error();
-    auto data = Client::connect(access_);
-    if (!data) return data.error();
-    if (auto loaded = wait_while_loading(*data); !loaded) return loaded.error();
+  // Returns only with an error, when the connection is broken.
+  Outcome<void> follow() {
+    auto events = STARLING_TRY(Client::connect(access_));
+    auto data = STARLING_TRY(Client::connect(access_));
+    STARLING_TRY(wait_while_loading(data));
     const auto channel = "__keyspace@" + std::to_string(access_.database.value_or(0)) + "__:";
-    if (auto done = events->ask({"PSUBSCRIBE", channel + pattern_of_prefix(command_.prefix)});
-        !done) {
-      return done.error();
-    }
+    STARLING_TRY(events.ask({"PSUBSCRIBE", channel + pattern_of_prefix(command_.prefix)}));
     // From here on, every later change is an event. What changed before is found by comparing.
-    if (auto compared = compare(*data); !compared) return compared.error();
+    STARLING_TRY(compare(data));
     has_begun_ = true;
     if (std::exchange(is_away_, false)) output_.note("the node is back");
     must_run_ |= is_run_in_doubt_;
     retry_at_ = {};
     while (true) {
       if (Clock::now() >= retry_at_) {
-        const auto may_run = await_earlier_writes(*data);
-        if (!may_run) return may_run.error();
-        *may_run ? handle_changes() : save();
+        const auto may_run = STARLING_TRY(await_earlier_writes(data));
+        may_run ? handle_changes() : save();
       }
-      auto keys = next_burst(*events, channel.size());
-      if (!keys) return keys.error();
+      const auto keys = STARLING_TRY(next_burst(events, channel.size()));
       const auto before = watched_.version();
-      if (auto read = read_keys(*data, *keys); !read) return read.error();
+      STARLING_TRY(read_keys(data, keys));
       if (watched_.version() != before) retry_at_ = {};  // The news may be what was wrong.
     }
   }
