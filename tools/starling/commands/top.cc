@@ -57,15 +57,7 @@ class Refresher {
             std::function<void()> on_news)
       : access_{access}, every_{every}, on_news_{std::move(on_news)} {
     handle_reply(std::move(first));
-    thread_ = std::thread{[this] { run(); }};
-  }
-  ~Refresher() {
-    {
-      const std::lock_guard lock{mutex_};
-      is_over_ = true;
-    }
-    wake_.notify_all();
-    thread_.join();
+    thread_ = std::jthread{[this](const std::stop_token& stop) { run(stop); }};
   }
 
   // The view, while nobody changes it.
@@ -76,9 +68,9 @@ class Refresher {
   }
 
  private:
-  void run() {
+  void run(const std::stop_token& stop) {
     std::unique_lock lock{mutex_};
-    while (!wake_.wait_for(lock, every_, [this] { return is_over_; })) {
+    while (!wake_.wait_for(lock, stop, every_, [&] { return stop.stop_requested(); })) {
       if (view_.is_paused) continue;
       lock.unlock();
       auto asked = ask_monitor(access_);
@@ -117,10 +109,9 @@ class Refresher {
   const Milliseconds every_;
   std::function<void()> on_news_;
   std::mutex mutex_;
-  std::condition_variable wake_;
-  bool is_over_ = false;
+  std::condition_variable_any wake_;
   View view_;
-  std::thread thread_;
+  std::jthread thread_;  // Last: its destructor stops the thread and waits for it.
 };
 
 // Whether the key means something here.
