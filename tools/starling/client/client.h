@@ -17,6 +17,8 @@ struct redisContext;
 
 namespace starling::cli {
 
+inline constexpr unsigned node_databases = 16;
+
 struct Reply {
   enum class Kind : std::uint8_t { nothing, text, integer, array, error };
   Kind kind = Kind::nothing;

@@ -12,8 +12,6 @@
 
 namespace starling::cli {
 
-inline constexpr unsigned node_databases = 16;
-
 struct ListedKey {
   unsigned database = 0;
   std::string name;

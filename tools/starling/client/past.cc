@@ -16,7 +16,6 @@ namespace {
 using api::PastErrorKind;
 
 constexpr std::string_view free_group_prefix = "free-group:";
-constexpr unsigned past_databases = 16;
 // A printed command can name the end of a second that has not passed yet, also on another member.
 constexpr std::uint64_t near_future_ms = 2000;
 
@@ -188,7 +187,7 @@ Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>
 Outcome<void> Past::read(const char* subcommand, const KeyScope& scope,
                          const std::vector<std::string>& options, const Take& take) {
   query_error_.reset();
-  for (unsigned database = 0; database < past_databases; ++database) {
+  for (unsigned database = 0; database < node_databases; ++database) {
     if (scope.database && database != *scope.database) continue;
     STARLING_TRY(client_.ask({"SELECT", std::to_string(database)}));
     for (const auto& [kind, name] : ranges_of(scope)) {

@@ -27,8 +27,6 @@ struct Conflicts {
   std::optional<std::size_t> keys_max;
 };
 
-constexpr std::size_t shown_to_people = 20;
-
 // Without a limit the journal is read page by page.
 constexpr std::size_t conflicts_per_page = 1000;
 
@@ -187,14 +185,14 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   std::vector<api::Conflict> conflicts;  // For people only.
   bool is_element = false;               // The last one.
-  const auto totals = STARLING_TRY(read_journal(
-      command, client, command.keys_max.value_or(is_for_people ? shown_to_people : SIZE_MAX),
-      [&](Received<api::Conflict> conflict) {
-        is_element = !is_whole_key(conflict.subject);
-        if (output.is_json()) output.line(conflict.line);
-        if (output.is_plain()) output.table({}, {plain_row(conflict)});
-        if (is_for_people) conflicts.push_back(std::move(conflict));
-      }));
+  const auto take = [&](Received<api::Conflict> conflict) {
+    is_element = !is_whole_key(conflict.subject);
+    if (output.is_json()) output.line(conflict.line);
+    if (output.is_plain()) output.table({}, {plain_row(conflict)});
+    if (is_for_people) conflicts.push_back(std::move(conflict));
+  };
+  const auto totals =
+      STARLING_TRY(read_journal(command, client, output.rows_max(command.keys_max), take));
   output.printed_json(api::dump({{"type", "summary"},
                                  {"shown", totals.shown},
                                  {"more", totals.more},

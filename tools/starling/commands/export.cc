@@ -120,8 +120,6 @@ class NewFile {
   bool is_partial_ = false;
 };
 
-constexpr unsigned databases = 16;
-
 class Exporter {
  public:
   using Write = std::function<Outcome<void>(std::string_view)>;
@@ -145,7 +143,7 @@ class Exporter {
 
   Outcome<Totals> run() {
     // All of them: a count of keys may lack some that only a conflict rule shows.
-    for (unsigned database = 0; database < databases; ++database) {
+    for (unsigned database = 0; database < node_databases; ++database) {
       if (only_ && database != *only_) continue;
       STARLING_TRY(client_.ask({"SELECT", std::to_string(database)}));
       STARLING_TRY(copy_database({database}));

@@ -22,7 +22,6 @@ struct History {
   std::optional<std::size_t> rows_max;
 };
 
-constexpr std::size_t history_rows_default = 20;
 constexpr std::size_t preview_columns = 32;
 // A burst with more prefixes has probably hit all keys, also those whose deletes do not stand out.
 constexpr std::size_t burst_prefixes_max = 3;
@@ -370,8 +369,7 @@ Outcome<Exit> run(const History& command, Context context) {
     const auto kept = command.lists_keys ? past.reach().seconds_ms.value_or(0) : 0;
     selection.since_ms = std::clamp(kept, end - std::min<std::uint64_t>(end, 3'600'000), end);
   }
-  const auto rows_max = command.rows_max.value_or(
-      context.output.shape() == Shape::people ? history_rows_default : SIZE_MAX);
+  const auto rows_max = context.output.rows_max(command.rows_max);
   HistoryView view{past, std::move(selection), rows_max, context.output};
   return command.key          ? view.show_changes()
          : command.lists_keys ? view.show_keys()

@@ -496,7 +496,7 @@ class Mirror {
 
   // Fails at a database that has keys of its own, unless these may be replaced.
   Outcome<void> enter(unsigned database) {
-    if (database == database_ || database > database_max) return {};
+    if (database == database_ || database >= node_databases) return {};
     STARLING_TRY(importer_.select({database}));
     database_ = database;
     if (!written_.try_emplace(database).second) return {};
@@ -508,7 +508,7 @@ class Mirror {
   }
 
   Outcome<void> take(SourceKey found) {
-    const bool has_database = found.database <= database_max;
+    const bool has_database = found.database < node_databases;
     const bool is_known = found.type == "string" || found.part;
     if (found.type != "none" && (!is_known || !has_database)) {
       importer_.leave_out(found.database, found.key,
@@ -530,8 +530,6 @@ class Mirror {
   }
 
  private:
-  static constexpr unsigned database_max = 15;
-
   Importer& importer_;
   std::optional<unsigned> database_;
   // By database: hashes of the keys that this import has copied. It deletes no others.

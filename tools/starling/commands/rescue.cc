@@ -23,7 +23,6 @@ struct Rescue {
   std::optional<std::size_t> keys_max;  // At most this many are shown.
 };
 
-constexpr std::size_t rescued_rows_max = 20;
 constexpr std::size_t entries_per_page = 256;
 
 bool includes_unmarked(const Rescue& command) {
@@ -33,10 +32,7 @@ bool includes_unmarked(const Rescue& command) {
 class Round {
  public:
   Round(const Rescue& command, Context context, Client client)
-      : command_{command}, context_{context}, client_{std::move(client)} {
-    const bool is_for_people = context_.output.shape() == Shape::people;
-    shown_max_ = command.keys_max.value_or(is_for_people ? rescued_rows_max : SIZE_MAX);
-  }
+      : command_{command}, context_{context}, client_{std::move(client)} {}
 
   // Reads the rescue list page by page, or only the keys that were named.
   Outcome<api::RescueSummary> list() {
@@ -128,7 +124,7 @@ class Round {
   const Rescue& command_;
   Context context_;
   Client client_;
-  std::size_t shown_max_ = 0;
+  const std::size_t shown_max_ = context_.output.rows_max(command_.keys_max);
   std::size_t shown_ = 0;
   std::uint64_t seen_ = 0;
   std::vector<std::vector<std::string>> kept_;

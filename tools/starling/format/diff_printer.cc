@@ -9,7 +9,8 @@
 namespace starling::cli {
 namespace {
 
-constexpr std::size_t rows_for_people = 20;
+// With more keys than this, the groups are shown even if all rows are.
+constexpr std::size_t ungrouped_keys_max = 20;
 constexpr std::size_t groups_shown_max = 12;
 // Keys with further prefixes count as "others". Each group takes some 300 bytes.
 constexpr std::size_t groups_counted_max = 16 * 1024;
@@ -37,10 +38,7 @@ Json kinds_json(const DiffGroup& group) { return api::encode(api::Counts<DiffKin
 DiffPrinter::DiffPrinter(DiffView view, Output& output)
     : view_{std::move(view)},
       output_{output},
-      rows_max_{view_.is_stat ? 0
-                              : view_.keys_max.value_or(
-                                    output.shape() == Shape::people ? rows_for_people : SIZE_MAX)} {
-}
+      rows_max_{view_.is_stat ? 0 : output.rows_max(view_.keys_max)} {}
 
 void DiffPrinter::add(KeyDifference difference) {
   std::pair name{difference.database, std::string{view_.filter.group_of(difference.key)}};
@@ -83,7 +81,7 @@ Exit DiffPrinter::finish(const DiffEnd& end) {
     if (view_.is_stat) show_plain(groups);
   } else if (total.keys() > 0 || !end.failure) {
     output_.line(output_.painted(Paint::strong, headline(total, end)));
-    if (total.keys() > std::min(rows_max_, rows_for_people)) show_groups(groups, total);
+    if (total.keys() > std::min(rows_max_, ungrouped_keys_max)) show_groups(groups, total);
     if (!view_.is_stat) show_rows(total);
     for (const auto& note : end.notes) output_.line(note);
     if (total.keys() > 0 && !end.failure) advise(groups.front(), total);

@@ -2,6 +2,7 @@
 // The output of a command: data on stdout, notes and progress on stderr.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,10 @@ class Output {
   bool is_quiet() const { return options_.is_quiet; }
   bool is_json() const { return options_.shape == Shape::json; }
   bool is_plain() const { return options_.shape == Shape::plain; }
+  // The number of rows to show, given the value of --limit. By default, scripts get all rows.
+  std::size_t rows_max(std::optional<std::size_t> limit) const {
+    return limit.value_or(options_.shape == Shape::people ? 20 : SIZE_MAX);
+  }
 
   std::string painted(Paint paint, std::string_view text) const;
   bool has_color() const { return options_.has_color; }
