@@ -48,11 +48,10 @@ Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
   std::vector<PairedMember> members;
   for (const auto& one : survey.members) {
     const auto* const known = roster.find(one.id);
-    PairedMember member{one.name, one.id, one.answer.pairs,
-                        pairing_problem(one.answer, known != nullptr ? *known : api::Member{})};
-    const auto position = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
-    members.insert(position, std::move(member));
+    members.push_back({one.name, one.id, one.answer.pairs,
+                       pairing_problem(one.answer, known != nullptr ? *known : api::Member{})});
   }
+  std::ranges::stable_sort(members, {}, &PairedMember::name);
   if (members.empty()) return cannot_parse("the node's reply to STARLING SURVEY");
   return members;
 }

@@ -82,7 +82,10 @@ class NewFile {
     if (std::fflush(file_) != 0 || fsync(fileno(file_)) != 0) return failed("write");
     if (!rename_to_path()) return errno == EEXIST ? exists() : failed("create");
     is_partial_ = false;
-    return sync_folder();
+    const auto folder = std::filesystem::path{path_}.parent_path();
+    const auto error = sync_directory(folder.empty() ? "." : folder);
+    if (error) return failed("sync the directory of", error.value());
+    return {};
   }
 
  private:
@@ -94,23 +97,12 @@ class NewFile {
     return errno == EINVAL && link(from, to) == 0 && unlink(from) == 0;
   }
 
-  Outcome<void> sync_folder() {
-    const auto folder = std::filesystem::path{path_}.parent_path();
-    const int opened = open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY);
-    const bool is_synced = opened >= 0 && fsync(opened) == 0;
-    const int error = errno;
-    if (opened >= 0) close(opened);
-    errno = error;
-    if (!is_synced) return failed("sync the directory of");
-    return {};
-  }
-
   std::unexpected<Failure> exists() const {
     return failure(path_ + " already exists, and export never overwrites files",
                    "starling kv export ANOTHER_FILE");
   }
-  std::unexpected<Failure> failed(const std::string& what) const {
-    return failure("cannot " + what + " " + path_ + ": " + std::strerror(errno),
+  std::unexpected<Failure> failed(const std::string& what, int error = errno) const {
+    return failure("cannot " + what + " " + path_ + ": " + std::strerror(error),
                    "starling kv export ANOTHER_FILE, in a directory with enough free space");
   }
 

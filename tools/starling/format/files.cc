@@ -79,14 +79,14 @@ std::error_code copy_entry(int source, const fs::path& from, int target, const f
   return fsync(copy.number) == 0 ? std::error_code{} : errno_code();
 }
 
-std::error_code sync(const fs::path& path) {
-  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+}
+
+std::error_code sync_directory(const fs::path& path) {
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   const bool is_synced = descriptor >= 0 && ::fsync(descriptor) == 0;
   const std::error_code error{is_synced ? 0 : errno, std::generic_category()};
   if (descriptor >= 0) ::close(descriptor);
   return error;
-}
-
 }
 
 Outcome<InputFile> InputFile::open(const std::string& path) {
@@ -118,7 +118,7 @@ Outcome<void> copy_directory(const fs::path& from, const fs::path& to, const std
   if (fs::exists(to, error)) return failure(escaped(to.string()) + " already exists");
   // With a final slash, a link would be followed.
   error = copy_entry(AT_FDCWD, from, AT_FDCWD, to.has_filename() ? to : to.parent_path(), last);
-  if (!error) error = sync(to.parent_path());
+  if (!error) error = sync_directory(to.parent_path());
   if (!error) return {};
   std::error_code ignored;
   fs::remove_all(to, ignored);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <system_error>
 
 #include "tools/starling/format/failure.h"
 
@@ -33,6 +34,9 @@ class InputFile {
 Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max);
 // Fails if the value is larger than any node can be configured to accept.
 Outcome<std::string> read_value_from_stdin();
+
+// Makes the entries of a directory durable.
+std::error_code sync_directory(const std::filesystem::path& path);
 
 // Copies a directory with everything in it to `to`, which must not exist, and syncs the copy. The
 // entry named `last` is copied last. The copy is private, and is removed if it fails.

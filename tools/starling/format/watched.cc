@@ -1,12 +1,10 @@
 #include "tools/starling/format/watched.h"
 
-#include <openssl/evp.h>
-
-#include <array>
 #include <sstream>
 
 #include "text/encoding.h"
 #include "tools/starling/format/json.h"
+#include "tools/starling/format/signature.h"
 
 namespace starling::cli {
 namespace {
@@ -18,11 +16,8 @@ constexpr const char* node_word = "node";
 constexpr const char* more_word = "more";  // More keys have changed than could be listed.
 
 std::string fingerprint_of(const Watched::Contents& contents) {
-  const auto& value = contents.bytes;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
-  EVP_Digest(value.data(), value.size(), hash.data(), nullptr, EVP_sha256(), nullptr);
-  return text::to_base64({reinterpret_cast<const char*>(hash.data()), fingerprint_bytes}) +
-         contents.type;
+  const auto hash = text::from_hex(hash_text(contents.bytes)).value();
+  return text::to_base64(hash.substr(0, fingerprint_bytes)) + contents.type;
 }
 
 }
