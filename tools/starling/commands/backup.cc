@@ -16,10 +16,6 @@
 namespace starling::cli {
 namespace {
 
-struct Backup {
-  std::string folder;
-};
-
 struct Restore {
   std::string folder;
   std::string data_dir;
@@ -31,13 +27,13 @@ constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 // The daemon may write to its own directories only, and may see another /tmp. So it makes the
 // backup there, and `take` reads it with the permissions of this program's user. Then it is
 // removed.
-Outcome<void> take_backup(const Backup& command, const Access& access,
+Outcome<void> take_backup(const std::string& target, const Access& access,
                           const std::function<Outcome<void>(const std::string&)>& take) {
   struct stat daemon{};
   const bool has_socket = lstat(access.address.socket.c_str(), &daemon) == 0;
   if (geteuid() != 0 && has_socket && !S_ISLNK(daemon.st_mode) && daemon.st_uid != geteuid()) {
     return failure("only root and the user that runs starlingd may read its data",
-                   "sudo starling backup create " + shell_word(command.folder));
+                   "sudo starling backup create " + shell_word(target));
   }
   // The node removes the backup when this connection ends, even if this program is killed.
   auto client = STARLING_TRY(Client::connect(access));
@@ -52,7 +48,7 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
   return taken;
 }
 
-Outcome<Exit> stream_backup(const Backup& command, const Access& access, const Output& output) {
+Outcome<Exit> stream_backup(const Access& access, const Output& output) {
   if (isatty(STDOUT_FILENO) != 0) {
     return failure("refusing to write a backup archive to a terminal",
                    "starling backup create - > FILE.tar   (ssh, docker and kubectl: without -t)");
@@ -64,27 +60,27 @@ Outcome<Exit> stream_backup(const Backup& command, const Access& access, const O
   restrict_output_file();
   BackupArchive archive;
   STARLING_TRY(
-      take_backup(command, access, [&](const std::string& made) { return archive.open(made); }));
+      take_backup("-", access, [&](const std::string& made) { return archive.open(made); }));
   const auto bytes = STARLING_TRY(archive.write());
   output.note("backed up " + std::to_string(bytes) + " bytes");
   return Exit::yes;
 }
 
-Outcome<Exit> run(const Backup& command, Context context) {
+Outcome<Exit> create_backup(const std::string& target, Context context) {
   namespace fs = std::filesystem;
   auto access = context.access;
   access.timeout = std::max(access.timeout, backup_timeout);
-  if (command.folder == "-") return stream_backup(command, access, context.output);
+  if (target == "-") return stream_backup(access, context.output);
   const auto next = "starling backup restore DIR --data-dir D   (on the host that needs the data)";
   std::error_code error;
-  const auto folder = fs::absolute(command.folder, error).lexically_normal();
-  if (error) return failure(escaped(command.folder) + ": " + error.message());
+  const auto folder = fs::absolute(target, error).lexically_normal();
+  if (error) return failure(escaped(target) + ": " + error.message());
   if (access.address.socket.empty()) {  // On another host, the daemon writes the directory itself.
     return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
                      next);
   }
   if (fs::exists(folder, error)) return failure(escaped(folder.string()) + " already exists");
-  STARLING_TRY(take_backup(command, access, [&](const std::string& made) {
+  STARLING_TRY(take_backup(target, access, [&](const std::string& made) {
     return copy_directory(made, folder, "manifest");
   }));
   return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);
@@ -125,9 +121,8 @@ Command declare_backup_create() {
 Writing an archive requires the node's unix socket. If --addr points to another host, the daemon
 creates the directory on that host.
 )"};
-  auto& options = command.runs<Backup>(run);
-  command.add("DIR", options.folder,
-              "The directory to create, or - for a tar archive on standard output");
+  auto& target = command.runs<std::string>(create_backup);
+  command.add("DIR", target, "The directory to create, or - for a tar archive on standard output");
   return command;
 }
 

@@ -24,10 +24,6 @@
 namespace starling::cli {
 namespace {
 
-struct Doctor {
-  std::string config = standard_config;
-};
-
 namespace fs = std::filesystem;
 constexpr Milliseconds doctor_timeout{3'000};
 
@@ -199,9 +195,9 @@ Outcome<Exit> show_findings(const Findings& lines, Output& output) {
   return exit;
 }
 
-Outcome<Exit> run(const Doctor& command, Context context) {
+Outcome<Exit> diagnose(const std::string& config, Context context) {
   Settings settings;
-  Findings lines{configuration(command.config, settings)};
+  Findings lines{configuration(config, settings)};
   auto access_to_node = context.access;
   access_to_node.timeout = std::min(access_to_node.timeout, doctor_timeout);
   // Without --addr, the node of this configuration is meant.
@@ -217,8 +213,8 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   }
   auto client = Client::connect(access_to_node);
   const bool is_down = !client;
-  if (!is_down && runs_without(command.config)) {
-    lines.front() = {"config", Level::ok, "the node is running without " + command.config};
+  if (!is_down && runs_without(config)) {
+    lines.front() = {"config", Level::ok, "the node is running without " + config};
   }
   std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
   if (is_down && settings.contains("data_dir")) {
@@ -249,8 +245,9 @@ Three other commands each answer one narrower question:
   starling check         Do the members hold the same data?
   starling node verify   Is the data on this node's disk intact?
 )"};
-  auto& options = command.runs<Doctor>(run);
-  command.add("--config FILE", options.config, "The daemon's configuration file");
+  auto& config = command.runs<std::string>(diagnose);
+  config = standard_config;
+  command.add("--config FILE", config, "The daemon's configuration file");
   return command;
 }
 
