@@ -115,13 +115,17 @@ def main(folder):
             equal(rules(c)[ID]["here"]["version"], 3)
             contains(a.cli("policy", "spec", "history", ID).stdout, "edge-a", "edge-b")
 
-        with checks.case("spec diff compares a version with the one before it, however large its number is"):
+        with checks.case("spec diff compares a version with the one before it; diff and show refuse one that does not exist"):
             done = a.cli("policy", "spec", "diff", ID)
             equal(done.returncode, 1, done.stderr)
             contains(done.stdout, "- version = 2", "+ version = 3")
-            done = a.cli("policy", "spec", "diff", ID, "--version", str(2**64 - 1))
-            equal(done.returncode, 1, done.stderr)
-            contains(done.stdout, "- version = 3")
+            contains(a.cli("policy", "spec", "diff", ID, "--version", "2").stdout, "- version = 1", "+ version = 2")
+            contains(a.cli("policy", "spec", "show", ID, "--version", "2", check=True).stdout, "version = 2")
+            for words in (["diff"], ["show"], ["show", "--json"]):
+                for version in (0, 4, 2**64 - 1):
+                    done = a.cli("policy", "spec", *words, ID, "--version", str(version))
+                    equal((done.returncode, done.stdout), (2, ""), done.stderr)
+                    contains(done.stderr, f"there is no version {version} of {ID}", f"starling policy spec history {ID}")
 
         with checks.case("a report can be verified without a node; one changed byte breaks it"):
             for form in ("text", "json", "html"):

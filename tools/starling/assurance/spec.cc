@@ -66,6 +66,16 @@ const api::Verbatim<api::Specification>* find_specification(const api::Rules& ru
   return found == rules.specifications.end() ? nullptr : &*found;
 }
 
+// Fails if --version names a version that the node does not have.
+Outcome<void> check_version(const api::Specification& specification,
+                            std::optional<std::uint64_t> version) {
+  if (!version ||
+      std::ranges::contains(specification.versions, *version, &api::SpecificationVersion::version))
+    return {};
+  return failure(fmt::format("there is no version {} of {}", *version, escaped(specification.id)),
+                 "starling policy spec history " + shell_word(specification.id));
+}
+
 std::string compliance_text(const api::MemberCompliance& member) {
   if (member.refuses)
     return fmt::format("keeps version {} out: {}", *member.refuses, list_of(member.failing));
@@ -140,6 +150,7 @@ Outcome<Exit> show(const Spec& command, Context context) {
     context.output.note("there is no specification named " + escaped(command.name));
     return Exit::no;
   }
+  STARLING_TRY(check_version(*found, command.version));
   if (context.output.printed_json(found->json)) return Exit::yes;
   if (command.lists_versions) {
     std::vector<std::vector<std::string>> rows;
@@ -174,6 +185,7 @@ Outcome<Exit> diff(const Spec& command, Context context) {
   std::string before;
   std::string after;
   if (const auto* const known = find_specification(rules, command.name)) {
+    STARLING_TRY(check_version(*known, command.version));
     const auto newer = command.version.value_or(known->newest);
     after = text_of_version(*known, newer);
     for (const auto& one : known->versions) {

@@ -200,7 +200,7 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
                                  {"failure", totals.failure},
                                  {"rules", totals.rules}}));
   if (!totals.failure.empty()) {
-    return failure("cannot restore " + escaped(command.key) + ": " + totals.failure,
+    return failure("cannot restore " + escaped(command.key) + ": " + escaped(totals.failure),
                    command_for("show", command, context.access));
   }
   if (is_for_people) show_conflicts(command, conflicts, totals, context);

@@ -278,7 +278,7 @@ class HistoryView {
         plan.outcome != deleted && plan.outcome != not_kept && (has_elements || was_created);
     add_row(plan.json,
             {name_cell((subject.space ? *subject.space + " " : "") + subject.key.value_or("")),
-             escaped(outcome), has_elements ? "a " + type : preview_text(plan.wanted),
+             escaped(outcome), has_elements ? "a " + escaped(type) : preview_text(plan.wanted),
              is_there && !plan.present ? "exists" : preview_text(plan.present)});
   }
 

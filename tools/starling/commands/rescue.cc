@@ -210,7 +210,8 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   }
   if (!totals.failure.empty()) {
     context.output.flush();
-    return failure("stopped before finishing: " + totals.failure, "the same command again");
+    return failure("stopped before finishing: " + escaped(totals.failure),
+                   "the same command again");
   }
   if (totals.not_listed > 0) return Exit::no;
   return is_list || totals.newer_here + totals.kept == 0 ? Exit::yes : Exit::no;

@@ -249,9 +249,9 @@ class UndoRun {
           "one, run: " +
           targeted("starling conflicts restore KEY" +
                    (number == "0" ? "" : " --db " + shell_word(number))));
-    output_.note(
-        "lost write: " +
-        with_element((space.empty() ? "" : space + " ") + escaped(lost_key), conflict.subject));
+    output_.note("lost write: " +
+                 with_element((space.empty() ? "" : escaped(space) + " ") + escaped(lost_key),
+                              conflict.subject));
   }
 
   Exit verdict() const {
