@@ -15,44 +15,39 @@ constexpr std::size_t depth_max = 200;
 
 bool is_digit(char byte) { return byte >= '0' && byte <= '9'; }
 
-bool is_in_class(unsigned char byte, char name) {
-  const auto lower = static_cast<char>(std::tolower(static_cast<unsigned char>(name)));
-  bool is_in = false;
-  switch (lower) {
+// None if the letter, which is in lower case, names no class.
+std::optional<bool> is_in_named_class(unsigned char byte, int letter) {
+  switch (letter) {
     case 'a':
-      is_in = std::isalpha(byte) != 0;
-      break;
+      return std::isalpha(byte) != 0;
     case 'c':
-      is_in = std::iscntrl(byte) != 0;
-      break;
+      return std::iscntrl(byte) != 0;
     case 'd':
-      is_in = std::isdigit(byte) != 0;
-      break;
+      return std::isdigit(byte) != 0;
     case 'l':
-      is_in = std::islower(byte) != 0;
-      break;
+      return std::islower(byte) != 0;
     case 'p':
-      is_in = std::ispunct(byte) != 0;
-      break;
+      return std::ispunct(byte) != 0;
     case 's':
-      is_in = std::isspace(byte) != 0;
-      break;
+      return std::isspace(byte) != 0;
     case 'u':
-      is_in = std::isupper(byte) != 0;
-      break;
+      return std::isupper(byte) != 0;
     case 'w':
-      is_in = std::isalnum(byte) != 0;
-      break;
+      return std::isalnum(byte) != 0;
     case 'x':
-      is_in = std::isxdigit(byte) != 0;
-      break;
+      return std::isxdigit(byte) != 0;
     case 'z':
-      is_in = byte == 0;
-      break;
+      return byte == 0;
     default:
-      return static_cast<unsigned char>(name) == byte;
+      return std::nullopt;
   }
-  return is_in != (std::isupper(static_cast<unsigned char>(name)) != 0);
+}
+
+// `name` follows a '%'. An upper-case letter stands for the complement of its class.
+bool is_in_class(unsigned char byte, char name) {
+  const auto letter = static_cast<unsigned char>(name);
+  const auto is_in = is_in_named_class(byte, std::tolower(letter));
+  return is_in ? *is_in != (std::isupper(letter) != 0) : letter == byte;
 }
 
 }
@@ -107,27 +102,19 @@ LuaPattern::Offset LuaPattern::fail(std::string_view why) {
 LuaPattern::Offset LuaPattern::match(Offset at, Offset item) {
   if (depth_ == depth_max) return fail("pattern too complex");
   ++depth_;
-  auto end = none;
-  while (true) {
-    if (!error_.empty() || !spend()) break;
-    if (item == pattern_.size()) {
-      end = at;
-      break;
-    }
+  const auto end = match_items(at, item);
+  --depth_;
+  return end;
+}
+
+LuaPattern::Offset LuaPattern::match_items(Offset at, Offset item) {
+  while (error_.empty() && spend()) {
+    if (item == pattern_.size()) return at;
     const char first = pattern_[item];
     const char second = item + 1 < pattern_.size() ? pattern_[item + 1] : '\0';
-    if (first == '(') {
-      end = begin_capture(at, item, second == ')');
-      break;
-    }
-    if (first == ')') {
-      end = end_capture(at, item);
-      break;
-    }
-    if (first == '$' && item + 1 == pattern_.size()) {
-      end = at == text_.size() ? at : none;
-      break;
-    }
+    if (first == '(') return begin_capture(at, item, second == ')');
+    if (first == ')') return end_capture(at, item);
+    if (first == '$' && item + 1 == pattern_.size()) return at == text_.size() ? at : none;
     if (first == '%' && (second == 'b' || second == 'f' || is_digit(second))) {
       if (second == 'b') {
         at = match_balanced(at, item + 2);
@@ -136,37 +123,35 @@ LuaPattern::Offset LuaPattern::match(Offset at, Offset item) {
         const auto behind = item + 2 < pattern_.size() && pattern_[item + 2] == '['
                                 ? end_of_class(item + 2)
                                 : fail("missing '[' after '%f' in pattern");
-        if (behind == none || !spend((behind - item) / set_bytes_per_step)) break;
+        if (behind == none || !spend((behind - item) / set_bytes_per_step)) return none;
         at = match_frontier(at, item + 2);
         item = behind;
       } else {
         at = match_again(at, item + 1);
         item += 2;
       }
-      if (at == none) break;
+      if (at == none) return none;
       continue;
     }
     const auto behind = end_of_class(item);
-    if (behind == none || !spend((behind - item) / set_bytes_per_step)) break;
+    if (behind == none || !spend((behind - item) / set_bytes_per_step)) return none;
     const char repeats = behind < pattern_.size() ? pattern_[behind] : '\0';
     if (repeats == '*' || repeats == '+' || repeats == '-') {
-      end = match_repeated(at, item, behind, repeats != '-', repeats == '+' ? 1 : 0);
-      break;
+      return match_repeated(at, item, behind, repeats != '-', repeats == '+' ? 1 : 0);
     }
     const bool is_match =
         at < text_.size() && is_one_of(static_cast<unsigned char>(text_[at]), item, behind);
     if (repeats == '?') {
-      if (is_match) end = match(at + 1, behind + 1);
-      if (end != none) break;
+      const auto end = is_match ? match(at + 1, behind + 1) : none;
+      if (end != none) return end;
       item = behind + 1;
       continue;
     }
-    if (!is_match) break;
+    if (!is_match) return none;
     ++at;
     item = behind;
   }
-  --depth_;
-  return end;
+  return none;
 }
 
 LuaPattern::Offset LuaPattern::match_repeated(Offset at, Offset item, Offset behind, bool is_greedy,
@@ -213,10 +198,9 @@ LuaPattern::Offset LuaPattern::match_balanced(Offset at, Offset item) {
 LuaPattern::Offset LuaPattern::match_frontier(Offset at, Offset item) {
   const auto last = end_of_class(item) - 1;
   const auto byte_at = [&](Offset offset) {
-    return offset < text_.size() ? static_cast<unsigned char>(text_[offset])
-                                 : static_cast<unsigned char>(0);
+    return static_cast<unsigned char>(offset < text_.size() ? text_[offset] : '\0');
   };
-  const auto before = at == 0 ? static_cast<unsigned char>(0) : byte_at(at - 1);
+  const auto before = byte_at(at == 0 ? none : at - 1);
   return !is_in_set(before, item, last) && is_in_set(byte_at(at), item, last) ? at : none;
 }
 

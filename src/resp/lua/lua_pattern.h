@@ -49,6 +49,7 @@ class LuaPattern {
 
   std::expected<std::optional<LuaMatch>, std::string_view> match_from(Offset at, Offset item);
   Offset match(Offset at, Offset item);
+  Offset match_items(Offset at, Offset item);  // As match(), but does not count the depth.
   Offset match_repeated(Offset at, Offset item, Offset behind, bool is_greedy, std::size_t least);
   Offset match_balanced(Offset at, Offset item);
   Offset match_frontier(Offset at, Offset item);
