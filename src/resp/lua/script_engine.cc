@@ -248,8 +248,7 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   auto source = text;
   if (text.starts_with(shebang)) {
     const auto end = std::min(text.find('\n'), text.size());
-    const auto only_reads = STARLING_TRY(parse_shebang(text.substr(0, end)));
-    script.only_reads = only_reads;
+    script.only_reads = STARLING_TRY(parse_shebang(text.substr(0, end)));
     source = text.substr(end);  // Its line end stays, so that the other lines keep their numbers.
   }
   struct Task {
@@ -317,8 +316,7 @@ ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core
     std::span<const core::Bytes> keys;
     std::span<const core::Bytes> arguments;
     Reply& reply;
-    ScriptWork& work;
-  } task{name, script.function, keys, arguments, reply, self};
+  } task{name, script.function, keys, arguments, reply};
   const auto before = reply.size();
   self.commands = &commands;
   self.protocol = Protocol::resp2;
@@ -333,7 +331,7 @@ ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core
         if (lua_pcall(lua, 0, 1, 0) != 0) {
           one.reply.error(text_of_error(lua, one.name));
         } else {
-          write_script_result(lua, one.work, one.reply);
+          write_script_result(lua, one.reply);
         }
         return 0;
       },

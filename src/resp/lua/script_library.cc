@@ -94,17 +94,11 @@ std::optional<LuaMatch> search_with(lua_State* lua, core::BytesView text, core::
   auto& work = work_of(lua);
   auto left = work.steps_max - std::min(work.steps, work.steps_max);
   const auto before = left;
-  std::string error;
-  std::optional<LuaMatch> match;
   LuaPattern matcher{text, pattern, left};
-  if (auto found = search(matcher)) {
-    match = std::move(*found);
-  } else {
-    error = found.error();
-  }
+  auto found = search(matcher);
   work.spend(lua, before - left + (left == 0 ? 1 : 0));
-  if (!error.empty()) luaL_error(lua, "%s", error.c_str());
-  return match;
+  if (!found) luaL_error(lua, "%s", std::string{found.error()}.c_str());
+  return *std::move(found);
 }
 
 void push_capture(lua_State* lua, core::BytesView text, const LuaCapture& capture) {
@@ -661,10 +655,9 @@ int unpack_values(lua_State* lua) {
 // ---- basic functions ----------------------------------------------------------------------------
 
 int base_unpack(lua_State* lua) {
-  luaL_checktype(lua, 1, LUA_TTABLE);
+  const auto length = table_length(lua);
   const std::int64_t first = luaL_optinteger(lua, 2, 1);
-  const std::int64_t last = lua_isnoneornil(lua, 3) ? static_cast<std::int64_t>(lua_objlen(lua, 1))
-                                                    : std::int64_t{luaL_checkinteger(lua, 3)};
+  const std::int64_t last = luaL_optinteger(lua, 3, length);
   if (first > last) return 0;
   const bool fits = first >= INT32_MIN && last <= INT32_MAX && last - first < values_max &&
                     lua_checkstack(lua, static_cast<int>(last - first + 1)) != 0;
@@ -1082,7 +1075,7 @@ void fill_json(lua_State* lua, int to) {
   lua_pop(lua, 1);
 }
 
-void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth);
+void write_value(lua_State* lua, Reply& reply, int depth);
 
 // The field of the table on top of the stack, pushed if it is there.
 bool has_field(lua_State* lua, const char* name, int type) {
@@ -1099,19 +1092,19 @@ std::size_t count_entries(lua_State* lua) {
   return count;
 }
 
-void write_entries(lua_State* lua, ScriptWork& work, Reply& reply, int depth, bool has_values) {
+void write_entries(lua_State* lua, Reply& reply, int depth, bool has_values) {
   const auto count = count_entries(lua);
-  work.spend(lua, steps_of_element * count);
+  work_of(lua).spend(lua, steps_of_element * count);
   has_values ? reply.map(count) : reply.set(count);
   for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
     lua_pushvalue(lua, -2);
-    write_value(lua, work, reply, depth + 1);
+    write_value(lua, reply, depth + 1);
     lua_pop(lua, 1);
-    if (has_values) write_value(lua, work, reply, depth + 1);
+    if (has_values) write_value(lua, reply, depth + 1);
   }
 }
 
-void write_list(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
+void write_list(lua_State* lua, Reply& reply, int depth) {
   int count = 0;
   while (true) {  // Up to the first gap.
     lua_rawgeti(lua, -1, count + 1);
@@ -1120,16 +1113,16 @@ void write_list(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
     if (is_end) break;
     ++count;
   }
-  work.spend(lua, steps_of_element * static_cast<std::uint64_t>(count));
+  work_of(lua).spend(lua, steps_of_element * static_cast<std::uint64_t>(count));
   reply.array(static_cast<std::size_t>(count));
   for (int index = 1; index <= count; ++index) {
     lua_rawgeti(lua, -1, index);
-    write_value(lua, work, reply, depth + 1);
+    write_value(lua, reply, depth + 1);
     lua_pop(lua, 1);
   }
 }
 
-void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
+void write_table(lua_State* lua, Reply& reply, int depth) {
   if (depth == reply_depth_max) return reply.error("ERR reached lua stack limit");
   luaL_checkstack(lua, 6, "the reply is nested too deeply");
   if (has_field(lua, "err", LUA_TSTRING)) {
@@ -1141,18 +1134,18 @@ void write_table(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
   } else if (has_field(lua, "double", LUA_TNUMBER)) {
     reply.number(lua_tonumber(lua, -1));
   } else if (has_field(lua, "map", LUA_TTABLE)) {
-    write_entries(lua, work, reply, depth, true);
+    write_entries(lua, reply, depth, true);
   } else if (has_field(lua, "set", LUA_TTABLE)) {
-    write_entries(lua, work, reply, depth, false);
+    write_entries(lua, reply, depth, false);
   } else {
-    return write_list(lua, work, reply, depth);
+    return write_list(lua, reply, depth);
   }
   lua_pop(lua, 1);
 }
 
-void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
+void write_value(lua_State* lua, Reply& reply, int depth) {
   if (reply.is_cut()) return;  // A table may contain one long text many times.
-  work.spend(lua, lua_istable(lua, -1) ? steps_of_element : 1);
+  work_of(lua).spend(lua, lua_istable(lua, -1) ? steps_of_element : 1);
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
       return reply.bulk(view_of(lua, -1));
@@ -1163,12 +1156,12 @@ void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
           std::isnan(number) ? 0 : static_cast<std::int64_t>(std::max(number, -0x1p63)));
     }
     case LUA_TBOOLEAN:
-      if (work.protocol == Protocol::resp3 && reply.protocol() == Protocol::resp3) {
+      if (work_of(lua).protocol == Protocol::resp3 && reply.protocol() == Protocol::resp3) {
         return reply.raw(lua_toboolean(lua, -1) != 0 ? "#t\r\n" : "#f\r\n");
       }
       return lua_toboolean(lua, -1) != 0 ? reply.integer(1) : reply.null();
     case LUA_TTABLE:
-      return write_table(lua, work, reply, depth);
+      return write_table(lua, reply, depth);
     default:
       return reply.null();
   }
@@ -1249,9 +1242,8 @@ int open_script_library(lua_State* lua) {
 
   // The variables of all scripts: an empty table behind which the functions are. Scripts cannot
   // reach it, because there is no getfenv, and _G only shows the functions.
-  lua_pushcfunction(lua, refuse_unknown);
   lua_createtable(lua, 0, 1);
-  lua_insert(lua, -2);
+  lua_pushcfunction(lua, refuse_unknown);
   lua_setfield(lua, -2, "__index");
   lua_setmetatable(lua, all);
   lua_newtable(lua);
@@ -1312,8 +1304,6 @@ void set_script_input(lua_State* lua, std::span<const core::Bytes> keys,
   set("ARGV", arguments);
 }
 
-void write_script_result(lua_State* lua, ScriptWork& work, Reply& reply) {
-  write_value(lua, work, reply, 0);
-}
+void write_script_result(lua_State* lua, Reply& reply) { write_value(lua, reply, 0); }
 
 }

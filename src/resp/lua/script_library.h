@@ -54,6 +54,6 @@ bool compile_script(lua_State* lua, core::BytesView source);
 void set_script_input(lua_State* lua, std::span<const core::Bytes> keys,
                       std::span<const core::Bytes> arguments);
 // Appends the value on top of the stack, as Redis translates it.
-void write_script_result(lua_State* lua, ScriptWork& work, Reply& reply);
+void write_script_result(lua_State* lua, Reply& reply);
 
 }
