@@ -19,8 +19,7 @@ inline bool is_word_at(const DataCall& call, std::size_t index, std::string_view
 
 // Writes the error, for a function that then returns none.
 inline std::nullopt_t reply_error(DataCall& call, core::BytesView error) {
-  call.reply.error(error);
-  return std::nullopt;
+  return reply_error(call.reply, error);
 }
 
 // Returns what has been read from `in`, or else writes its error. No argument may be left.

@@ -13,8 +13,7 @@ namespace {
 // Returns how many fields are new. None: the reply is an error.
 std::optional<std::int64_t> put_fields(DataCall& call) {
   if (call.arguments() % 2 != 0) {
-    call.reply.error(texts::wrong_arity(call.request.command->name));
-    return std::nullopt;
+    return reply_error(call.reply, texts::wrong_arity(call.request.command->name));
   }
   auto* hash = call.open(1, Type::hash);
   if (hash == nullptr) return std::nullopt;

@@ -274,10 +274,7 @@ std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cur
       in.fail();
     }
   }
-  if (in.has_failed()) {
-    reply.error(in.error());
-    return std::nullopt;
-  }
+  if (in.has_failed()) return reply_error(reply, in.error());
   options.range = core::range_of_prefix(literal_prefix(options.pattern), request.database);
   if (const auto rest = cursors.find(cursor)) {
     options.range.begin = std::clamp(rest->begin, options.range.begin, options.range.end);

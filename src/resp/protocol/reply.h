@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "core/bytes.h"
@@ -88,6 +89,12 @@ class Reply {
   std::size_t begin_;
   core::Bytes out_;
 };
+
+// Writes the error, for a function that then returns none.
+inline std::nullopt_t reply_error(Reply& reply, core::BytesView error) {
+  reply.error(error);
+  return std::nullopt;
+}
 
 // A complete error reply, which is the same in both protocol versions.
 core::Bytes encoded_error(core::BytesView text);

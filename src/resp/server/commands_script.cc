@@ -185,9 +185,8 @@ std::optional<std::size_t> parse_key_count(DataCall& call) {
   const auto count = in.integer();
   in.require(std::cmp_less_equal(count, in.remaining()), texts::numkeys_too_large);
   in.require(count >= 0, "ERR Number of keys can't be negative");
-  if (!in.has_failed()) return static_cast<std::size_t>(count);
-  call.reply.error(in.error());
-  return std::nullopt;
+  if (in.has_failed()) return reply_error(call.reply, in.error());
+  return static_cast<std::size_t>(count);
 }
 
 void run_script(DataCall& call, core::BytesView name, std::size_t key_count) {

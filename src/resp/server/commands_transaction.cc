@@ -117,15 +117,11 @@ void unwatch(Caller caller, const Request&, Reply& reply) {
 std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   auto& service = caller.service;
   auto& session = caller.session;
-  if (!session.transaction) {
-    reply.error("ERR EXEC without MULTI");
-    return std::nullopt;
-  }
+  if (!session.transaction) return reply_error(reply, "ERR EXEC without MULTI");
   auto transaction = *std::exchange(session.transaction, std::nullopt);
   const auto watched = std::exchange(session.watched, nullptr);
   if (transaction.is_doomed || (watched && watched->is_incomplete)) {
-    reply.error(texts::exec_abort);
-    return std::nullopt;
+    return reply_error(reply, texts::exec_abort);
   }
 
   const Choices before = session;
@@ -142,8 +138,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   CpuTimer timer;
   const auto discard_for = [&](std::string_view error) {
     static_cast<Choices&>(session) = before;
-    reply.error(error);
-    return std::nullopt;
+    return reply_error(reply, error);
   };
   for (auto& request : transaction.queue) {
     core::Bytes made;
@@ -233,10 +228,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
 
 std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& reply) {
   auto& session = caller.session;
-  if (session.transaction) {
-    reply.error("ERR WATCH inside MULTI is not allowed");
-    return std::nullopt;
-  }
+  if (session.transaction) return reply_error(reply, "ERR WATCH inside MULTI is not allowed");
   if (!session.watched) session.watched = std::make_shared<WatchedKeys>();
   node::LocalCall call;
   call.want = ports::Want::heads;
@@ -248,8 +240,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   if (session.watched->bytes + bytes > limits::client_free_bytes &&
       !caller.service.has_memory(bytes + caller.service.settings.budget().headroom())) {
     session.watched->is_incomplete = true;
-    reply.error(texts::out_of_memory);
-    return std::nullopt;
+    return reply_error(reply, texts::out_of_memory);
   }
   call.body = [watched = session.watched, keys = call.keys](node::RecordAccess& records) {
     for (const auto& key : keys) records.last_change(key);
