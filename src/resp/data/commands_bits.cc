@@ -92,18 +92,11 @@ struct BitRange {
 std::optional<BitRange> bit_range_at(DataCall& call, std::size_t index) {
   if (call.arguments() > index + 3) return reply_error(call, texts::syntax);
   BitRange range;
-  for (auto* const bound : {&range.first, &range.last}) {
-    if (index == call.arguments()) return range;
-    const auto number = integer_at(call, index++);
-    if (!number) return std::nullopt;
-    *bound = *number;
-  }
-  if (is_word_at(call, index, "bit")) {
-    range.unit = 1;
-  } else if (index < call.arguments() && !is_word_at(call, index, "byte")) {
-    return reply_error(call, texts::syntax);
-  }
-  return range;
+  ArgumentReader in{call.request.arguments, index};
+  if (in.has_more()) range.first = in.integer();
+  if (in.has_more()) range.last = in.integer();
+  if (!in.accept("byte") && in.accept("bit")) range.unit = 1;
+  return options_or_error(call, in, range);
 }
 
 std::uint64_t count_ones(core::BytesView bytes, std::uint64_t at, std::uint64_t end) {

@@ -11,10 +11,11 @@
 #include <optional>
 
 #include "core/little_endian.h"
-#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -160,16 +161,13 @@ void renamenx(DataCall& call) { rename_key(call, false); }
 void copy(DataCall& call) {
   auto database = call.request.database;
   bool replaces = false;
-  for (std::size_t at = 3; at < call.arguments(); ++at) {
-    if (is_word_at(call, at, "replace")) {
-      replaces = true;
-    } else if (is_word_at(call, at, "db") && at + 1 < call.arguments()) {
-      const auto other = parse_database(call.argument(++at));
-      if (!other) return call.reply.error(other.error());
-      database = *other;
-    } else {
-      return call.reply.error(texts::syntax);
-    }
+  ArgumentReader in{call.request.arguments, 3};
+  while (in.has_more()) {
+    if (in.accept_flag("replace", replaces)) continue;
+    if (!in.accept("db", 1)) return call.reply.error(texts::syntax);
+    const auto other = parse_database(in.next());
+    if (!other) return call.reply.error(other.error());
+    database = *other;
   }
   const auto target = core::encode_key(call.argument(2), database);
   if (target == call.request.key(1)) return call.reply.error(same_objects);

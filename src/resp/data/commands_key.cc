@@ -9,8 +9,8 @@
 #include "resp/data/elements.h"
 #include "resp/data/expiry.h"
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
-#include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -146,11 +146,9 @@ void object_idletime(DataCall& call) {
 
 // The size on disk, before compression. Records stay in memory only as long as they are cached.
 void memory_usage(DataCall& call) {
-  for (std::size_t at = 3; at < call.arguments(); at += 2) {
-    if (!core::equals_ignoring_case(call.argument(at), "samples") || at + 1 == call.arguments()) {
-      return call.reply.error(texts::syntax);
-    }
-  }
+  ArgumentReader in{call.request.arguments, 3};
+  while (in.accept("samples", 1)) in.next();
+  if (!in.finish()) return call.reply.error(in.error());
   const auto overhead = call.request.key(2).size() + core::record_header_bytes_max;
   if (const auto state = call.describe(2); state.type > Type::string) {
     const auto records = std::max<std::uint64_t>(state.size, 1);  // A stream may be empty.

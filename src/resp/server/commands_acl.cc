@@ -11,6 +11,7 @@
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/permissions.h"
+#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -70,8 +71,7 @@ void acl_cat(Caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   if (words.size() > 3) return reply.error(texts::syntax);
   if (words.size() == 2) return reply.bulks(all_categories());
-  auto category = words[2].substr(0, 128);
-  std::ranges::transform(category, category.begin(), core::to_lower);
+  const auto category = in_lower_case(words[2].substr(0, 128));
   if (!is_category(category)) return reply.error("ERR Unknown category '" + category + "'");
   std::vector<std::string_view> names;
   for (const auto& row : command_table()) {
