@@ -200,7 +200,11 @@ void reply_sighting(Reply& reply, const GeoSearch& search, const Sighting& sight
   if (search.with_point) reply_point(reply, point_of_score(score));
 }
 
-void run_search(DataCall& call, const GeoSearch& search) {
+// Reads the remaining options first.
+void run_search(DataCall& call, ArgumentReader& in, bool has_area, GeoSearch& search) {
+  const bool may_store = call.request.command->has(flag_write);
+  while (in.has_more()) read_search_option(in, may_store, has_area, search);
+  if (in.has_failed()) return call.reply.error(in.error());
   if (const auto error = geo_search_error(call, search); !error.empty()) {
     return call.reply.error(error);
   }
@@ -220,17 +224,10 @@ void run_search(DataCall& call, const GeoSearch& search) {
   store_result(call, call.request.key(search.target), Type::zset, result);
 }
 
-void search_with_options(DataCall& call, ArgumentReader& in, bool has_area, GeoSearch& search) {
-  const bool may_store = call.request.command->has(flag_write);
-  while (in.has_more()) read_search_option(in, may_store, has_area, search);
-  if (in.has_failed()) return call.reply.error(in.error());
-  run_search(call, search);
-}
-
 void search_by_options(DataCall& call, std::size_t key) {
   GeoSearch search{.zset = call.open(key, Type::zset), .target = key - 1};
   ArgumentReader in{call.request.arguments, key + 1};
-  if (search.zset != nullptr) search_with_options(call, in, false, search);
+  if (search.zset != nullptr) run_search(call, in, false, search);
 }
 
 void search_by_radius(DataCall& call, void (*read_centre)(ArgumentReader&, GeoSearch&)) {
@@ -239,7 +236,7 @@ void search_by_radius(DataCall& call, void (*read_centre)(ArgumentReader&, GeoSe
   ArgumentReader in{call.request.arguments, 2};
   read_centre(in, search);
   read_size(in, true, search);
-  search_with_options(call, in, true, search);
+  run_search(call, in, true, search);
 }
 
 // Replies an array, with one item for each argument behind the key.

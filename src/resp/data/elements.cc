@@ -24,6 +24,38 @@ Shape shape_in(Protocol protocol, Shape shape) {
   return protocol == Protocol::resp3 ? Shape::nested : Shape::flat;
 }
 
+// Returns the number for the reply.
+std::uint64_t put_members(node::Collection& zset, const ScoreRules& rules,
+                          std::span<const Element> members) {
+  const bool must_look = rules.only_new || rules.only_present || rules.only_greater ||
+                         rules.only_less || rules.counts_changed;
+  std::uint64_t counted = 0;
+  for (const auto& member : members) {
+    const auto found = must_look ? zset.find(Type::zset, member.name) : std::nullopt;
+    const auto present = found ? std::optional{found->score} : std::nullopt;
+    if (!rules.allow(present, member.score)) continue;
+    const bool is_new = zset.put(Type::zset, member);
+    counted += is_new || (rules.counts_changed && present != member.score) ? 1 : 0;
+  }
+  return counted;
+}
+
+// The progress is the number of members done, and the number for the reply.
+void put_next_members(DataCall& call, node::Collection& zset, const ScoreRules& rules,
+                      std::span<const Element> members) {
+  auto& progress = call.budget->progress;
+  progress.resize(2);
+  const auto begin = std::min<std::size_t>(core::from_little_endian(progress[0]), members.size());
+  auto end = begin;
+  while (end < members.size() && charge_change(call, Type::zset, members[end])) ++end;
+  call.budget->has_more = end < members.size();
+  if (call.budget->has_more && !call.budget->is_split) return;
+  const auto counted = core::from_little_endian(progress[1]) +
+                       put_members(zset, rules, members.subspan(begin, end - begin));
+  if (!call.budget->has_more) return call.reply.count(counted);
+  progress = {core::little_endian(end), core::little_endian(counted)};
+}
+
 }
 
 ElementWriter::ElementWriter(Reply& reply, Type type, Shape shape)
@@ -170,42 +202,6 @@ bool ScoreRules::allow(std::optional<double> present, double wanted) const {
   if (!present) return !only_present;
   if (only_new || (only_greater && wanted <= *present)) return false;
   return !(only_less && wanted >= *present);
-}
-
-namespace {
-
-// Returns the number for the reply.
-std::uint64_t put_members(node::Collection& zset, const ScoreRules& rules,
-                          std::span<const Element> members) {
-  const bool must_look = rules.only_new || rules.only_present || rules.only_greater ||
-                         rules.only_less || rules.counts_changed;
-  std::uint64_t counted = 0;
-  for (const auto& member : members) {
-    const auto found = must_look ? zset.find(Type::zset, member.name) : std::nullopt;
-    const auto present = found ? std::optional{found->score} : std::nullopt;
-    if (!rules.allow(present, member.score)) continue;
-    const bool is_new = zset.put(Type::zset, member);
-    counted += is_new || (rules.counts_changed && present != member.score) ? 1 : 0;
-  }
-  return counted;
-}
-
-// The progress is the number of members done, and the number for the reply.
-void put_next_members(DataCall& call, node::Collection& zset, const ScoreRules& rules,
-                      std::span<const Element> members) {
-  auto& progress = call.budget->progress;
-  progress.resize(2);
-  const auto begin = std::min<std::size_t>(core::from_little_endian(progress[0]), members.size());
-  auto end = begin;
-  while (end < members.size() && charge_change(call, Type::zset, members[end])) ++end;
-  call.budget->has_more = end < members.size();
-  if (call.budget->has_more && !call.budget->is_split) return;
-  const auto counted = core::from_little_endian(progress[1]) +
-                       put_members(zset, rules, members.subspan(begin, end - begin));
-  if (!call.budget->has_more) return call.reply.count(counted);
-  progress = {core::little_endian(end), core::little_endian(counted)};
-}
-
 }
 
 void put_scored(DataCall& call, const ScoreRules& rules, std::span<const Element> members) {
