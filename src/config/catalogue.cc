@@ -449,8 +449,8 @@ constexpr std::array table{
             "testing whether other nodes can connect to this host",
             [](const Written& value, Settings& to) {
               using enum membership::Role;
-              to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
-              return to.peers.role != unknown || value.text == "auto";
+              return put_choice(value, {{"auto", unknown}, {"hub", hub}, {"spoke", spoke}},
+                                to.peers.role);
             }},
     Setting{
         "peers", "forget_after", Shape::text, "auto",
@@ -469,10 +469,9 @@ constexpr std::array table{
             "Which links trade latency for lower bandwidth use. \"auto\" selects links that leave "
             "the local network",
             [](const Written& value, Settings& to) {
-              to.peers.metering.reset();
-              if (value.text == "all") to.peers.metering = node::Metering::always;
-              if (value.text == "none") to.peers.metering = node::Metering::never;
-              return to.peers.metering || value.text == "auto";
+              using enum node::Metering;
+              return put_choice(value, {{"auto", std::nullopt}, {"all", always}, {"none", never}},
+                                to.peers.metering);
             }},
     Setting{"peers", "compression", Shape::boolean, "true", "true or false",
             "Compress the records that this node sends to its peers",

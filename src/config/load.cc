@@ -92,8 +92,10 @@ std::vector<Assignment> defaults() {
 }
 
 // Replaces the values in `effective`, which is in the order of the catalogue, by those of `source`.
-core::Result<void> overlay(std::vector<Assignment>& effective, std::vector<Assignment> source) {
-  for (auto& assignment : source) {
+core::Result<void> overlay(std::vector<Assignment>& effective,
+                           core::Result<std::vector<Assignment>> source) {
+  if (!source) return std::unexpected(source.error());
+  for (auto& assignment : *source) {
     const auto* const setting = find_setting(assignment.section, assignment.key);
     const bool is_empty_section = assignment.key.empty() && is_section(assignment.section);
     if (is_empty_section) continue;
@@ -171,14 +173,9 @@ core::Result<Settings> parse_all(const std::vector<Assignment>& effective) {
 
 core::Result<std::vector<Assignment>> gather(const Flags& flags, const Environment& environment) {
   auto effective = defaults();
-  std::vector<core::Result<std::vector<Assignment>>> sources;
-  if (flags.config_file) sources.push_back(from_file(*flags.config_file));
-  sources.push_back(from_environment(environment));
-  sources.push_back(flags.assignments);
-  for (auto& source : sources) {
-    if (!source) return std::unexpected(source.error());
-    STARLING_TRY(overlay(effective, *std::move(source)));
-  }
+  if (flags.config_file) STARLING_TRY(overlay(effective, from_file(*flags.config_file)));
+  STARLING_TRY(overlay(effective, from_environment(environment)));
+  STARLING_TRY(overlay(effective, flags.assignments));
   return effective;
 }
 
@@ -202,7 +199,7 @@ std::string printed(std::span<const Assignment> assignments) {
 std::string checked(std::span<const Assignment> assignments,
                     const std::vector<std::string>& warnings) {
   const auto count = [&](Source source) {
-    return std::to_string(std::ranges::count(assignments, source, &Assignment::source));
+    return std::ranges::count(assignments, source, &Assignment::source);
   };
   std::string text = fmt::format(
       "the configuration is valid: {} settings from the file, {} from the environment, {} from "

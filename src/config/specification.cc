@@ -27,6 +27,11 @@ constexpr std::string_view check_section = "check.";
 constexpr std::size_t id_bytes_max = 64;
 constexpr std::uint64_t time_bound_ms_max = std::uint64_t{1'000'000} * 86'400'000;
 
+// 0 unless the value is a whole number without a sign.
+std::uint64_t number_or_zero(const Written& value) {
+  return value.shape == Shape::number ? parse_number(value.text).value_or(0) : 0;
+}
+
 std::optional<std::int64_t> parse_bound(const Written& value, policy::Unit unit) {
   const std::string_view text = value.text;
   std::optional<std::uint64_t> number;
@@ -103,11 +108,10 @@ class Reader {
       }
       made_.id = text;
     } else if (at.key == "version") {
-      const auto version = shape == Shape::number ? parse_number(text) : std::nullopt;
-      if (!version || *version == 0 || *version > policy::version_max) {
+      made_.version = number_or_zero(at.value);
+      if (made_.version == 0 || made_.version > policy::version_max) {
         return wrong(at, "it must be a whole number, starting from 1");
       }
-      made_.version = *version;
     } else if (at.key == "threshold") {
       const auto share = std::strtod(text.c_str(), nullptr);
       const bool is_number = shape == Shape::fraction || shape == Shape::number;
@@ -152,7 +156,7 @@ class Reader {
                      "run starling audit anchors start --dry-run");
       anchors.witnesses = items;
     } else if (at.key == "since") {
-      anchors.since = shape == Shape::number ? parse_number(text).value_or(0) : 0;
+      anchors.since = number_or_zero(at.value);
       if (anchors.since == 0 || anchors.since >= core::Hlc::ms_max / 1000)
         return wrong(at, "it must be a Unix time in seconds, as printed by date +%s");
     } else if (at.key == "verification") {
@@ -191,12 +195,10 @@ class Reader {
       if (!value) return wrong(at, std::string{"it must be "} + allowed_for(kind.unit));
       rule.bound = *value;
     } else if (at.key == "weight") {
-      const auto weight =
-          at.value.shape == Shape::number ? parse_number(at.value.text) : std::nullopt;
-      if (!weight || *weight == 0 || *weight > 1000) {
+      rule.weight = number_or_zero(at.value);
+      if (rule.weight == 0 || rule.weight > 1000) {
         return wrong(at, "it must be a whole number from 1 to 1000");
       }
-      rule.weight = *weight;
     } else if (at.key == "correct") {
       const auto kinds = policy::correction_kinds();
       const auto found = std::ranges::find(kinds, at.value.text, &policy::CorrectionKind::name);

@@ -7,7 +7,6 @@
 
 #include "core/limits.h"
 #include "net/address.h"
-#include "text/numbers.h"
 
 namespace starling::config {
 namespace {
@@ -32,10 +31,6 @@ std::optional<std::uint64_t> parse_with_unit(std::string_view text, std::span<co
   return *count * unit->factor;
 }
 
-}
-
-std::optional<std::uint64_t> parse_number(std::string_view text) {
-  return text::parse_number(text);
 }
 
 std::optional<std::uint64_t> parse_size(std::string_view text) {

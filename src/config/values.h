@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "text/numbers.h"
+
 namespace starling::config {
 
 inline constexpr std::uint64_t KiB = 1024;
@@ -19,8 +21,7 @@ std::optional<std::uint64_t> parse_size(std::string_view text);
 std::optional<std::uint64_t> parse_rate(std::string_view text);
 // A whole number with a unit, in milliseconds: "10ms", "1s", "5m", "12h", "30d".
 std::optional<std::uint64_t> parse_milliseconds(std::string_view text);
-// Decimal, without sign.
-std::optional<std::uint64_t> parse_number(std::string_view text);
+using text::parse_number;
 // "0660": octal permissions, of at most 0777.
 std::optional<unsigned> parse_mode(std::string_view text);
 // Whether `text` can name a node or a cluster: not empty, short, without control characters.

@@ -30,19 +30,10 @@ std::vector<std::string> items_of(std::string_view words) {
 }
 
 Written from_words(Shape wanted, std::string_view words) {
-  switch (wanted) {
-    case Shape::list:
-      return {Shape::list, {}, items_of(words)};
-    case Shape::number:
-      if (is_whole_number(words)) return {Shape::number, std::string{words}, {}};
-      break;
-    case Shape::boolean:
-      if (words == "true" || words == "false") return {Shape::boolean, std::string{words}, {}};
-      break;
-    default:
-      break;
-  }
-  return {Shape::text, std::string{words}, {}};
+  if (wanted == Shape::list) return {Shape::list, {}, items_of(words)};
+  const bool fits = (wanted == Shape::number && is_whole_number(words)) ||
+                    (wanted == Shape::boolean && (words == "true" || words == "false"));
+  return {fits ? wanted : Shape::text, std::string{words}, {}};
 }
 
 std::string to_toml(const Written& value) {
