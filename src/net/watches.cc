@@ -8,35 +8,45 @@
 #include "core/assert.h"
 
 namespace starling::net {
+
+struct Watch {
+  union {
+    uv_handle_t handle;  // The fields with which each of the others begins.
+    uv_timer_t timer;
+    uv_signal_t signal;
+    uv_async_t async;
+  };
+  std::move_only_function<void()> callback;
+};
+
+// libuv uses a handle until its close callback, so the object that contains the handle is destroyed
+// there.
+void CloseWatch::operator()(Watch* watch) const {
+  uv_close(&watch->handle, [](uv_handle_t* handle) noexcept {
+    const std::unique_ptr<Watch> last{static_cast<Watch*>(handle->data)};
+  });
+}
+
 namespace {
 
 uv_loop_t* native(const EventLoop& loop) { return static_cast<uv_loop_t*>(loop.native()); }
 
-// libuv uses a handle until its close callback, so the object that contains the handle is destroyed
-// there.
-template <typename Impl>
-void close_handle(Impl* impl) {
-  impl->handle.data = impl;
-  uv_close(reinterpret_cast<uv_handle_t*>(&impl->handle), [](uv_handle_t* handle) noexcept {
-    const std::unique_ptr<Impl> last{static_cast<Impl*>(handle->data)};
-  });
+// The caller initialises the handle. libuv leaves its `data` as it is.
+std::unique_ptr<Watch, CloseWatch> make_watch(std::move_only_function<void()> callback) {
+  std::unique_ptr<Watch, CloseWatch> watch{std::make_unique<Watch>().release()};
+  watch->handle.data = watch.get();
+  watch->callback = std::move(callback);
+  return watch;
 }
+
+void call_watch(void* data) { static_cast<Watch*>(data)->callback(); }
 
 }
 
 // ---- Timer ------------------------------------------------------------------------------------
-struct Timer::Impl {
-  uv_timer_t handle;
-  std::move_only_function<void()> callback;
-};
-
-void Timer::Close::operator()(Impl* impl) const { close_handle(impl); }
-
 Timer::Timer(EventLoop& loop, std::move_only_function<void()> callback)
-    : impl_{std::make_unique<Impl>().release()} {
-  STARLING_ASSERT(uv_timer_init(native(loop), &impl_->handle) == 0);
-  impl_->handle.data = impl_.get();
-  impl_->callback = std::move(callback);
+    : watch_{make_watch(std::move(callback))} {
+  STARLING_ASSERT(uv_timer_init(native(loop), &watch_->timer) == 0);
 }
 
 void Timer::arm(core::Instant at) {
@@ -46,53 +56,29 @@ void Timer::arm(core::Instant at) {
   const auto moment =
       std::chrono::ceil<std::chrono::milliseconds>(left + core::Duration{uv_hrtime()});
   const auto due = left == core::Duration{} ? 0 : static_cast<std::uint64_t>(moment.count());
-  const auto now = uv_now(impl_->handle.loop);
-  const auto on_timer = [](uv_timer_t* timer) noexcept {
-    static_cast<Impl*>(timer->data)->callback();
-  };
-  STARLING_ASSERT(uv_timer_start(&impl_->handle, on_timer, due - std::min(due, now), 0) == 0);
+  const auto now = uv_now(watch_->timer.loop);
+  const auto on_timer = [](uv_timer_t* timer) noexcept { call_watch(timer->data); };
+  STARLING_ASSERT(uv_timer_start(&watch_->timer, on_timer, due - std::min(due, now), 0) == 0);
 }
 
-void Timer::disarm() { uv_timer_stop(&impl_->handle); }
+void Timer::disarm() { uv_timer_stop(&watch_->timer); }
 
 // ---- SignalWatch ------------------------------------------------------------------------------
-struct SignalWatch::Impl {
-  uv_signal_t handle;
-  std::move_only_function<void()> callback;
-};
-
-void SignalWatch::Close::operator()(Impl* impl) const { close_handle(impl); }
-
 SignalWatch::SignalWatch(EventLoop& loop, int number, std::move_only_function<void()> callback)
-    : impl_{std::make_unique<Impl>().release()} {
-  STARLING_ASSERT(uv_signal_init(native(loop), &impl_->handle) == 0);
-  impl_->handle.data = impl_.get();
-  impl_->callback = std::move(callback);
-  const auto on_signal = [](uv_signal_t* signal, int) noexcept {
-    static_cast<Impl*>(signal->data)->callback();
-  };
-  STARLING_ASSERT(uv_signal_start(&impl_->handle, on_signal, number) == 0);
+    : watch_{make_watch(std::move(callback))} {
+  STARLING_ASSERT(uv_signal_init(native(loop), &watch_->signal) == 0);
+  const auto on_signal = [](uv_signal_t* signal, int) noexcept { call_watch(signal->data); };
+  STARLING_ASSERT(uv_signal_start(&watch_->signal, on_signal, number) == 0);
 }
 
 // ---- Wakeup -----------------------------------------------------------------------------------
-struct Wakeup::Impl {
-  uv_async_t handle;
-  std::move_only_function<void()> callback;
-};
-
-void Wakeup::Close::operator()(Impl* impl) const { close_handle(impl); }
-
 Wakeup::Wakeup(EventLoop& loop, std::move_only_function<void()> callback)
-    : impl_{std::make_unique<Impl>().release()} {
-  const auto on_async = [](uv_async_t* async) noexcept {
-    static_cast<Impl*>(async->data)->callback();
-  };
-  STARLING_ASSERT(uv_async_init(native(loop), &impl_->handle, on_async) == 0);
-  impl_->handle.data = impl_.get();
-  impl_->callback = std::move(callback);
+    : watch_{make_watch(std::move(callback))} {
+  const auto on_async = [](uv_async_t* async) noexcept { call_watch(async->data); };
+  STARLING_ASSERT(uv_async_init(native(loop), &watch_->async, on_async) == 0);
 }
 
-void Wakeup::signal() { uv_async_send(&impl_->handle); }
+void Wakeup::signal() { uv_async_send(&watch_->async); }
 
 // ---- DescriptorWatch --------------------------------------------------------------------------
 struct DescriptorWatch::Impl final : Polled {

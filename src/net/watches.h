@@ -12,6 +12,12 @@
 
 namespace starling::net {
 
+// A libuv handle and its callback.
+struct Watch;
+struct CloseWatch {
+  void operator()(Watch* watch) const;
+};
+
 // Fires once per arm(). Never early; late by at most the length of a turn plus one millisecond.
 class Timer {
  public:
@@ -22,11 +28,7 @@ class Timer {
   void disarm();
 
  private:
-  struct Impl;
-  struct Close {
-    void operator()(Impl* impl) const;
-  };
-  std::unique_ptr<Impl, Close> impl_;
+  std::unique_ptr<Watch, CloseWatch> watch_;
 };
 
 class SignalWatch {
@@ -35,11 +37,7 @@ class SignalWatch {
   SignalWatch(EventLoop& loop, int number, std::move_only_function<void()> callback);
 
  private:
-  struct Impl;
-  struct Close {
-    void operator()(Impl* impl) const;
-  };
-  std::unique_ptr<Impl, Close> impl_;
+  std::unique_ptr<Watch, CloseWatch> watch_;
 };
 
 // Several signals before the callback runs result in one call.
@@ -51,11 +49,7 @@ class Wakeup {
   void signal();
 
  private:
-  struct Impl;
-  struct Close {
-    void operator()(Impl* impl) const;
-  };
-  std::unique_ptr<Impl, Close> impl_;
+  std::unique_ptr<Watch, CloseWatch> watch_;
 };
 
 // Watches a descriptor that another library owns. It must close the descriptor only after this
