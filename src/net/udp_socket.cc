@@ -20,7 +20,6 @@ struct UdpSocket::Impl final : Polled {
   Descriptor socket;
   const int family;
   Receive on_receive;
-  UdpCounters counters;
 
   Impl(EventLoop& on, Descriptor bound, int of_family, Receive called)
       : Polled{on, bound.number()},
@@ -42,9 +41,7 @@ struct UdpSocket::Impl final : Polled {
       if (count < 0) return;  // Nothing left, or an error report for an earlier datagram.
       const auto sender = from_native(*address);
       if (!sender) continue;
-      const auto size = static_cast<std::size_t>(count);
-      counters.bytes_in += size;
-      on_receive(*sender, {buffer.data(), size});
+      on_receive(*sender, {buffer.data(), static_cast<std::size_t>(count)});
     }
   }
 };
@@ -69,16 +66,10 @@ bool UdpSocket::send(const SocketAddress& to, core::BytesView bytes) {
   auto& in = *impl_;
   const auto native = to_native(to, in.family);
   const bool reachable = in.family == AF_INET6 || to.is_ipv4();
-  if (!reachable || sendto(in.socket.number(), bytes.data(), bytes.size(), MSG_DONTWAIT,
-                           native.get(), native.length) < 0) {
-    return false;
-  }
-  in.counters.bytes_out += bytes.size();
-  return true;
+  return reachable && sendto(in.socket.number(), bytes.data(), bytes.size(), MSG_DONTWAIT,
+                             native.get(), native.length) >= 0;
 }
 
 SocketAddress UdpSocket::address() const { return local_address(impl_->socket.number()); }
-
-const UdpCounters& UdpSocket::counters() const { return impl_->counters; }
 
 }

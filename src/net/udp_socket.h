@@ -2,7 +2,6 @@
 // A bound UDP socket. Sending never blocks: a datagram is dropped if the kernel cannot accept it
 // immediately.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 
@@ -12,11 +11,6 @@
 #include "net/event_loop.h"
 
 namespace starling::net {
-
-struct UdpCounters {
-  std::uint64_t bytes_in = 0;
-  std::uint64_t bytes_out = 0;
-};
 
 class UdpSocket {
  public:
@@ -33,7 +27,6 @@ class UdpSocket {
 
   // With the real port if port 0 was requested.
   SocketAddress address() const;
-  const UdpCounters& counters() const;
 
  private:
   struct Impl;

@@ -41,8 +41,9 @@ void Datagrams::send(const node::SendDatagram& effect) {
   const auto address = names_.find(effect.to);
   if (!address) return;
   const auto sealed = channels_.seal(effect.peer, *bytes);
-  if (sealed && socket_->send(*address, *sealed))
-    traffic_[effect.peer].out += packet_bytes_of(*sealed, *address);
+  if (!sealed || !socket_->send(*address, *sealed)) return;
+  counters_.bytes_out += sealed->size();
+  traffic_[effect.peer].out += packet_bytes_of(*sealed, *address);
 }
 
 void Datagrams::use_beacons(core::BytesView cluster_secret,
@@ -57,7 +58,8 @@ void Datagrams::send_beacon() {
   for (const auto& [here, everyone] : net::local_networks(ours.port())) {
     if (!beacons_ || (!ours.is_any() && ours != here)) continue;
     beacons_from_.insert(here);
-    socket_->send(everyone, beacons_->make(here));
+    const auto beacon = beacons_->make(here);
+    if (socket_->send(everyone, beacon)) counters_.bytes_out += beacon.size();
   }
 }
 
@@ -67,6 +69,7 @@ core::Result<node::Datagram> Datagrams::read(core::BytesView bytes) {
 }
 
 void Datagrams::on_receive(const net::SocketAddress& from, core::BytesView bytes) {
+  counters_.bytes_in += bytes.size();
   if (beacons_ && beacons_->is_beacon(bytes, from)) {
     // The kernel delivers our own ones, too.
     if (!beacons_from_.contains(from)) beacon_sink_({from.to_text()});
@@ -81,14 +84,6 @@ void Datagrams::on_receive(const net::SocketAddress& from, core::BytesView bytes
   }
   traffic_[datagram->sender].in += packet_bytes_of(bytes, from);
   sink_({from.to_text(), std::move(*datagram)});
-}
-
-DatagramCounters Datagrams::counters() const {
-  auto all = counters_;
-  const auto& socket = socket_->counters();
-  all.bytes_in = socket.bytes_in;
-  all.bytes_out = socket.bytes_out;
-  return all;
 }
 
 }

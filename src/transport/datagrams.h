@@ -46,7 +46,7 @@ class Datagrams {
   void send_beacon();
 
   net::SocketAddress address() const { return socket_->address(); }
-  DatagramCounters counters() const;
+  const DatagramCounters& counters() const { return counters_; }
   // The bytes of IP packets since the last call.
   pacing::TrafficByPeer take_traffic() { return std::exchange(traffic_, {}); }
 

@@ -31,7 +31,6 @@ TEST_CASE("datagrams travel both ways and carry their sender's address") {
   REQUIRE(run_until(loop, [&] { return !at_a.empty(); }));
   CHECK(at_b == "ping");
   CHECK(at_a == "pong");
-  CHECK(b->counters().bytes_out == 4);
 }
 
 TEST_CASE("send tells whether a datagram was sent") {
@@ -39,7 +38,6 @@ TEST_CASE("send tells whether a datagram was sent") {
   const auto socket = UdpSocket::bind(loop, on_loopback(), [](const auto&, auto) {}).value();
   CHECK_FALSE(socket->send(SocketAddress::parse("[::1]:9").value(), "no route"));
   CHECK_FALSE(socket->send(on_loopback(9), std::string(70'000, 'x')));
-  CHECK(socket->counters().bytes_out == 0);
 }
 
 TEST_CASE("a port in use gives an error that names the address and a remedy") {
