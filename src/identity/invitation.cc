@@ -81,14 +81,11 @@ core::Result<Invitation> parse_invitation(std::string_view line) {
     return damaged;
   }
   core::ByteReader in{*content};
-  Invitation invitation{.cluster = {in.number(cluster_bytes)},
-                        .key = core::Bytes{in.bytes(key_hash_bytes)},
-                        .pass = core::Bytes{in.bytes(pass_bytes)},
-                        .addresses = {}};
-  for (const auto address : core::split(addresses, ',')) {
-    invitation.addresses.emplace_back(address);
-  }
-  return invitation;
+  const auto listed = core::split(addresses, ',');
+  return Invitation{.cluster = {in.number(cluster_bytes)},
+                    .key = core::Bytes{in.bytes(key_hash_bytes)},
+                    .pass = core::Bytes{in.bytes(pass_bytes)},
+                    .addresses = std::vector<std::string>(listed.begin(), listed.end())};
 }
 
 // ---- passes -------------------------------------------------------------------------------------

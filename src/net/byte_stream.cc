@@ -75,8 +75,7 @@ struct PacketCount {
 bool would_block(int error) { return error == EAGAIN || error == EWOULDBLOCK; }
 
 void set_retransmission_timeout(int socket, std::chrono::milliseconds timeout) {
-  const auto ms = static_cast<int>(timeout.count());
-  static_cast<void>(setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms));
+  set_option(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(timeout.count()));
 }
 
 // Whether closing the socket discards its data and resets the connection.
@@ -421,9 +420,7 @@ bool ByteStream::has_lost_packets() const {
 }
 
 void ByteStream::limit_unsent(std::size_t bytes) {
-  const auto value = static_cast<int>(bytes);
-  static_cast<void>(
-      setsockopt(impl_->socket.number(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value));
+  set_option(impl_->socket.number(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(bytes));
 }
 
 void ByteStream::outlive_outages() {

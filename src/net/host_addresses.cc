@@ -14,8 +14,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <memory>
+#include <fstream>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "net/descriptor.h"
@@ -97,17 +98,12 @@ void add_ipv4(std::uint16_t port, std::vector<Found>& found) {
 // "20010db8000000000000000000000001 02 40 00 80 eth0": address, interface, length of the prefix,
 // scope, flags.
 void add_ipv6(std::uint16_t port, std::vector<Found>& found) {
-  struct Close {
-    void operator()(std::FILE* open) const { std::fclose(open); }
-  };
-  const std::unique_ptr<std::FILE, Close> file{std::fopen("/proc/net/if_inet6", "re")};
-  std::array<char, 256> line{};
-  while (file && found.size() < 2 * interfaces_max &&
-         std::fgets(line.data(), line.size(), file.get())) {
+  std::ifstream file{"/proc/net/if_inet6"};
+  for (std::string line; found.size() < 2 * interfaces_max && std::getline(file, line);) {
     std::array<char, 33> digits{};
     unsigned scope = 0;
     unsigned flags = 0;
-    if (std::sscanf(line.data(), "%32s %*x %*x %x %x", digits.data(), &scope, &flags) != 3)
+    if (std::sscanf(line.c_str(), "%32s %*x %*x %x %x", digits.data(), &scope, &flags) != 3)
       continue;
     constexpr unsigned unusable =
         0x01 | 0x08 | 0x20 | 0x40;                        // Temporary, duplicate, old, not ready.

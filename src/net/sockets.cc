@@ -17,11 +17,6 @@ namespace {
 
 constexpr int backlog = 511;
 
-void set_option(int socket, int level, int option, int value) {
-  // These options only improve behaviour, so a failure is ignored.
-  static_cast<void>(setsockopt(socket, level, option, &value, sizeof value));
-}
-
 core::Result<Descriptor> open_socket(int family, int type) {
   Descriptor socket{::socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
   if (socket) return socket;
@@ -72,6 +67,10 @@ core::Result<void> make_way(const std::string& path, const sockaddr_un& address)
   return {};
 }
 
+}
+
+void set_option(int socket, int level, int option, int value) {
+  static_cast<void>(setsockopt(socket, level, option, &value, sizeof value));
 }
 
 core::Result<Descriptor> open_bound(const SocketAddress& address, SocketKind kind) {

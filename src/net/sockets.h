@@ -20,6 +20,8 @@ core::Result<Descriptor> open_connecting(const SocketAddress& address, const Soc
 
 core::Result<Descriptor> open_unix_listener(const std::string& path, unsigned mode);
 
+// For options that only improve behaviour, so a failure is ignored.
+void set_option(int socket, int level, int option, int value);
 // Small writes are sent immediately, and the kernel detects dead peers too.
 void tune_stream(int socket);
 // Caps the kernel's retransmission timeout at one second. False if the kernel cannot do that.

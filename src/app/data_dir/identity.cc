@@ -153,7 +153,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.first_sync = static_cast<node::FirstSync>(facts.number(ports::Meta::first_sync));
   persisted.forgotten_by = {facts.number(ports::Meta::forgotten_by)};
   persisted.forgotten_in = facts.number(ports::Meta::forgotten_in);
-  if (!facts.outcome) return std::unexpected(facts.outcome.error());
+  STARLING_TRY(facts.outcome);
   return identity;
 }
 
@@ -189,12 +189,10 @@ core::Result<bool> forget_id_if_alone(ports::Store& store) {
 }
 
 core::Result<void> note_loss(ports::Store& store) {
-  Facts facts{store};
-  const auto id = facts.take(read_identity(store)).id;
-  const core::Hlc lease{facts.number(ports::Meta::clock_lease)};
-  auto roster = facts.take(read_roster(store));
-  const auto first_sync = facts.number(ports::Meta::first_sync);
-  if (!facts.outcome) return facts.outcome;
+  const auto identity = STARLING_TRY(read_identity(store));
+  const auto lease = STARLING_TRY(read_number(store, ports::Meta::clock_lease));
+  auto roster = STARLING_TRY(read_roster(store));
+  const auto first_sync = STARLING_TRY(read_number(store, ports::Meta::first_sync));
   ports::Batch batch;
   if (roster.size() > 1 && first_sync != std::to_underlying(node::FirstSync::blocking))
     batch.meta.push_back(first_sync_fact(node::FirstSync::after_loss));
@@ -203,10 +201,10 @@ core::Result<void> note_loss(ports::Store& store) {
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::purge_progress, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
-  if (roster.contains(id)) {
+  if (roster.contains(identity.id)) {
     auto membership_history = roster.membership_history();
     // No record in this store is stamped above the clock lease.
-    membership_history.add({.id = id, .lost = lease});
+    membership_history.add({.id = identity.id, .lost = core::Hlc{lease}});
     STARLING_TRY(roster.follow(std::move(membership_history)));
     batch.meta.emplace_back(ports::Meta::roster, roster.encode());
   }

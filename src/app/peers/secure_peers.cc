@@ -55,10 +55,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                       const bool is_barred = credentials_.restored_from && id != credentials_.id;
                       return is_barred ? node::PeerTrust::stranger : trust_of(id, key);
                     },
-                .welcome =
-                    [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {
-                      welcome(std::move(pass), std::move(joiner_key), std::move(answer));
-                    },
+                .welcome = std::bind_front(&SecurePeers::welcome, this),
                 .secret = credentials_.secret,
                 .key = credentials_.key.hash(),
                 .accept_inviter =

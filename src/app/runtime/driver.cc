@@ -1,8 +1,8 @@
 #include "app/runtime/driver.h"
 
-#include <memory>
 #include <utility>
 
+#include "app/runtime/submit_job.h"
 #include "core/assert.h"
 #include "store/fetch_many.h"
 
@@ -121,20 +121,14 @@ std::optional<core::Instant> Driver::oldest_job() const {
 }
 
 void Driver::run_on(net::WorkerPool& workers, Job job) {
-  // Shared by the job, which sets it on the worker, and the completion, which reads it on the loop.
-  auto answer = std::make_shared<core::Result<node::Event>>(node::TimePassed{});
   const auto job_started = jobs_.insert(loop_.now().instant);
-  const bool is_taken =
-      workers.submit([job = std::move(job), answer]() mutable { *answer = job(); },
-                     [this, answer, job_started] {
-                       jobs_.erase(job_started);
-                       if (!*answer) return outlets_.give_up(answer->error());
-                       if (auto* const written = std::get_if<node::Written>(&**answer)) {
-                         on_written(*written);
-                       } else {
-                         deliver(std::move(**answer));
-                       }
-                     });
+  const auto finish = [this, job_started](core::Result<node::Event>&& answer) {
+    jobs_.erase(job_started);
+    if (!answer) return outlets_.give_up(answer.error());
+    if (auto* const written = std::get_if<node::Written>(&*answer)) return on_written(*written);
+    deliver(*std::move(answer));
+  };
+  const bool is_taken = submit_job(workers, std::move(job), finish);
   // The node limits its fetches, listings and syncs to well below the capacity of the pool.
   STARLING_ASSERT(is_taken);
 }
