@@ -303,8 +303,7 @@ struct LinkPool::Impl final : LinkOwner {
     if (earlier == nullptr || earlier->buffer()->number() != number) return nullptr;
     earlier->close();  // What it still received would not be counted.
     if (is_up(*earlier)) {
-      put_to_sleep(link.peer().node);
-      sink(node::LinkDown{link.peer().node, "replaced by a newer connection", true});
+      sink(put_to_sleep(link.peer().node, "replaced by a newer connection"));
     }
     return earlier->release_buffer();
   }
@@ -410,8 +409,7 @@ struct LinkPool::Impl final : LinkOwner {
   void on_silent(PeerLink& link) override {
     const auto peer = link.peer().node;
     if (is_up(link)) {
-      put_to_sleep(peer);
-      sink(node::LinkDown{peer, "timed out waiting for data", true});
+      sink(put_to_sleep(peer, "timed out waiting for data"));
     } else {
       dial_beside(peer);
     }
@@ -430,9 +428,7 @@ struct LinkPool::Impl final : LinkOwner {
     const auto peer = link.peer().node;
     if (is_up(link)) {
       if (link.buffer() == nullptr) return lose(peer, reason);
-      put_to_sleep(peer);
-      sink(node::LinkDown{peer, reason, true});
-      return;
+      return sink(put_to_sleep(peer, reason));
     }
     const auto found = asleep.find(peer);
     if (found != asleep.end() && found->second.link.get() == &link) {
@@ -457,8 +453,8 @@ struct LinkPool::Impl final : LinkOwner {
     return found == up.end() ? nullptr : found->second.get();
   }
 
-  // The caller reports LinkDown.
-  void put_to_sleep(core::NodeId peer) {
+  // Returns the event that the caller must report.
+  [[nodiscard]] node::LinkDown put_to_sleep(core::NodeId peer, const std::string& reason) {
     auto link = std::move(up.extract(peer).mapped());
     const bool is_open = link->state() == PeerLink::State::up;
     asleep[peer] = {std::move(link), loop.now().instant};
@@ -467,6 +463,7 @@ struct LinkPool::Impl final : LinkOwner {
       end_asleep.arm(loop.now().instant + pause);
     }
     if (!is_open) dial_beside(peer);
+    return {peer, reason, true};
   }
 
   // Dials again, whether the old connection is open or not. The first one that works is used.
@@ -764,9 +761,8 @@ void LinkPool::on_datagram(core::NodeId peer) {
   if (const auto found = in.up.find(peer); found != in.up.end()) {
     if (!found->second->is_stuck_on_sign()) return;
     found->second->close();
-    in.put_to_sleep(peer);
     in.report_soon(
-        node::LinkDown{peer, "the connection is stuck, although datagrams still arrive", true});
+        in.put_to_sleep(peer, "the connection is stuck, although datagrams still arrive"));
   } else if (const auto old = in.asleep.find(peer); old != in.asleep.end()) {
     auto& link = *old->second.link;
     if (link.state() == PeerLink::State::up) {
@@ -791,8 +787,7 @@ void LinkPool::move(const membership::Address& address) {
   }
   for (const auto peer : cut_off) {
     in.up.find(peer)->second->close();
-    in.put_to_sleep(peer);
-    in.report_soon(node::LinkDown{peer, "this host's address changed", true});
+    in.report_soon(in.put_to_sleep(peer, "this host's address changed"));
   }
   for (const auto& [peer, old] : in.asleep) {
     if (old.link->state() != PeerLink::State::up || !old.link->stream().is_cut_off()) continue;
