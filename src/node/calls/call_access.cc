@@ -22,7 +22,7 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
 KeyState state_with_siblings(replica::Collection& collection) {
   auto state = collection.state();
   if (state.type != Type::string) return state;
-  if (const auto combined = collection.longest_combined())
+  if (const auto combined = collection.generations().longest_combined())
     state.expiry_ms = crdt::later_end(state.expiry_ms, combined->expiry_ms);
   return state;
 }
@@ -237,7 +237,7 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
     const auto& sibling = stored->record;
     if (!sibling.head.is_live(now_ms())) continue;
     if (crdt::Decimal::parse(sibling.value)) {
-      collection(key).amend_sibling(sibling_key, sibling.head.stamp, expiry_ms);
+      collection(key).generations().amend_sibling(sibling_key, sibling.head.stamp, expiry_ms);
     } else {
       transaction_.amend(sibling_key, expiry_ms);
     }

@@ -163,11 +163,11 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   const auto& entry = collection.entry();
   const auto generation = key.first_generation();
   const bool is_of_string =
-      key.kind != core::Kind::field &&
-      ((entry.has_string && generation == entry.floor) || collection.is_of_sibling(generation));
+      key.kind != core::Kind::field && ((entry.has_string && generation == entry.floor) ||
+                                        collection.generations().is_of_sibling(generation));
   if (key.kind == core::Kind::field) {
-    const bool is_news =
-        !key.is_ttl || collection.has_data_under(encoded) || transaction.has_cache_misses();
+    const bool is_news = !key.is_ttl || collection.generations().has_data_under(encoded) ||
+                         transaction.has_cache_misses();
     if (entry.has_expired && entry.is_empty() && entry.last_ended != core::Stamp{}) {
       // The field ended with its key, unless that expiry was of an earlier generation.
       if (is_news) shrunk_.emplace(key.base);
@@ -177,7 +177,7 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
   } else if (generation == entry.last_ended && !is_of_string) {
     // The key may have been created anew since.
     checks_.try_emplace(core::Bytes{key.base});
-    const bool has_expired = entry.has_expired && !collection.longest_combined();
+    const bool has_expired = entry.has_expired && !collection.generations().longest_combined();
     changed_.changes.push_back({core::Bytes{key.base}, has_expired ? How::expired : How::written});
   } else if (!is_of_string && (entry.hidden_since_ms != 0 || entry.sweep.is_counting())) {
     // The metadata does not name a generation that ended during a recount.
@@ -286,7 +286,8 @@ KeysChanged::Change KeyChanges::event_for(const core::Bytes& base) {
   auto& collection = replica_.transaction.collection(base);
   const auto type = collection.state().type;
   if (type > crdt::Type::string) return {base, How::element_written, 0, type};
-  if (type == crdt::Type::none && !collection.longest_combined()) return {base, How::deleted};
+  if (type == crdt::Type::none && !collection.generations().longest_combined())
+    return {base, How::deleted};
   return {base, collection.entry().is_empty() ? How::written : How::incremented};
 }
 

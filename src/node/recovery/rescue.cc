@@ -258,8 +258,8 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
     if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
     auto& collection = transaction.collection(core::key_for_users(listed.key));
     // The shares that this write had replaced have reached the members, or are on the list, too.
-    collection.keep_increments();
-    if (take) collection.restore_take(*take);
+    collection.shares().keep();
+    if (take) collection.shares().restore_take(*take);
     if (is_only_take) {
       entry.outcome = RescueOutcome::written;
     } else if (core::is_element(listed.key)) {
@@ -326,7 +326,8 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
   bool is_newer_here = entry.present && *entry.present > rescued && !has_uncounted;
   if (core::is_ttl_record(entry.key)) {
     // The members may have removed that TTL, and have purged the removal.
-    is_newer_here |= !rescued.tombstone && !entry.present && collection.has_data_under(entry.key);
+    is_newer_here |=
+        !rescued.tombstone && !entry.present && collection.generations().has_data_under(entry.key);
   } else if (core::is_element(entry.key)) {
     is_newer_here = is_newer_here && !follows_applied_delete(rescued.stamp, entry.present->stamp);
     is_newer_here |= !follows_applied_delete(rescued.stamp, collection.entry().floor) &&
@@ -393,11 +394,11 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
     replica::rewrite(collection, listed.key, listed.record, nullptr);
     return RescueOutcome::written;
   }
-  const auto field_ms =
-      key.is_share && key.kind == core::Kind::field ? collection.field_expiry_of(key) : 0;
+  const bool is_share_of_field = key.is_share && key.kind == core::Kind::field;
+  const auto field_ms = is_share_of_field ? collection.generations().field_expiry_of(key) : 0;
   if (listed.record.head.is_expired(transaction.now_ms()) ||
       crdt::is_over(field_ms, transaction.now_ms()) ||
-      collection.has_ended(crdt::split_value(key, listed.record.value).generation)) {
+      collection.open_key().has_ended(crdt::split_value(key, listed.record.value).generation)) {
     return RescueOutcome::written;
   }
   // The clock was set back, or the TTL was extended, after the value had been dropped.

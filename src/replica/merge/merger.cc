@@ -72,7 +72,7 @@ bool is_missing_needed_value(Collection& collection, const ports::KeyedRecord& i
   if (!crdt::is_stub(key, record) || record.head.is_expired(now_ms)) return false;
   if (stored.presence == ports::Presence::found && record.head <= stored.record.head) return false;
   const auto generation = crdt::split_value(core::split_element(key), record.value).generation;
-  return !collection.has_ended(generation) && core::holds(core::Guard::stub_has_ended);
+  return !collection.open_key().has_ended(generation) && core::holds(core::Guard::stub_has_ended);
 }
 
 // The record amends a version that a later write has replaced here. It cannot win, but between the

@@ -168,27 +168,11 @@ class Collection {
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
-  // ---- shortcuts: see OpenKey, Generations and Shares -------------------------------------------
-  using FormerTtl = Generations::FormerTtl;
-  bool has_ended(const core::Generation& generation) { return open_.has_ended(generation); }
-  std::optional<core::RecordHead> longest_combined() { return generations_.longest_combined(); }
-  bool is_of_sibling(const core::Stamp& id) { return generations_.is_of_sibling(id); }
+  // ---- TTLs: see Generations --------------------------------------------------------------------
   void amend(std::uint64_t expiry_ms) { generations_.amend(expiry_ms); }
   void amend_field(core::BytesView name, std::uint64_t expiry_ms) {
     generations_.amend_field(name, expiry_ms);
   }
-  void amend_sibling(core::BytesView sibling_key, core::Stamp stamp, std::uint64_t expiry_ms) {
-    generations_.amend_sibling(sibling_key, stamp, expiry_ms);
-  }
-  FormerTtl former_ttl_of(const core::ElementKey& key, const core::Record& lost) {
-    return generations_.former_ttl_of(key, lost);
-  }
-  std::uint64_t field_expiry_of(const core::ElementKey& share) {
-    return generations_.field_expiry_of(share);
-  }
-  bool has_data_under(core::BytesView ttl_key) { return generations_.has_data_under(ttl_key); }
-  void keep_increments() { shares_.keep(); }
-  void restore_take(const history::Take& taken) { shares_.restore_take(taken); }
 
   // ---- building blocks for lists, streams, sweeps and undos -------------------------------------
   OpenKey& open_key() { return open_; }

@@ -51,7 +51,7 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
   if (!can_add(is_new ? std::nullopt : std::optional{present->value}, share.gain().decimal)) {
     return Rewritten::no_number;
   }
-  const auto expiry_ms = collection.field_expiry_of(key);
+  const auto expiry_ms = collection.generations().field_expiry_of(key);
   collection.add_to_field(name, share.gain().decimal);
   if (is_new && expiry_ms != 0 && expiry_ms != crdt::end_if_withdrawn(key.first_generation()))
     collection.amend_field(name, expiry_ms);

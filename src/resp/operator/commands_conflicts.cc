@@ -98,7 +98,8 @@ core::Bytes write_given(node::RecordAccess& records, const ports::Kept& given) {
 bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
                const core::ConflictRule& rule) {
   const auto alone = reports::merge_of(rule, std::array{&lost.record});
-  if (!alone || !records.collection(lost.key).is_of_sibling(lost.record.head.stamp)) return false;
+  if (!alone || !records.collection(lost.key).generations().is_of_sibling(lost.record.head.stamp))
+    return false;
   const auto* const current = records.get(lost.key);
   if (current == nullptr || current->value == lost.record.value || current->value == *alone)
     return false;
@@ -111,9 +112,9 @@ bool is_merged(node::RecordAccess& records, const ports::Kept& lost,
 std::string_view check_key_ttl(node::RecordAccess& records, const ports::Kept& lost) {
   if (!core::is_element(lost.key) || core::is_ttl_record(lost.key) || lost.record.head.tombstone)
     return {};
-  using enum replica::Collection::FormerTtl;
+  using enum replica::Generations::FormerTtl;
   const auto key = core::split_element(lost.key);
-  const auto ttl = records.collection(key.base).former_ttl_of(key, lost.record);
+  const auto ttl = records.collection(key.base).generations().former_ttl_of(key, lost.record);
   if (ttl == expired) return has_expired_since;
   // A write made after the expiry comes from a host on which the key did not have that TTL.
   const bool is_late = lost.winner.head.is_expired(lost.record.head.made().hlc.ms());
