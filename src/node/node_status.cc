@@ -209,8 +209,6 @@ void Node::add_stability(Status& status) {
   status.completeness = stability.completeness();
   status.is_current = stability.is_current();
   status.acknowledged = tracker_.acknowledgement();
-  status.counters.purged += replica_.purger().purged_total();
-  status.counters.expired += replica_.purger().expired_total();
   status.rescued_records = storage_.records.rescued().unsent;
   status.rescued_unmarked = storage_.records.rescued().unmarked;
   if (const auto& held = horizon_watch_.held()) {

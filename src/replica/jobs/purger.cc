@@ -135,14 +135,14 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
         !is_needed && !touched->contains(key) && !storage_.pending_reads().is_waited_for(key);
     if (is_free && storage_.records.remove(key, head, value_bytes)) {
       ++removed;
-      if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
+      if (head.expiry_ms != 0 && !core::is_element(key)) ++storage_.counters.expired;
       // The key may no longer need its metadata.
       if (has_metadata) sweeper_.visit(base);
     } else {
       has_left_some_ = true;
     }
   }
-  purged_ += removed;
+  storage_.counters.purged += removed;
   // A record that came after the listing, or is on its way to the store, may lie between the listed
   // ones. So may a corrupt one, which has left the index.
   const core::PurgeSpan span{std::move(after), listing.covered};

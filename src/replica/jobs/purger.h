@@ -41,11 +41,6 @@ class Purger {
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
-  // Records removed from the store since the start.
-  std::uint64_t purged_total() const { return purged_; }
-  // The part of purged_total() that had expired, as opposed to being deleted.
-  std::uint64_t expired_total() const { return expired_; }
-
  private:
   core::Hlc horizon() const;
   bool must_wait() const;
@@ -70,8 +65,6 @@ class Purger {
   bool has_left_some_ = false;     // Records were skipped, so the store is walked once more.
   std::uint64_t quota_ = 0;        // Records that may still be purged in this pass.
   core::Instant next_pass_{};
-  std::uint64_t purged_ = 0;
-  std::uint64_t expired_ = 0;
 };
 
 }

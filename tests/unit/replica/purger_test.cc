@@ -164,7 +164,7 @@ TEST_CASE(
   CHECK(host.is_stored("b"));
   CHECK(host.is_stored("e"));
   CHECK(host.replica.storage.records.passed_records() == 2);
-  CHECK(host.purger.purged_total() == 1);
+  CHECK(host.replica.storage.counters.purged == 1);
   CHECK_FALSE(host.purger.has_purgeable_at(at_ms(299)));
   CHECK(host.purger.has_purgeable_at(at_ms(300)));
 
@@ -225,8 +225,8 @@ TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
   REQUIRE(host.replica.storage.disk.allowance() == part_bytes * 5 / 4);
   host.step_to(100, 100);
   // Each batch must fit, with the node's notes in it, so the purge misses by only a few keys.
-  CHECK(host.purger.purged_total() > part * 5 / 2 - 8);
-  CHECK(host.purger.purged_total() < part * 5 / 2 + 8);
+  CHECK(host.replica.storage.counters.purged > part * 5 / 2 - 8);
+  CHECK(host.replica.storage.counters.purged < part * 5 / 2 + 8);
 }
 
 TEST_CASE("a record that arrives between those that are being purged is purged later") {
