@@ -55,7 +55,7 @@ int print_error(const std::string& what, int code) {
 
 starling::core::WallTime wall() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
-  return {std::chrono::duration_cast<std::chrono::milliseconds>(since_epoch).count()};
+  return {starling::core::ms_of(since_epoch)};
 }
 
 int exit_code_of(const starling::core::Error& error) {

@@ -18,6 +18,8 @@ struct Hlc {
 
   static constexpr Hlc from_ms(std::uint64_t ms) { return {ms << logical_bits}; }
   constexpr std::uint64_t ms() const { return value >> logical_bits; }
+  // For differences, and for comparisons with dates.
+  constexpr std::int64_t signed_ms() const { return static_cast<std::int64_t>(ms()); }
   constexpr std::uint16_t logical() const { return static_cast<std::uint16_t>(value); }
 
   friend constexpr auto operator<=>(const Hlc&, const Hlc&) = default;

@@ -20,6 +20,9 @@ struct NodeClock {
 using Duration = NodeClock::duration;
 using Instant = NodeClock::time_point;
 
+// Whole milliseconds, rounded towards zero.
+constexpr std::int64_t ms_of(Duration duration) { return duration / std::chrono::milliseconds{1}; }
+
 // Milliseconds since 1970-01-01 UTC.
 struct WallTime {
   std::int64_t ms = 0;

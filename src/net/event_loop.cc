@@ -26,8 +26,7 @@ constexpr std::size_t read_buffer_bytes = 64 * 1024;  // The largest UDP datagra
 // time.
 core::Now read_clocks() {
   const auto wall = std::chrono::system_clock::now().time_since_epoch();
-  return {read_instant(),
-          core::WallTime{std::chrono::duration_cast<std::chrono::milliseconds>(wall).count()}};
+  return {read_instant(), core::WallTime{core::ms_of(wall)}};
 }
 
 }

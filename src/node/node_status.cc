@@ -59,7 +59,7 @@ const char* reason_of(Refusal refusal) {
 
 core::WallTime Node::time(core::Now now) {
   shared_.set_now(now);
-  return {static_cast<std::int64_t>(clock_.hlc().ms())};
+  return {clock_.hlc().signed_ms()};
 }
 
 bool Node::is_empty() const {
@@ -164,9 +164,7 @@ MemberMetrics Node::own_metrics() {
   const auto cut = [](auto number) {
     return static_cast<std::uint32_t>(std::min<std::uint64_t>(number, UINT32_MAX));
   };
-  const auto ms_of = [](core::Duration time) {
-    return static_cast<std::uint64_t>(time / std::chrono::milliseconds{1});
-  };
+  using core::ms_of;
   const auto roster = storage_.stability.membership_history().members();
   const auto partner = std::ranges::find(roster, own.pairs.partner);
   const auto& day = own.pairs.day;

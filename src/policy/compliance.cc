@@ -1,7 +1,6 @@
 #include "policy/compliance.h"
 
 #include <algorithm>
-#include <chrono>
 #include <limits>
 
 #include "core/limits.h"
@@ -13,10 +12,6 @@ namespace {
 
 using membership::MemberState;
 using node::MemberStatus;
-
-std::int64_t ms_of(core::Duration duration) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-}
 
 // Roots are compared only now and then, and not at all while a new roster spreads. So a difference
 // counts from when it was first seen until it was last seen. The time by which a comparison is
@@ -36,10 +31,10 @@ Measured staleness_to(const MemberStatus& member, core::WallTime now) {
   if (member.state != MemberState::alive) return {};
   // The last survey of a distant member may be weeks older than the difference that it reports.
   if (member.is_distant && member.differs && member.unproven_for > core::Duration{})
-    return {ms_of(member.unproven_for), "to " + member.name, member.id};
+    return {core::ms_of(member.unproven_for), "to " + member.name, member.id};
   if (member.is_outdated && !(member.differs && member.equal_at)) {
     if (member.unproven_for <= node::limits::equality_counts_for) return {};
-    return {ms_of(member.unproven_for), "to " + member.name, member.id};
+    return {core::ms_of(member.unproven_for), "to " + member.name, member.id};
   }
   if (!member.equal_at) return {};
   return {unequal_ms(member, now), "to " + member.name, member.id};
@@ -84,10 +79,10 @@ Measured measure(Check check, const Facts& facts) {
       return {static_cast<std::int64_t>(*facts.damage_last_hour)};
     case Check::scrub:
       if (!node.scrubbed_ago) return {std::nullopt, "no scrub has finished since startup"};
-      return {ms_of(*node.scrubbed_ago)};
+      return {core::ms_of(*node.scrubbed_ago)};
     case Check::horizon:
       if (!node.held_by) return {0};
-      return {ms_of(node.held_by->held_for), "by " + node.held_by->name, node.held_by->id};
+      return {core::ms_of(node.held_by->held_for), "by " + node.held_by->name, node.held_by->id};
     case Check::encryption:
       return {std::ranges::count_if(node.members, [](const MemberStatus& member) {
         return member.is_linked && member.protection.key_exchange.empty();
@@ -139,7 +134,8 @@ CheckFinding finding_of(const Rule& rule, const Measured& measured) {
 
 // Mostly the default of documents. The log warns of these two earlier, or as the operator has set.
 Rule own_rule(Check check, const node::Status& node) {
-  if (check == Check::horizon) return {check, ms_of(core::limits::horizon_held_logged_after) - 1};
+  if (check == Check::horizon)
+    return {check, core::ms_of(core::limits::horizon_held_logged_after) - 1};
   if (check != Check::conflicts) return {check, kind_of(check).bound};
   if (node.conflict_alarm == 0) return {check, std::numeric_limits<std::int64_t>::max()};
   return {check, static_cast<std::int64_t>(node.conflict_alarm) - 1};

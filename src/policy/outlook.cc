@@ -37,8 +37,8 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
   if (!node.history.is_on) return {0, "(history is off)"};
   const auto first_ms = static_cast<std::int64_t>(node.history.reach.back().second) * 1000;
   const auto unreadable_ms = static_cast<std::int64_t>(node.history.unreadable_seconds) * 1000;
-  const auto readable_ms = std::max<std::int64_t>(
-      static_cast<std::int64_t>(node.hlc.ms()) - first_ms - unreadable_ms, 0);
+  const auto readable_ms =
+      std::max<std::int64_t>(node.hlc.signed_ms() - first_ms - unreadable_ms, 0);
   // A young node cannot make up for a gap, so it passes while most of its past is readable.
   const bool is_whole = first_ms <= node.in_stamps(first_start).ms + start_ms_max &&
                         unreadable_ms <= readable_ms + start_ms_max;

@@ -24,7 +24,7 @@ constexpr std::pair<crdt::ListEnd, core::BytesView> push_labels[] = {
 constexpr const char* label_seconds = "%Y-%m-%dT%H:%M:%S";
 
 std::string time_label(core::Hlc hlc) {
-  return text::utc_timestamp(static_cast<std::int64_t>(hlc.ms())) +
+  return text::utc_timestamp(hlc.signed_ms()) +
          (hlc.logical() == 0 ? "" : '+' + std::to_string(hlc.logical()));
 }
 

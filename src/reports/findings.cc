@@ -40,9 +40,7 @@ std::string plural(std::uint64_t count, std::string_view one, std::string_view m
 
 using node::span_text;
 
-std::string span_text(core::Duration duration) {
-  return span_text(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
-}
+std::string span_text(core::Duration duration) { return span_text(core::ms_of(duration)); }
 
 bool fails(Check check, const Facts& facts) {
   return judge(check, facts).result == policy::Result::fail;

@@ -1,7 +1,6 @@
 #include "reports/json_parts.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "core/key.h"
 #include "core/little_endian.h"
@@ -10,10 +9,6 @@
 #include "reports/element_texts.h"
 
 namespace starling::reports {
-
-std::int64_t ms_of(core::Duration duration) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-}
 
 std::uint64_t ms_since(core::Hlc then, core::Hlc now) {
   return now.ms() - std::min(now.ms(), then.ms());

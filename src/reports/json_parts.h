@@ -22,8 +22,8 @@ namespace starling::reports {
 
 using api::dump;
 using api::Json;
+using core::ms_of;
 
-std::int64_t ms_of(core::Duration duration);
 // Zero if `then` is later.
 std::uint64_t ms_since(core::Hlc then, core::Hlc now);
 // "<milliseconds>+<logical>"

@@ -36,8 +36,8 @@ std::string voters_text(const VoterList& list, const node::Status& status) {
 
 // "3 min ago", "in 24 h"
 std::string relative_time(std::uint64_t ms, const node::Status& status) {
-  const auto ahead = static_cast<std::int64_t>(std::min(ms, core::Hlc::ms_max)) -
-                     static_cast<std::int64_t>(status.hlc.ms());
+  const auto ahead =
+      static_cast<std::int64_t>(std::min(ms, core::Hlc::ms_max)) - status.hlc.signed_ms();
   const auto span = policy::text_of(std::max(ahead, -ahead), policy::Unit::milliseconds);
   return ahead > 0 ? "in " + span : span + " ago";
 }

@@ -17,8 +17,6 @@ using namespace std::chrono_literals;
 // so members that follow each other cannot drift away from all their wall clocks.
 constexpr std::int64_t slew_divisor = 1000;
 
-std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms()); }
-
 }
 
 // NTP normally corrects the hardware clock, too, and a wrong guess puts the date behind by the
@@ -40,7 +38,7 @@ SavedClock SavedClock::decode(core::BytesView bytes, core::Hlc lease) {
   core::ByteReader in{bytes};
   const auto confirmed_at = in.timestamp();
   if (bytes.size() < 7 * 8)
-    return {.confirmed_at = confirmed_at, .floor = lease, .date_ms = ms_of(lease)};
+    return {.confirmed_at = confirmed_at, .floor = lease, .date_ms = lease.signed_ms()};
   const auto read_ms = [&] {
     return static_cast<std::int64_t>(std::min(in.number(), core::Hlc::ms_max));
   };
@@ -92,7 +90,7 @@ void DateTracker::advance(core::Now now) {
 
 void DateTracker::run_for(core::Duration passed) {
   fraction_ += date_.has_source() ? passed : passed - passed / slew_divisor;
-  date_.ms = ms_of(core::hlc_of({date_.ms + fraction_ / 1ms}));
+  date_.ms = core::hlc_of({date_.ms + fraction_ / 1ms}).signed_ms();
   fraction_ %= 1ms;
 }
 
@@ -144,7 +142,7 @@ void DateTracker::measure_wall_clock() {
 void DateTracker::measure_boot_error() {
   const auto uptime_ms = (now_->instant - started_.instant) / 1ms;
   const auto started_ms = date_.ms - uptime_ms;
-  const auto error_ms = ms_of(core::hlc_of(started_.wall)) - started_ms;
+  const auto error_ms = core::hlc_of(started_.wall).signed_ms() - started_ms;
   // The monotonic clock counts from the kernel's boot. A long absence counts as a boot, too.
   const auto booted_ms = started_ms - started_.instant.time_since_epoch() / 1ms;
   const bool was_off_long =
@@ -170,6 +168,6 @@ void DateTracker::save_to(SavedClock& saved) const {
   saved.boot_error = boot_error_;
 }
 
-std::int64_t DateTracker::wall_ms() const { return ms_of(core::hlc_of(now_->wall)); }
+std::int64_t DateTracker::wall_ms() const { return core::hlc_of(now_->wall).signed_ms(); }
 
 }

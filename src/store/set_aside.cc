@@ -55,7 +55,7 @@ class SetAside {
     auto clock = STARLING_TRY(read_clock(store_));
     clock.floor = bound_;
     clock.confirmed_at = std::min(clock.confirmed_at, bound_);
-    clock.date_ms = std::min(clock.date_ms, static_cast<std::int64_t>(bound_.ms()));
+    clock.date_ms = std::min(clock.date_ms, bound_.signed_ms());
     ports::Batch batch;
     batch.meta = {{ports::Meta::clock_lease, core::little_endian(bound_.value)},
                   {ports::Meta::clock, clock.encode()}};

@@ -21,8 +21,6 @@ using core::limits::clock_near_ms;
 using stability::DateRule;
 using stability::limits::clock_in_step_ms;
 
-std::int64_t ms_of(core::Hlc time) { return static_cast<std::int64_t>(time.ms()); }
-
 // A number from a peer, which must not exceed `limit`.
 std::int64_t at_most(std::int64_t limit, std::uint64_t ms) {
   return static_cast<std::int64_t>(std::min(ms, static_cast<std::uint64_t>(limit)));
@@ -43,11 +41,11 @@ stability::OwnClock ClockGuard::own_clock() const {
   // Completeness bounds the acknowledgements. Those of a node that was alone have reached nobody.
   if (stability.member_count() > 1 && !joining_.is_joiner())
     floor = std::max(floor, stability.completeness());
-  return {.time = ms_of(clock_.hlc()),
+  return {.time = clock_.hlc().signed_ms(),
           .date = clock_.date(),
-          .wall = ms_of(core::hlc_of(clock_.present().wall)),
-          .floor = ms_of(floor),
-          .confirmed_at = ms_of(clock_.confirmed_at()),
+          .wall = core::hlc_of(clock_.present().wall).signed_ms(),
+          .floor = floor.signed_ms(),
+          .confirmed_at = clock_.confirmed_at().signed_ms(),
           .is_confirmed = clock_.is_confirmed(),
           .is_joiner = joining_.is_joiner(),
           .follows_ntp = clock_.follows_ntp(),
@@ -93,7 +91,8 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc timestamp, const ClockSta
   remember(peer, timestamp, state);
   const auto theirs = clock_of(peer);
   if (!theirs) {
-    if (ms_of(timestamp) - ms_of(clock_.hlc()) <= clock_close_ms) clock_.follow(timestamp);
+    if (timestamp.signed_ms() - clock_.hlc().signed_ms() <= clock_close_ms)
+      clock_.follow(timestamp);
     return;
   }
   const auto rule = stability::decide_date(own_clock(), *theirs);
@@ -125,7 +124,7 @@ void ClockGuard::on_introduced(core::NodeId peer, core::Hlc timestamp, const Clo
 void ClockGuard::remember(core::NodeId peer, core::Hlc timestamp, const ClockState& state) {
   const auto now = clock_.instant();
   const auto ours = clock_.node_time();
-  const auto time_ms = ms_of(timestamp);
+  const auto time_ms = timestamp.signed_ms();
   const stability::NodeTime theirs{time_ms, time_ms - at_most(time_ms, state.lead_ms)};
   if (state.has_evidence()) {
     auto& evidence = evidence_[peer];
@@ -149,7 +148,7 @@ void ClockGuard::remember(core::NodeId peer, core::Hlc timestamp, const ClockSta
 
   // Nodes that are in step have the same date, so one that is earlier has been delayed.
   const auto their_wall_ms = time_ms - at_most(time_ms, state.wall_behind_ms) +
-                             at_most(ms_of({~std::uint64_t{0}}), state.wall_ahead_ms);
+                             at_most(core::Hlc::ms_max, state.wall_ahead_ms);
   const auto least = their_wall_ms - (ours.ms - clock_.ahead_of_wall_ms());
   const auto delay =
       date_offset_ms < -clock_near_ms ? 0 : std::max<std::int64_t>(0, -date_offset_ms);

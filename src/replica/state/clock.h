@@ -38,9 +38,7 @@ class Clock {
   }
   // Node time. It never goes back within a process.
   core::Hlc hlc() const { return hybrid_.timestamp(); }
-  stability::NodeTime node_time() const {
-    return {static_cast<std::int64_t>(hlc().ms()), date().ms};
-  }
+  stability::NodeTime node_time() const { return {hlc().signed_ms(), date().ms}; }
   // Node time minus the wall clock. It is negative if the wall clock is known to be fast.
   std::int64_t ahead_of_wall_ms() const {
     return node_time().ms - static_cast<std::int64_t>(core::hlc_of(now_.wall).ms());

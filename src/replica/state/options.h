@@ -49,8 +49,7 @@ struct Options {
   std::uint16_t sync_later_ms() const {
     const auto later = std::max(sync_delay, core::Duration{core::limits::sync_delay_default}) -
                        core::limits::sync_delay_default;
-    return static_cast<std::uint16_t>(
-        std::chrono::duration_cast<std::chrono::milliseconds>(later).count());
+    return static_cast<std::uint16_t>(core::ms_of(later));
   }
 };
 

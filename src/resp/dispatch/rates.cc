@@ -1,7 +1,5 @@
 #include "resp/dispatch/rates.h"
 
-#include <chrono>
-
 namespace starling::resp {
 namespace {
 
@@ -18,7 +16,7 @@ std::uint64_t Rates::per_second(std::uint64_t Totals::* which) const {
   if (samples_.size() < 2) return 0;
   const auto& [from, before] = samples_.front();
   const auto& [to, after] = samples_.back();
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(to - from).count();
+  const auto ms = core::ms_of(to - from);
   return ms <= 0 ? 0 : (after.*which - before.*which) * 1000 / static_cast<std::uint64_t>(ms);
 }
 
