@@ -19,7 +19,7 @@ BytesView trimmed(BytesView text) {
 }
 
 bool equals_ignoring_case(BytesView text, std::string_view lower_case) {
-  return std::ranges::equal(text, lower_case, {}, to_lower);
+  return std::ranges::equal(text, lower_case, {}, text::to_lower);
 }
 
 }

@@ -40,10 +40,6 @@ using text::split;
 // Without the spaces, tabs and line ends around it.
 BytesView trimmed(BytesView text);
 
-// Changes ASCII letters only.
-constexpr char to_lower(char byte) {
-  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte + ('a' - 'A')) : byte;
-}
 // Ignores the case of ASCII letters only. `lower_case` must not contain upper-case letters.
 bool equals_ignoring_case(BytesView text, std::string_view lower_case);
 

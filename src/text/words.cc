@@ -16,6 +16,12 @@ std::vector<std::string_view> split(std::string_view text, char separator) {
   return parts;
 }
 
+std::string lower_case(std::string_view text) {
+  std::string lower{text};
+  std::ranges::transform(lower, lower.begin(), to_lower);
+  return lower;
+}
+
 std::string upper_case(std::string_view text) {
   std::string upper{text};
   for (char& byte : upper) {

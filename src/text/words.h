@@ -23,7 +23,11 @@ std::string join(const Items& items, std::string_view separator = ", ") {
   return list;
 }
 
-// Changes ASCII letters only.
+// These change ASCII letters only.
+constexpr char to_lower(char byte) {
+  return byte >= 'A' && byte <= 'Z' ? static_cast<char>(byte + ('a' - 'A')) : byte;
+}
+std::string lower_case(std::string_view text);
 std::string upper_case(std::string_view text);
 
 // The fewest insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`.

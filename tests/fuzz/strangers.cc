@@ -13,6 +13,7 @@
 #include "identity/voucher.h"
 #include "net/connecting.h"
 #include "net/listener.h"
+#include "text/words.h"
 #include "transport/beacons.h"
 #include "transport/enrolment.h"
 #include "transport/link_pool.h"
@@ -166,7 +167,7 @@ class Attack {
     const auto server = http::HttpServer::start(loop_, {address, {}}, {{"/", page}}).value();
     pending_ += "\r\n\r\n?\r\n";  // The server would wait for the end of an incomplete request.
     auto request = pending_;
-    std::ranges::transform(request, request.begin(), core::to_lower);
+    std::ranges::transform(request, request.begin(), text::to_lower);
     const bool may_read = request.contains("localhost") || request.contains("127.0.") ||
                           request.contains("[::1]") || request.contains("http/1.0");
     const auto heard = talk(connect({address.ip(), server->port()}), nullptr);

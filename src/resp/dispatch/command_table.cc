@@ -91,7 +91,7 @@ std::span<const Command> command_table() {
 const Command* find_command(core::BytesView name) {
   std::array<char, 40> lower;  // Longer than the name of any command.
   if (name.size() > lower.size()) return nullptr;
-  std::ranges::transform(name, lower.begin(), core::to_lower);
+  std::ranges::transform(name, lower.begin(), text::to_lower);
   const auto found = directory().find(std::string_view{lower.data(), name.size()});
   return found == directory().end() ? nullptr : found->second;
 }

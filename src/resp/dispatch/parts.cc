@@ -15,6 +15,7 @@
 #include "resp/lua/cpu_time.h"
 #include "resp/lua/script_engine.h"
 #include "resp/protocol/texts.h"
+#include "text/words.h"
 
 namespace starling::resp {
 namespace {
@@ -127,7 +128,7 @@ class CommandsInParts {
   // Other clients can empty the cache of scripts between two parts.
   void load_again(core::Bytes name) {
     if (service_.scripts().has(name)) return;
-    std::ranges::transform(name, name.begin(), core::to_lower);
+    name = text::lower_case(name);
     if (scripts_.contains(name)) static_cast<void>(service_.scripts().load(scripts_.at(name)));
   }
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "resp/limits.h"
-#include "resp/protocol/argument_reader.h"
+#include "text/words.h"
 
 namespace starling::resp {
 namespace {
@@ -78,7 +78,7 @@ bool is_missing_command(std::string_view name) {
 }
 
 std::optional<std::string> why_unsupported(core::BytesView name) {
-  const auto lower = in_lower_case(name.substr(0, 32));  // Longer than any name in the lists.
+  const auto lower = text::lower_case(name.substr(0, 32));  // Longer than any name in the lists.
   if (lower.empty()) return std::nullopt;
   if (is_among(cluster_commands, lower)) return "ERR This instance has cluster support disabled";
   if (is_among(other_types, lower)) {
@@ -92,7 +92,7 @@ std::optional<std::string> why_unsupported(core::BytesView name) {
 }
 
 void UnsupportedCommands::note(core::BytesView command, core::Instant now) {
-  auto name = in_lower_case(command.substr(0, 32));
+  auto name = text::lower_case(command.substr(0, 32));
   if (is_among(cluster_commands, name) || is_among(probes, name)) return;
   // Any other word may be a password that was typed in the wrong place.
   const auto dot = name.find('.');

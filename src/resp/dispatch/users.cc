@@ -13,9 +13,9 @@
 #include "resp/dispatch/permissions.h"
 #include "resp/dispatch/refusals.h"
 #include "resp/limits.h"
-#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/numbers.h"
+#include "text/words.h"
 
 namespace starling::resp {
 namespace {
@@ -61,7 +61,7 @@ std::string add_pattern(Patterns& patterns, core::BytesView pattern) {
 
 std::string apply_key_rule(User& user, core::BytesView rule) {
   const auto tilde = rule.find('~');
-  const auto letters = tilde == 0 ? "rw" : in_lower_case(rule.substr(1, tilde - 1));
+  const auto letters = tilde == 0 ? "rw" : text::lower_case(rule.substr(1, tilde - 1));
   if (tilde == rule.npos || letters.empty() || letters.find_first_not_of("rw") != letters.npos)
     return "expected ~PATTERN, %R~PATTERN or %W~PATTERN";
   for (const char letter : letters) {
@@ -110,7 +110,7 @@ std::string apply_database_rule(User& user, core::BytesView list) {
 
 std::string apply_rule(User& user, core::BytesView rule) {
   const char sign = rule[0];
-  const auto word = in_lower_case(rule);
+  const auto word = text::lower_case(rule);
   if (core::BytesView{"><#!"}.contains(sign))
     return apply_password_rule(user, sign, rule.substr(1));
   if (sign == '~' || sign == '%') return apply_key_rule(user, rule);

@@ -16,8 +16,8 @@
 #include "resp/limits.h"
 #include "resp/lua/cpu_time.h"
 #include "resp/lua/script_library.h"
-#include "resp/protocol/argument_reader.h"
 #include "resp/protocol/texts.h"
+#include "text/words.h"
 
 namespace starling::resp {
 namespace {
@@ -219,7 +219,7 @@ struct ScriptEngine::Impl final : ScriptWork {
   // Nearly all clients send names in lower case.
   auto find(core::BytesView name) {
     const auto found = scripts.find(name);
-    return found != scripts.end() ? found : scripts.find(in_lower_case(name));
+    return found != scripts.end() ? found : scripts.find(text::lower_case(name));
   }
   void forget(std::map<std::string, Script, std::less<>>::iterator script) {
     weight -= script->second.weight;

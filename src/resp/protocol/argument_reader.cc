@@ -1,17 +1,9 @@
 #include "resp/protocol/argument_reader.h"
 
-#include <algorithm>
-
 #include "core/limits.h"
 #include "resp/protocol/numbers.h"
 
 namespace starling::resp {
-
-std::string in_lower_case(core::BytesView text) {
-  std::string lower{text};
-  std::ranges::transform(lower, lower.begin(), core::to_lower);
-  return lower;
-}
 
 bool ArgumentReader::accept(std::string_view word, std::size_t values) {
   if (remaining() <= values || !core::equals_ignoring_case(arguments_[position_], word))

@@ -23,9 +23,6 @@
 
 namespace starling::resp {
 
-// Changes ASCII letters only.
-std::string in_lower_case(core::BytesView text);
-
 class ArgumentReader {
  public:
   // Starts at the index `first`, which may be the end. The arguments must outlive the reader.

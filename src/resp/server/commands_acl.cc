@@ -14,6 +14,7 @@
 #include "resp/protocol/argument_reader.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
+#include "text/words.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -71,7 +72,7 @@ void acl_cat(Caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   if (words.size() > 3) return reply.error(texts::syntax);
   if (words.size() == 2) return reply.bulks(all_categories());
-  const auto category = in_lower_case(words[2].substr(0, 128));
+  const auto category = text::lower_case(words[2].substr(0, 128));
   if (!is_category(category)) return reply.error("ERR Unknown category '" + category + "'");
   std::vector<std::string_view> names;
   for (const auto& row : command_table()) {

@@ -11,6 +11,7 @@
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
 #include "resp/server/info.h"
+#include "text/words.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -45,7 +46,7 @@ void config_get(Caller caller, const Request& request, Reply& reply) {
   std::size_t bytes = 0;
   for (auto& pattern : patterns) {
     bytes += pattern.size();
-    std::ranges::transform(pattern, pattern.begin(), core::to_lower);
+    pattern = text::lower_case(pattern);
     // Several stars in a row match the same as one.
     const auto is_repeated = [](char left, char right) { return left == '*' && right == '*'; };
     const auto rest = std::ranges::unique(pattern, is_repeated);
