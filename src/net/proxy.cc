@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cctype>
 
-#include "core/bytes.h"
 #include "net/address.h"
 #include "text/encoding.h"
 #include "text/numbers.h"

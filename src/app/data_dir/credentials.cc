@@ -16,7 +16,6 @@
 #include "app/limits.h"
 #include "config/text_file.h"
 #include "core/little_endian.h"
-#include "node/api/options.h"
 #include "resp/limits.h"
 #include "store/durable_files.h"
 

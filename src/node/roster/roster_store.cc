@@ -2,7 +2,6 @@
 
 #include "core/assert.h"
 #include "node/limits.h"
-#include "stability/history_merge.h"
 
 namespace starling::node {
 

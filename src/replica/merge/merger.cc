@@ -10,7 +10,6 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/key.h"
-#include "core/limits.h"
 #include "core/siblings.h"
 #include "crdt/generations.h"
 #include "crdt/key_metadata.h"

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/geohash.h"
 #include "resp/dispatch/commands.h"
