@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <numeric>
 #include <ranges>
 #include <utility>
 
@@ -76,8 +75,7 @@ void SuccessorSearch::visit(LoggedRumours& message) {
   if (std::exchange(follows_, message.follows) != message.newest) later_ = {};
   const auto& records = *message.records;
   // Within a message, a version may have taken the place of an older one.
-  std::vector<std::size_t> indexes(records.size());
-  std::iota(indexes.begin(), indexes.end(), 0);
+  auto indexes = std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, records.size()));
   std::ranges::sort(indexes, std::greater{},
                     [&](auto index) { return made_at(&records[index].record); });
   std::vector<core::Hlc> successors(records.size());

@@ -29,7 +29,7 @@ std::vector<core::NodeId> Heartbeats::partners(const Heartbeat& heartbeat,
   for (std::size_t i = 0; i < peers.size() && partners.size() < most; ++i) {
     const auto id = peers[is_large ? turns_++ % peers.size() : i];
     auto& known = peers_[id];
-    const bool is_confirmed = known.has_confirmed && known.confirmed == heartbeat.root;
+    const bool is_confirmed = known.confirmed == heartbeat.root;
     const bool has_learnt = !std::exchange(known.must_learn, false);
     const bool is_told = std::exchange(known.told, rest) == rest && has_learnt;
     // A first sync ends only with a recent root.
@@ -70,7 +70,7 @@ RootVerdict Heartbeats::on_heartbeat(core::NodeId id, const Heartbeat& heard, co
   if (known.unmatched.size() == core::limits::cuts_kept)
     known.unmatched.erase(known.unmatched.begin());
   known.unmatched.push_back(heard);
-  known.has_confirmed = false;
+  known.confirmed.reset();
   return RootVerdict::differs;
 }
 
@@ -94,8 +94,7 @@ void Heartbeats::on_equal(core::NodeId id, core::Cut cut, const merkle::Summary&
       std::ranges::any_of(known.unmatched, [cut](const auto& one) { return one.cut >= cut; });
   std::erase_if(known.unmatched, [cut](const Heartbeat& one) { return one.cut <= cut; });
   known.lags_until = {lags ? cut.second + 2 * core::limits::cuts_kept : 0};
-  known.confirmed = root;
-  known.has_confirmed = known.unmatched.empty();
+  known.confirmed = known.unmatched.empty() ? std::optional{root} : std::nullopt;
 }
 
 void Heartbeats::on_covered(core::NodeId id, std::optional<core::Cut> cut, core::Cut ended) {

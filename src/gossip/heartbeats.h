@@ -74,8 +74,8 @@ class Heartbeats {
         awaited;  // See awaited_for(). None: no root has differed since a proof.
     std::vector<Heartbeat> unmatched;  // The most recent mismatched heartbeats.
     bool is_frozen = false;
-    merkle::Summary confirmed;  // The last root of this peer that was equal to ours.
-    bool has_confirmed = false;
+    // The last root of this peer that was equal to ours. None: a later one has differed.
+    std::optional<merkle::Summary> confirmed;
     bool must_learn = false;  // The roots were different, and the peer may think that they are.
     Heartbeat told{};         // The last heartbeat sent to this peer, without its cut and root.
     std::optional<Heartbeat> early;

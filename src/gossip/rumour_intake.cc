@@ -6,9 +6,7 @@
 namespace starling::gossip {
 
 void RumourIntake::on_link_up(core::NodeId peer) {
-  Link link;
-  link.number = ++links_seen_;
-  links_.insert_or_assign(peer, std::move(link));
+  links_.insert_or_assign(peer, Link{.number = ++links_seen_});
   acks_.erase(peer);
 }
 

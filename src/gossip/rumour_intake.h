@@ -53,8 +53,8 @@ class RumourIntake {
   };
   struct Link {
     std::uint64_t number = 0;
-    std::optional<std::uint64_t> heard_through;
-    std::deque<Waiting> waiting;
+    std::optional<std::uint64_t> heard_through{};
+    std::deque<Waiting> waiting{};
     std::uint64_t first_waiting = 0;  // Number of the message at the front of `waiting`.
     std::uint64_t awaited_end = 0;    // One after the number of the last awaited message.
   };

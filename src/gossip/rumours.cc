@@ -261,16 +261,6 @@ void RumourLog::trim() {
   while (!chunks_.empty() && chunks_.front().end() <= needed) drop_front();
 }
 
-std::deque<RumourLog::Chunk>::iterator RumourLog::chunk_at(std::uint64_t sequence) {
-  return std::ranges::partition_point(
-      chunks_, [sequence](const Chunk& chunk) { return chunk.end() <= sequence; });
-}
-
-std::deque<RumourLog::Chunk>::const_iterator RumourLog::chunk_at(std::uint64_t sequence) const {
-  return std::ranges::partition_point(
-      chunks_, [sequence](const Chunk& chunk) { return chunk.end() <= sequence; });
-}
-
 // ---- links --------------------------------------------------------------------------------------
 
 void RumourLog::on_link_up(core::NodeId id) {

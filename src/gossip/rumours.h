@@ -17,6 +17,7 @@
 // record for the same key, is durable on the peer. Acknowledgements prove this as long as no record
 // was dropped or refused. After such a gap, only a comparison can prove it.
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -187,8 +188,9 @@ class RumourLog {
   bool replace_withheld(ports::KeyedRecord& record, core::Hlc withheld);
   void join_chunks_from(std::deque<Chunk>::iterator first);
   void append(ports::KeyedRecord record);
-  std::deque<Chunk>::iterator chunk_at(std::uint64_t sequence);
-  std::deque<Chunk>::const_iterator chunk_at(std::uint64_t sequence) const;
+  auto chunk_at(this auto& self, std::uint64_t sequence) {
+    return std::ranges::upper_bound(self.chunks_, sequence, {}, &Chunk::end);
+  }
   std::uint64_t begin() const { return chunks_.empty() ? end_ : chunks_.front().first; }
   bool is_too_large() const;
   void find_successors(std::uint64_t from, core::Hlc up_to);

@@ -1,7 +1,6 @@
 #include "gossip/send_window.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "core/assert.h"
 #include "core/limits.h"
@@ -13,7 +12,7 @@ namespace {
 constexpr std::uint64_t growth_max = 4;
 
 std::uint64_t whole_ms(core::Duration time) {
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(time / std::chrono::milliseconds{1}, 1));
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(core::ms_of(time), 1));
 }
 
 }
