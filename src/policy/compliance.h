@@ -52,7 +52,6 @@ struct Compliance {
   // The score that people see: unknown checks count as not passed.
   std::optional<std::uint64_t> proven{};
 
-  bool is_at_least(std::uint64_t threshold) const { return score && *score >= threshold; }
   bool is_incomplete() const;
   // `unknown`: it is incomplete, and the known checks do not fail it.
   Result result(std::uint64_t threshold) const;

@@ -16,7 +16,7 @@ void Corrector::set_documents(const Documents& documents, const MemberReport& be
       if (version != versions->second.end()) enforcer_.remember(version->second.specification);
     }
   }
-  enforcer_.set_specifications(std::move(newest));
+  enforcer_.set_specifications(newest);
   judged_at_.reset();
 }
 

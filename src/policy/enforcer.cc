@@ -24,46 +24,38 @@ core::NodeId freshest(const node::Status& node) {
 }
 
 // The corrections are enumerated from the mildest to the worst one.
-template <typename Counts>
 Correction worst_correction(const Specification& document, const Compliance& compliance,
-                            Counts counts) {
+                            bool is_repair_slowed) {
   auto worst = Correction::none;
   const bool corrects = compliance.score && *compliance.score < document.threshold;
   if (document.is_dry_run || !corrects) return worst;
   for (std::size_t at = 0; at < document.rules.size(); ++at) {
     const auto& [check, bound, weight, correction] = document.rules[at];
     const bool fails = compliance.findings[at].result == Result::fail;
-    if (fails && counts(check)) worst = std::max(worst, correction);
+    // While repair is slowed down, these checks fail because of that.
+    const bool is_excused =
+        is_repair_slowed && (check == Check::staleness || check == Check::horizon);
+    if (fails && !is_excused) worst = std::max(worst, correction);
   }
   return worst;
 }
 
 }
 
-void Enforcer::set_specifications(std::vector<Specification> documents) {
+void Enforcer::set_specifications(const std::vector<Specification>& documents) {
   documents_.clear();
-  for (auto& document : documents) {
-    auto id = document.id;
-    documents_.insert_or_assign(std::move(id), std::move(document));
-  }
+  for (const auto& document : documents) documents_[document.id] = document;
   std::erase_if(standings_, [&](const auto& entry) { return !documents_.contains(entry.first); });
   std::erase_if(scores_, [&](const auto& entry) { return !documents_.contains(entry.first); });
 }
 
-void Enforcer::remember(Specification specification) {
-  auto id = specification.id;
-  standings_.try_emplace(std::move(id),
-                         FollowedDocument{.specification = std::move(specification)});
-}
-
-// While repair is slowed down, these checks fail because of that.
-bool Enforcer::is_hampered(Check check) const {
-  return must_slow_repair_ && (check == Check::staleness || check == Check::horizon);
+void Enforcer::remember(const Specification& specification) {
+  standings_.try_emplace(specification.id, FollowedDocument{.specification = specification});
 }
 
 bool Enforcer::would_follow(const Specification& document, const Compliance& trial,
                             const Facts& facts) const {
-  if (trial.is_at_least(document.threshold)) return true;
+  if (trial.score && *trial.score >= document.threshold) return true;
   const auto followed = standings_.find(document.id);
 
   const bool can_correct = std::ranges::any_of(
@@ -73,11 +65,10 @@ bool Enforcer::would_follow(const Specification& document, const Compliance& tri
   if (!can_correct) return true;
   const auto& present = followed->second.specification;
   const auto in_force =
-      worst_correction(present, judge(present, facts), [](Check) { return true; });
+      worst_correction(present, judge(present, facts), /*is_repair_slowed=*/false);
   // Right after a start, a node cannot say how it stands. But no correction is worse than this one.
   if (!trial.score) return in_force == Correction::refuse_writes;
-  return worst_correction(document, trial, [&](Check check) { return !is_hampered(check); }) <=
-         in_force;
+  return worst_correction(document, trial, must_slow_repair_) <= in_force;
 }
 
 std::vector<CorrectionEntry> Enforcer::on_cycle(const Facts& facts, core::Instant now) {
@@ -111,19 +102,17 @@ void Enforcer::try_documents(const Facts& facts) {
 
 void Enforcer::note(const std::string& id, FollowedDocument& standing, Compliance compliance,
                     core::Instant now) {
-  auto since = std::move(standing.since);
-  since.resize(compliance.findings.size(), now);
+  standing.since.resize(compliance.findings.size(), now);
   for (std::size_t at = 0; at < compliance.findings.size(); ++at) {
     const auto& before = standing.compliance.findings;
     const auto& finding = compliance.findings[at];
-    if (at >= before.size() || before[at].result != finding.result) since[at] = now;
+    if (at >= before.size() || before[at].result != finding.result) standing.since[at] = now;
     // The journal says what a correction has led to.
     const auto open = std::ranges::find_if(journal_, [&](const CorrectionEntry& act) {
       return act.after.empty() && act.specification == id && act.check == finding.check;
     });
     if (open != journal_.end()) open->after = finding.evidence;
   }
-  standing.since = std::move(since);
   standing.compliance = std::move(compliance);
   auto& scores = scores_[id];
   // Only the first seconds after a start may go without a score.

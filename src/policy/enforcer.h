@@ -53,9 +53,9 @@ struct Violation {
 class Enforcer {
  public:
   // Sets the newest document of each id. The node stops following ids that are not in the list.
-  void set_specifications(std::vector<Specification> documents);
+  void set_specifications(const std::vector<Specification>& documents);
   // Restores a specification that this node followed before it restarted.
-  void remember(Specification specification);
+  void remember(const Specification& specification);
 
   struct FollowedDocument {
     Specification specification{};  // The one that is followed.
@@ -93,7 +93,6 @@ class Enforcer {
   void note(const std::string& id, FollowedDocument& standing, Compliance compliance,
             core::Instant now);
   void note_violations(core::WallTime now, const std::vector<CorrectionEntry>& acts);
-  bool is_hampered(Check check) const;
   void correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
                std::vector<CorrectionEntry>& acts);
 
