@@ -6,7 +6,6 @@
 #include <cmath>
 #include <cstdlib>
 #include <optional>
-#include <ranges>
 #include <set>
 #include <utility>
 
@@ -200,13 +199,11 @@ class Reader {
         return wrong(at, "it must be a whole number from 1 to 1000");
       }
     } else if (at.key == "correct") {
-      const auto kinds = policy::correction_kinds();
-      const auto found = std::ranges::find(kinds, at.value.text, &policy::CorrectionKind::name);
-      if (found == kinds.end()) {
-        const auto names = kinds | std::views::transform(&policy::CorrectionKind::name);
-        return wrong(at, "it must be one of: " + text::join(names));
+      const auto correction = policy::correction_named(at.value.text);
+      if (!correction) {
+        return wrong(at, "it must be one of: " + text::join(policy::correction_names()));
       }
-      rule.correction = found->correction;
+      rule.correction = *correction;
     } else {
       return unknown(at, {bound, "weight", "correct"});
     }

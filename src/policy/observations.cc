@@ -96,11 +96,10 @@ void Observations::add(const AuditEntry& entry) {
     auto& known = violations[{noted.from.ms, entry.id}];
     if (!known.until) known = std::move(noted);
   } else if (entry.kind == AuditKind::correction) {
-    const auto act = std::ranges::find(correction_kinds(), fields.text(), &CorrectionKind::name);
-    if (act == correction_kinds().end()) return;
-    corrections[key] = {entry.at,        specification,        check->check,
-                        act->correction, fields.number() != 0, fields.text(),
-                        fields.text()};
+    const auto act = correction_named(fields.text());
+    if (!act) return;
+    corrections[key] = {entry.at,      specification, check->check, *act, fields.number() != 0,
+                        fields.text(), fields.text()};
   }
 }
 

@@ -1,5 +1,6 @@
 #include "policy/specification.h"
 
+#include <algorithm>
 #include <array>
 
 #include "core/assert.h"
@@ -42,11 +43,8 @@ constexpr std::array kinds{
     CheckKind{Check::anchors, "anchors", false, Unit::count, 2,
               "consecutive hours in which no root was confirmed, or this node's root differed"}};
 
-constexpr std::array corrections{CorrectionKind{Correction::none, "none"},
-                                 CorrectionKind{Correction::exchange, "exchange"},
-                                 CorrectionKind{Correction::verify, "verify"},
-                                 CorrectionKind{Correction::slow_repair, "slow-repair"},
-                                 CorrectionKind{Correction::refuse_writes, "refuse-writes"}};
+constexpr std::array<std::string_view, 5> corrections{"none", "exchange", "verify", "slow-repair",
+                                                      "refuse-writes"};
 
 }
 
@@ -58,10 +56,16 @@ const CheckKind& kind_of(Check check) {
   return kind;
 }
 
-std::span<const CorrectionKind> correction_kinds() { return corrections; }
+std::span<const std::string_view> correction_names() { return corrections; }
+
+std::optional<Correction> correction_named(std::string_view name) {
+  const auto found = std::ranges::find(corrections, name);
+  if (found == corrections.end()) return std::nullopt;
+  return static_cast<Correction>(found - corrections.begin());
+}
 
 std::string_view name_of(Correction correction) {
-  return corrections[static_cast<std::size_t>(correction)].name;
+  return corrections[static_cast<std::size_t>(correction)];
 }
 
 std::string text_of(std::int64_t value, Unit unit) {

@@ -52,11 +52,8 @@ struct CheckKind {
 std::span<const CheckKind> check_kinds();
 const CheckKind& kind_of(Check check);
 
-struct CorrectionKind {
-  Correction correction;
-  std::string_view name;
-};
-std::span<const CorrectionKind> correction_kinds();
+std::span<const std::string_view> correction_names();  // In the order of Correction.
+std::optional<Correction> correction_named(std::string_view name);
 std::string_view name_of(Correction correction);
 
 struct Rule {

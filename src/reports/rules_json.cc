@@ -188,7 +188,7 @@ std::string checks_json() {
                              .standard = policy::text_of(kind.bound, kind.unit),
                              .meaning = std::string{kind.meaning}});
   }
-  for (const auto& kind : policy::correction_kinds()) report.corrections.emplace_back(kind.name);
+  for (const auto name : policy::correction_names()) report.corrections.emplace_back(name);
   return api::to_line(report);
 }
 
