@@ -8,7 +8,6 @@
 // An encoded share begins with a summary. Reads and most increments decode only that part, however
 // many runs the share has.
 
-#include <cstdint>
 #include <optional>
 
 #include "core/function_ref.h"

@@ -13,10 +13,8 @@ namespace {
 
 // The head's hash is of the missing value, so a stub needs a checksum of its own.
 core::Bytes stub_checksum(const core::RecordHead& head, core::BytesView kept) {
-  core::Bytes checksum;
-  core::append_little_endian(checksum, core::mix(head.value_hash ^ merkle::value_hash(kept)),
-                             stub_checksum_bytes);
-  return checksum;
+  const auto checksum = core::mix(head.value_hash ^ merkle::value_hash(kept));
+  return core::little_endian(checksum).substr(0, stub_checksum_bytes);
 }
 
 // Members of sets are names, and a share must be whole to be joined.

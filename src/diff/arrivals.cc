@@ -55,8 +55,7 @@ Arrivals::Arrivals(Conversation& conversation, std::deque<Delta>& deltas, core::
 }
 
 bool Arrivals::is_fresh(const core::RecordHead& head) const {
-  constexpr std::uint64_t timeout_ms = limits::arrival_timeout / 1ms;
-  return head.made().hlc.ms() + timeout_ms > read_at_.ms();
+  return read_at_.signed_ms() - head.made().hlc.signed_ms() < core::ms_of(limits::arrival_timeout);
 }
 
 void Arrivals::advance() {

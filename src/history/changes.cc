@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <ranges>
 #include <tuple>
 
 #include "crdt/generations.h"
@@ -154,9 +155,7 @@ std::vector<Activity> count_changes(std::span<const ports::Row> rows, core::Byte
        : act == Act::written ? group.written
                              : group.ttl_shortened);
   }
-  std::vector<Activity> activity;
-  for (auto& [name, group] : groups) activity.push_back(std::move(group));
-  return activity;
+  return std::ranges::to<std::vector>(groups | std::views::values);
 }
 
 }

@@ -53,9 +53,7 @@ std::optional<QueryError> judge(core::Cut cut, const Needs& needs, const Circums
 
 }
 
-std::optional<QueryError> check_query(const Query& query, const Circumstances& node,
-                                      const Reach& of_node) {
-  auto reach = of_node;
+std::optional<QueryError> check_query(const Query& query, const Circumstances& node, Reach reach) {
   for (auto& first : reach)
     first = std::max(first, node.ledger.first_cut_of(core::space_of(query.range.begin)));
   if ((node.ledger.excluded >> core::space_of(query.range.begin) & 1) != 0)

@@ -9,7 +9,6 @@ namespace starling::history {
 
 // Returns none if it can. Queries that list or count changes just report what is retained, so they
 // accept any time range.
-std::optional<QueryError> check_query(const Query& query, const Circumstances& node,
-                                      const Reach& reach);
+std::optional<QueryError> check_query(const Query& query, const Circumstances& node, Reach reach);
 
 }

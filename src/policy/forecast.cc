@@ -26,9 +26,9 @@ std::optional<std::int64_t> usual_change_in(const HourlySeries& series, std::int
 }
 
 Forecast forecast(const HourlySeries& series, std::int64_t present, core::WallTime now) {
+  Forecast found{present, present};
   std::int64_t error = 0;
   std::int64_t error_of_no_change = 0;
-  std::int64_t days = 0;
   for (std::int64_t ago = 0; ago < days_scored_min * 24; ++ago) {
     const auto begin = now.ms / hour_ms - 1 - ago;
     const auto came = change_in(series, begin);
@@ -36,9 +36,8 @@ Forecast forecast(const HourlySeries& series, std::int64_t present, core::WallTi
     if (!came || !expected) continue;
     error += std::max(*came - *expected, *expected - *came);
     error_of_no_change += std::max(*came, -*came);
-    days = ago / 24 + 1;
+    found.days_scored = ago / 24 + 1;
   }
-  Forecast found{present, present, days};
   if (found.days_scored < days_scored_min) return found;
   found.error = error_of_no_change == 0 ? 1000 : error * 1000 / error_of_no_change;
   if (error >= error_of_no_change) return found;

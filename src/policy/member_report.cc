@@ -1,5 +1,7 @@
 #include "policy/member_report.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 #include <string_view>
 #include <utility>
@@ -22,9 +24,7 @@ std::string_view word_of(Result result) {
 }
 
 core::Bytes line_of(std::string_view what, const MemberReport::Followed& one) {
-  core::Bytes line{what};
-  line.append(" ").append(one.id).append(" ").append(std::to_string(one.version));
-  line.append(" ").append(word_of(one.result));
+  auto line = fmt::format("{} {} {} {}", what, one.id, one.version, word_of(one.result));
   for (const auto& name : one.failing) line.append(" ").append(name);
   return line += '\n';
 }

@@ -89,11 +89,9 @@ std::vector<Advice> advise(const std::vector<Verdict>& decisions, const Preceden
     const auto& [database, prefix] = scope;
     const auto best =
         std::ranges::max_element(count.hits, {}, [](const auto& one) { return one.second; });
-    const bool has_one = std::ranges::any_of(precedents, [&](const auto& entry) {
-      const auto& known = entry.second;
-      return known.is_in_force(now_ms) && known.database == database && known.prefix == prefix;
-    });
-    if (!has_one) advice.push_back({database, prefix, best->first, best->second, count.decisions});
+    const Precedent proposed{.database = database, .prefix = prefix, .rule = {}};
+    if (effective_for(precedents, proposed, now_ms) != nullptr) continue;
+    advice.push_back({database, prefix, best->first, best->second, count.decisions});
   }
   return advice;
 }
