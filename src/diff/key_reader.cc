@@ -124,15 +124,15 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
   }
   read.state.type = crdt::type_of(kind);
   read.state.expiry_ms = reading.expiry_ms;
-  auto& [count, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
+  auto& collection = types_[std::to_underlying(read.state.type)];
   const auto name_hash = core::mix(merkle::value_hash(element));
   winning_type_ = std::max(winning_type_, read.state.type);
   // The marker of a stream only makes the key exist.
   if (kind == core::Kind::entry && core::split_element(element).escaped == crdt::stream_marker)
     return {};
-  ++count;
-  values_hash += core::mix(name_hash + read.values_hash);
-  ttls_hash += core::mix(name_hash + reading.expiry_ms);
+  ++collection.state.elements;
+  collection.values_hash += core::mix(name_hash + read.values_hash);
+  collection.ttls_hash += core::mix(name_hash + reading.expiry_ms);
   return read;
 }
 
@@ -152,8 +152,9 @@ Content KeyReader::string_content() const {
 Content KeyReader::content() const {
   Content read;
   if (winning_type_ > Type::string) {
-    const auto& [count, values_hash, ttls_hash] = types_[std::to_underlying(winning_type_)];
-    read = {{winning_type_, count, collection_end_ms_.value_or(0)}, values_hash, ttls_hash};
+    read = types_[std::to_underlying(winning_type_)];
+    read.state.type = winning_type_;
+    read.state.expiry_ms = collection_end_ms_.value_or(0);
   } else if (string_ || gain_) {
     read = string_content();
   }

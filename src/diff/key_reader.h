@@ -50,12 +50,6 @@ class KeyReader {
   Content content() const;
 
  private:
-  struct OfType {
-    std::uint64_t count = 0;
-    std::uint64_t values_hash = 0;
-    std::uint64_t ttls_hash = 0;
-  };
-
   void add_ttl(const core::Stamp& generation, const crdt::End& end);
   crdt::End end_of(const core::Stamp& generation) const;
   bool admit(const crdt::Part& part);
@@ -71,7 +65,7 @@ class KeyReader {
   // The latest expiry among all visible generations, and among those that are not strings.
   std::optional<std::uint64_t> any_end_ms_;
   std::optional<std::uint64_t> collection_end_ms_;
-  std::array<OfType, std::to_underlying(crdt::Type::stream) + 1> types_{};
+  std::array<Content, std::to_underlying(crdt::Type::stream) + 1> types_{};
   crdt::Type winning_type_ = crdt::Type::none;
   std::optional<crdt::Decimal> gain_;
   crdt::Reading reading_;  // The open element.
