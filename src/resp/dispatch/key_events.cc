@@ -64,51 +64,44 @@ void KeyEvents::publish(core::BytesView key, core::BytesView event, char event_c
                                !is_chosen('E', event_class));
 }
 
-void KeyEvents::on_changed(const node::KeysChanged& changed) {
+void KeyEvents::publish_change(const node::KeysChanged::Change& change) {
   using How = node::KeysChanged::How;
-  if (changed.has_more) subscriptions_.miss_events();
-  for (const auto& [key, how, expiry_ms, type] : changed.changes) {
-    const auto of_type = events_of(type);
-    switch (how) {
-      case How::created:
-      case How::written:
-        // As in Redis, only those who ask for it get this one.
-        if (how == How::created && chosen_.contains('n')) publish(key, "new", 'n');
-        publish(key, "set", '$');
-        if (expiry_ms != 0) publish(key, "expire", 'g');
-        break;
-      case How::deleted:
-        publish(key, "del", 'g');
-        break;
-      case How::expired:
-        publish(key, "expired", 'x');
-        break;
-      case How::expiry_set:
-        publish(key, "expire", 'g');
-        break;
-      case How::expiry_removed:
-        publish(key, "persist", 'g');
-        break;
-      case How::element_written:
-        publish(key, of_type.written, of_type.event_class);
-        break;
-      case How::element_removed:
-        publish(key, of_type.removed, of_type.event_class);
-        break;
-      case How::incremented:
-        publish(key, of_type.incremented, of_type.event_class);
-        break;
-      case How::field_expired:
-        publish(key, "hexpired", of_type.event_class);
-        break;
-      case How::field_expiry_set:
-        publish(key, "hexpire", of_type.event_class);
-        break;
-      case How::field_expiry_removed:
-        publish(key, "hpersist", of_type.event_class);
-        break;
-    }
+  const auto& [key, how, expiry_ms, type] = change;
+  const auto of_type = events_of(type);
+  switch (how) {
+    case How::created:
+    case How::written:
+      // As in Redis, only those who ask for it get this one.
+      if (how == How::created && chosen_.contains('n')) publish(key, "new", 'n');
+      publish(key, "set", '$');
+      if (expiry_ms != 0) publish(key, "expire", 'g');
+      return;
+    case How::deleted:
+      return publish(key, "del", 'g');
+    case How::expired:
+      return publish(key, "expired", 'x');
+    case How::expiry_set:
+      return publish(key, "expire", 'g');
+    case How::expiry_removed:
+      return publish(key, "persist", 'g');
+    case How::element_written:
+      return publish(key, of_type.written, of_type.event_class);
+    case How::element_removed:
+      return publish(key, of_type.removed, of_type.event_class);
+    case How::incremented:
+      return publish(key, of_type.incremented, of_type.event_class);
+    case How::field_expired:
+      return publish(key, "hexpired", of_type.event_class);
+    case How::field_expiry_set:
+      return publish(key, "hexpire", of_type.event_class);
+    case How::field_expiry_removed:
+      return publish(key, "hpersist", of_type.event_class);
   }
+}
+
+void KeyEvents::on_changed(const node::KeysChanged& changed) {
+  if (changed.has_more) subscriptions_.miss_events();
+  for (const auto& change : changed.changes) publish_change(change);
 }
 
 }

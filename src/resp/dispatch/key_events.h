@@ -26,6 +26,7 @@ class KeyEvents {
   void on_changed(const node::KeysChanged& changed);
 
  private:
+  void publish_change(const node::KeysChanged::Change& change);
   void publish(core::BytesView key, core::BytesView event, char event_class);
   bool is_chosen(char kind, char event_class) const;
 
