@@ -620,12 +620,10 @@ void RespServer::reload(const RespSettings& settings) {
   for (auto& [id, client] : impl_->clients) {
     if (!client->connection.renew_user()) impl_->revoked.push_back(id);
   }
-  impl_->at_turn_end.request();
   present.allow_flush = settings.allow_flush;
-  if (std::exchange(present.pops, settings.pops) != settings.pops) {
+  if (std::exchange(present.pops, settings.pops) != settings.pops)
     impl_->service.waiters.wake_all();
-    impl_->at_turn_end.request();
-  }
+  impl_->at_turn_end.request();
 }
 
 node::PartBody RespServer::body_of_parts(core::BytesView description) {

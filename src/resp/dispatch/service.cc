@@ -75,7 +75,7 @@ void Service::drop_claim(node::ClientId client) {
 
 bool Service::await_answer(node::ClientId client, std::size_t bytes) {
   const auto claimed = bytes > limits::client_free_bytes ? bytes_claimed(client) : 0;
-  if (reserve(client, bytes, claimed)) {
+  if (reserve_answer(client, bytes, claimed)) {
     drop_claim(client);
     return true;
   }
@@ -86,11 +86,7 @@ bool Service::await_answer(node::ClientId client, std::size_t bytes) {
   return false;
 }
 
-bool Service::reserve_answer(node::ClientId client, std::size_t bytes) {
-  return reserve(client, bytes, 0);
-}
-
-bool Service::reserve(node::ClientId client, std::size_t bytes, std::size_t spared) {
+bool Service::reserve_answer(node::ClientId client, std::size_t bytes, std::size_t spared) {
   // A value that is larger than the whole budget is read when little else is held.
   const auto wanted = std::min(bytes, settings.budget().one_client());
   const auto at = sessions.find(client);

@@ -148,7 +148,8 @@ class Service {
   // a claim and returns false; the client is retried when memory is released.
   bool await_answer(node::ClientId client, std::size_t bytes);
   // The same for a command that fails instead of waiting. It ignores claims, and makes none.
-  bool reserve_answer(node::ClientId client, std::size_t bytes);
+  // `spared`: this much more must stay free.
+  bool reserve_answer(node::ClientId client, std::size_t bytes, std::size_t spared = 0);
   // The same for an answer that is complete, and may be larger than what was known before, as in a
   // transaction that reads what it has written.
   bool holds_answer(node::ClientId client, std::size_t bytes);
@@ -217,8 +218,6 @@ class Service {
   };
 
   std::size_t first_claim_before(node::ClientId client) const;
-  // `spared`: this much more must stay free.
-  bool reserve(node::ClientId client, std::size_t bytes, std::size_t spared);
   void set_reserved(Session& session, std::size_t bytes);
 
   std::vector<Claim> claims_;  // In order of arrival; at most one for each client.

@@ -34,23 +34,22 @@ std::optional<KeyOfEvent> key_of_event(core::BytesView channel, core::BytesView 
 
 }
 
-bool Subscriptions::add(node::ClientId client, Kind kind, core::BytesView name) {
+void Subscriptions::add(node::ClientId client, Kind kind, core::BytesView name) {
   auto& [names, bytes] = clients_[client];
-  if (!names[index_of(kind)].emplace(name).second) return false;
+  if (!names[index_of(kind)].emplace(name).second) return;
   bytes += name.size() + subscription_overhead;
   auto& audience = listeners_[index_of(kind)].try_emplace(core::Bytes{name}).first->second;
   if (!audience) audience = std::make_shared<Audience>(core::Bytes{name}, kind == Kind::pattern);
   audience->clients.emplace(client, published_);
   if (name.starts_with(event_prefix)) ++event_names_;
-  return true;
 }
 
-bool Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView name) {
+void Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView name) {
   const auto found = clients_.find(client);
-  if (found == clients_.end()) return false;
+  if (found == clients_.end()) return;
   auto& [names, bytes] = found->second;
   const auto at = names[index_of(kind)].find(name);
-  if (at == names[index_of(kind)].end()) return false;
+  if (at == names[index_of(kind)].end()) return;
   const auto listeners = listeners_[index_of(kind)].find(name);
   listeners->second->clients.erase(client);
   if (listeners->second->clients.empty()) listeners_[index_of(kind)].erase(listeners);
@@ -58,7 +57,6 @@ bool Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView nam
   bytes -= name.size() + subscription_overhead;
   names[index_of(kind)].erase(at);  // Last: it may hold `name`.
   if (std::ranges::all_of(names, &Names::empty)) clients_.erase(found);
-  return true;
 }
 
 void Subscriptions::remove_all(node::ClientId client) {

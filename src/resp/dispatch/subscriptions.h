@@ -31,9 +31,9 @@ class Subscriptions {
   enum class Kind : std::uint8_t { channel, pattern, shard_channel, monitor };
   using Names = std::set<core::Bytes, std::less<>>;
 
-  // False if nothing changed: the client was already subscribed (add), or was not (remove).
-  bool add(node::ClientId client, Kind kind, core::BytesView name);
-  bool remove(node::ClientId client, Kind kind, core::BytesView name);
+  // These do nothing if the client is already subscribed (add), or is not (remove).
+  void add(node::ClientId client, Kind kind, core::BytesView name);
+  void remove(node::ClientId client, Kind kind, core::BytesView name);
   void remove_all(node::ClientId client);
   // Whether one more subscription fits into the limits of the client, and of all clients.
   bool has_capacity(node::ClientId client, Kind kind) const;
