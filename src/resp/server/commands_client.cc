@@ -11,10 +11,6 @@
 namespace starling::resp::commands {
 namespace {
 
-std::int64_t seconds_between(core::Instant from, core::Instant to) {
-  return std::chrono::duration_cast<std::chrono::seconds>(to - from).count();
-}
-
 // One line of CLIENT LIST, with the fields that tools expect.
 std::string line_of(const Service& service, const Session& session) {
   using Kind = Subscriptions::Kind;
@@ -32,8 +28,8 @@ std::string line_of(const Service& service, const Session& session) {
   add("addr", session.peer_address);
   add("laddr", session.local_address);
   add("name", session.name);
-  add("age", std::to_string(seconds_between(session.connected_at, now)));
-  add("idle", std::to_string(seconds_between(session.active_at, now)));
+  add("age", std::to_string((now - session.connected_at) / std::chrono::seconds{1}));
+  add("idle", std::to_string((now - session.active_at) / std::chrono::seconds{1}));
   add("flags", session.via == Via::unix_socket ? "U" : "N");
   add("db", std::to_string(session.database));
   add("sub", subscriptions_of(Kind::channel));

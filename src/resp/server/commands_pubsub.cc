@@ -40,8 +40,7 @@ void reply_with_count(Caller caller, Reply& reply, std::string_view what, const 
   reply.push(3);
   reply.bulk(what);
   name == nullptr ? reply.null() : reply.bulk(*name);
-  const auto& session = caller.session;
-  reply.integer(static_cast<std::int64_t>(caller.service.subscriptions.count(session.id, kind)));
+  reply.count(caller.service.subscriptions.count(caller.session.id, kind));
 }
 
 void note_subscriptions(Caller caller) {

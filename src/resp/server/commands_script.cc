@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/permissions.h"
+#include "resp/dispatch/refusals.h"
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
 #include "resp/protocol/argument_reader.h"
@@ -134,7 +134,8 @@ class CommandsOfScript final : public ScriptCommands {
   std::string call_error(const Request& request, bool has_arity) const {
     const auto* const command = request.command;
     if (command == nullptr) {
-      return refusal_or(request, "ERR Unknown Redis command called from script");
+      return why_unsupported(request.arguments[0])
+          .value_or("ERR Unknown Redis command called from script");
     }
     if (!has_arity) {
       return "ERR Wrong number of args calling Redis command from script";
@@ -164,12 +165,6 @@ class CommandsOfScript final : public ScriptCommands {
     const auto text = error.substr(1, error.find('\r') - 1);
     if (!text.starts_with(texts::reply_too_large)) return std::string{text};
     return texts::script_memory(call_.service.settings.script_bytes_max());
-  }
-
-  // Why Starling has no such command, if it is one of Redis.
-  static std::string refusal_or(const Request& request, std::string text) {
-    auto error = unknown_command_error(request.arguments);
-    return error.starts_with("ERR unknown command") ? std::move(text) : std::move(error);
   }
 
   DataCall& call_;

@@ -101,10 +101,7 @@ void monitor(Caller caller, const Request&, Reply& reply) {
   reply.ok();
 }
 
-void dbsize(DataCall& call) {
-  const auto records = call.records.live_records(call.request.database);
-  call.reply.integer(static_cast<std::int64_t>(records));
-}
+void dbsize(DataCall& call) { call.reply.count(call.records.live_records(call.request.database)); }
 
 void always_ok(Caller, const Request&, Reply& reply) { reply.ok(); }
 

@@ -34,10 +34,6 @@ class Section {
   std::string& out_;
 };
 
-std::int64_t seconds_of(core::Duration duration) {
-  return std::chrono::duration_cast<std::chrono::seconds>(duration).count();
-}
-
 std::string id_of_run(const node::Status& status) {
   return core::to_text(status.id) + core::to_hex(static_cast<std::uint64_t>(::getpid()));
 }
@@ -55,8 +51,8 @@ void server(Section section, Service& service, const reports::Measurements& from
   section.add("run_id", id_of_run(from.node));
   section.add("tcp_port", service.settings.tcp_port);
   section.add("server_time_usec", service.world.now().wall.ms * 1000);
-  section.add("uptime_in_seconds", seconds_of(from.node.uptime));
-  section.add("uptime_in_days", seconds_of(from.node.uptime) / 86'400);
+  section.add("uptime_in_seconds", from.node.uptime / std::chrono::seconds{1});
+  section.add("uptime_in_days", from.node.uptime / std::chrono::days{1});
 }
 
 void clients(Section section, Service& service, const reports::Measurements&) {
