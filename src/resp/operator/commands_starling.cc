@@ -2,6 +2,7 @@
 // client can.
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,23 +19,19 @@
 namespace starling::resp::commands {
 namespace {
 
-struct Topic {
-  std::string_view name;
-  std::vector<std::string_view> lines;
-};
+constexpr std::string_view counters_help[] = {
+    "Increments (INCR, HINCRBY, ZINCRBY, etc.) from all nodes add up, even after a partition.",
+    "SET, DEL and other overwrites replace only the increments that their node has seen, so",
+    "running GETSET hits 0 on one node collects each increment exactly once. An increment",
+    "returns the total known to this node, so the result is not unique across nodes."};
+constexpr std::string_view types_help[] = {
+    "The supported types are string, hash, set, sorted set, list and stream. Elements merge",
+    "individually: if two writes to an element are concurrent, the later one wins. Only a host",
+    "with [queues] allow_pops can pop from lists. HyperLogLogs are not supported."};
 
-const std::vector<Topic>& topics() {
-  static const std::vector<Topic> all = {
-      {"counters",
-       {"Increments (INCR, HINCRBY, ZINCRBY, etc.) from all nodes add up, even after a partition.",
-        "SET, DEL and other overwrites replace only the increments that their node has seen, so",
-        "running GETSET hits 0 on one node collects each increment exactly once. An increment",
-        "returns the total known to this node, so the result is not unique across nodes."}},
-      {"types",
-       {"The supported types are string, hash, set, sorted set, list and stream. Elements merge",
-        "individually: if two writes to an element are concurrent, the later one wins. Only a host",
-        "with [queues] allow_pops can pop from lists. HyperLogLogs are not supported."}}};
-  return all;
+void reply_lines(Reply& reply, std::span<const std::string_view> lines) {
+  reply.array(lines.size());
+  for (const auto line : lines) reply.simple(line);
 }
 
 using ComparedPages = node::LocalCompare::Pages;
@@ -149,12 +146,9 @@ std::unique_ptr<Operation> starling_diffnext(Caller caller, Request&, Reply&) {
 
 void starling_help(Caller caller, const Request& request, Reply& reply) {
   if (request.arguments.size() == 2) return container_help(caller, request, reply);
-  for (const auto& topic : topics()) {
-    if (!core::equals_ignoring_case(request.arguments[2], topic.name)) continue;
-    reply.array(topic.lines.size());
-    for (const auto line : topic.lines) reply.simple(line);
-    return;
-  }
+  const auto& topic = request.arguments[2];
+  if (core::equals_ignoring_case(topic, "counters")) return reply_lines(reply, counters_help);
+  if (core::equals_ignoring_case(topic, "types")) return reply_lines(reply, types_help);
   reply.error("ERR unknown help topic; the topics are: counters, types");
 }
 
