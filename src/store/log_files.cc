@@ -148,8 +148,7 @@ class LogReader final : public rocksdb::FSSequentialFileOwnerWrapper {
 
 class LogFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  explicit LogFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base)
-      : FileSystemWrapper{base} {}
+  using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "LogFileSystem"; }
 
   IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,

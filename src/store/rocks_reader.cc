@@ -159,17 +159,10 @@ core::Result<ports::Listing> RocksReader::list(Family family, const core::Range&
   options.fill_cache = list_options.fills_cache;
   const std::unique_ptr<rocksdb::Iterator> cursor{db_.NewIterator(options, families_[family])};
   listing.is_backwards() ? cursor->SeekToLast() : cursor->Seek(begin);
-  STARLING_TRY(list(listing, *cursor, options));
-  return listing.take(!cursor->Valid());
-}
-
-// Leaves the cursor at the first record that did not fit, or beyond the range.
-core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator& cursor,
-                                     const rocksdb::ReadOptions& options) const {
-  for (; cursor.Valid(); listing.is_backwards() ? cursor.Prev() : cursor.Next()) {
-    const auto key = view(cursor.key());
-    const auto stored = decode_stored(view(cursor.value()));
-    if (!listing.has_capacity(key, stored ? stored->value_bytes : 0)) return {};
+  for (; cursor->Valid(); listing.is_backwards() ? cursor->Prev() : cursor->Next()) {
+    const auto key = view(cursor->key());
+    const auto stored = decode_stored(view(cursor->value()));
+    if (!listing.has_capacity(key, stored ? stored->value_bytes : 0)) return listing.take(false);
     if (!stored) {
       listing.add_corrupt(key);
     } else if (!listing.wants_values()) {
@@ -182,7 +175,8 @@ core::Result<void> RocksReader::list(ListingBuilder& listing, rocksdb::Iterator&
     }
   }
   // A block that fails its checksum ends the listing, because its keys are unknown.
-  return result_of(cursor.status(), path_);
+  STARLING_TRY(result_of(cursor->status(), path_));
+  return listing.take(true);
 }
 
 core::Result<void> RocksReader::walk(Family family, const core::Range& range,

@@ -14,7 +14,6 @@
 namespace rocksdb {
 class ColumnFamilyHandle;
 class DB;
-class Iterator;
 struct ReadOptions;
 }
 
@@ -51,8 +50,6 @@ class RocksReader {
                                              const rocksdb::ReadOptions& options) const;
   core::Result<ports::ReadResult> without_bytes(const rocksdb::Status& status,
                                                 core::Record bare) const;
-  core::Result<void> list(ListingBuilder& listing, rocksdb::Iterator& cursor,
-                          const rocksdb::ReadOptions& options) const;
 
   const std::string& path_;
   rocksdb::DB& db_;
