@@ -147,6 +147,11 @@ const Member* MemberTable::find(core::NodeId id) const {
   return row == rows_.end() ? nullptr : row->second.get();
 }
 
+bool MemberTable::is_present(core::NodeId id) const {
+  const auto* const member = find(id);
+  return member != nullptr && !member->is_gone();
+}
+
 Member* MemberTable::row_of(core::NodeId id) { return const_cast<Member*>(find(id)); }
 
 std::vector<core::NodeId> MemberTable::alive() const {

@@ -76,6 +76,8 @@ class MemberTable {
 
   // Null when unknown; valid until the next put.
   const Member* find(core::NodeId id) const;
+  // Whether the member is known, and neither dead nor left.
+  bool is_present(core::NodeId id) const;
 
   // In order of ids.
   auto rows() const {

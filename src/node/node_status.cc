@@ -402,11 +402,10 @@ void Node::watch_horizon() {
   const auto ids = joining_.roster().ids();  // In the same order as the two vectors above.
   const auto count = std::min({ids.size(), frontier.size(), acknowledged.size()});
   for (std::size_t at = 0; at < count; ++at) {
-    const auto* const member = members_.members().find(ids[at]);
     observation.members.push_back({.id = ids[at],
                                    .frontier = frontier[at],
                                    .acknowledged = acknowledged[at],
-                                   .is_away = member == nullptr || member->is_gone()});
+                                   .is_away = !members_.members().is_present(ids[at])});
   }
   horizon_watch_.look(observation, now);
   if (!horizon_watch_.take_due(now)) return;

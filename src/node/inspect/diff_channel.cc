@@ -42,8 +42,7 @@ core::NodeId DiffChannel::next_hop() const {
   if (links.is_up(member_)) return member_;
   const auto is_way = [&](core::NodeId id) { return links.is_up(id) && !dead_ends_.contains(id); };
   if (is_way(relay_)) return relay_;
-  const auto* const known = parts_.members.members().find(member_);
-  if (known == nullptr || known->is_gone()) return {};
+  if (!parts_.members.members().is_present(member_)) return {};
   for (const auto peer : links.up()) {
     if (is_way(peer)) return peer;
   }
@@ -90,9 +89,8 @@ void DiffChannel::on_link_moved(core::NodeId peer) {
 
 // A link that was there may return. A link to a distant member is made when it is needed.
 bool DiffChannel::may_get_link() const {
-  const auto* const known = parts_.members.members().find(member_);
   return has_answered_ ||
-         (parts_.neighbours.is_distant(member_) && known != nullptr && !known->is_gone() &&
+         (parts_.neighbours.is_distant(member_) && parts_.members.members().is_present(member_) &&
           parts_.host.instant() < opened_at_ + limits::neighbour_timeout);
 }
 

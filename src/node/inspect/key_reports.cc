@@ -66,9 +66,8 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
     } else if (found.different.contains(index)) {
       row.contact = Contact::omitted;
     } else {
-      const auto* member = members_.members().find(row.id);
       const bool is_there =
-          row.is_self || (member != nullptr && !member->is_gone() && !shared_.links.up().empty());
+          row.is_self || (members_.members().is_present(row.id) && !shared_.links.up().empty());
       row.contact = is_there ? Contact::silent : Contact::unlinked;
     }
   }

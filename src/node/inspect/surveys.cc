@@ -278,8 +278,7 @@ bool Surveys::have_all_answered(const Open& own, const std::vector<core::NodeId>
     if (own.answered.contains(static_cast<std::size_t>(index))) return true;
     // This node does not answer its own question for a root.
     if (id == shared_.options.id) return own.heartbeat.cut != core::Cut{};
-    const auto* const member = members_.members().find(id);
-    return member == nullptr || member->is_gone() || shared_.links.up().empty();
+    return !members_.members().is_present(id) || shared_.links.up().empty();
   });
 }
 

@@ -153,8 +153,7 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims cla
       peer != peers_.end() && instant() < peer->second.up_at + limits::link_new_for;
   const bool is_from_hub = acts_as_spoke_ && hubs_.contains(id);
   for (auto& claim : claims.updates) {
-    const auto* const known = members_.members().find(claim.id);
-    if (is_new_link && claim.state == dead && known != nullptr && !known->is_gone())
+    if (is_new_link && claim.state == dead && members_.members().is_present(claim.id))
       claim.state = suspect;
     // Hubs without a link need each other's claims before they can ask for a relay.
     if (is_from_hub && claim.role != Role::hub && claim.id != shared_.options.id &&
@@ -202,7 +201,7 @@ bool Neighbours::is_gone(core::NodeId id) const {
 
 bool Neighbours::is_in_majority() const {
   const auto is_alive = [this](core::NodeId id) {
-    return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
+    return id == shared_.options.id || members_.members().is_present(id);
   };
   return roster_ != nullptr &&
          std::cmp_greater(2 * std::ranges::count_if(roster_->ids(), is_alive), roster_->size());

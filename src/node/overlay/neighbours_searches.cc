@@ -42,7 +42,7 @@ void Neighbours::try_dead_member() {
   auto missing = roster_->ids();
   std::erase_if(missing, [this](core::NodeId id) {
     return id == shared_.options.id || role_of(id) == Role::spoke ||
-           (members_.members().find(id) != nullptr && !is_gone(id));
+           members_.members().is_present(id);
   });
   if (missing.empty()) return;
   visited_.try_emplace(missing[prng_.below(missing.size())], instant() + limits::neighbour_timeout);
@@ -55,7 +55,7 @@ bool Neighbours::is_first_of_minority() const {
   std::size_t missing = 0;
   for (const auto id : roster_->ids()) {
     if (id == shared_.options.id || role_of(id) == Role::spoke) continue;
-    const bool is_alive = members_.members().find(id) != nullptr && !is_gone(id);
+    const bool is_alive = members_.members().is_present(id);
     if (is_alive && id < shared_.options.id) return false;
     ++(is_alive ? alive : missing);
   }

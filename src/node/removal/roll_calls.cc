@@ -85,8 +85,7 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
 // ---- absences -----------------------------------------------------------------------------------
 
 bool RollCalls::seems_present(core::NodeId id) const {
-  const auto* const member = members_.members().find(id);
-  return id == self_ || (member != nullptr && !member->is_gone());
+  return id == self_ || members_.members().is_present(id);
 }
 
 membership::Condition RollCalls::condition_of(core::NodeId id) const {
