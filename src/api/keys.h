@@ -61,6 +61,7 @@ constexpr auto spellings(MergeRule) {
 
 // ---- WHY ----------------------------------------------------------------------------------------
 
+// The values of node::Holding, followed by the reasons why a member has not answered.
 enum class WhyAnswer : std::uint8_t {
   found,
   absent,

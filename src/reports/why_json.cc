@@ -32,25 +32,14 @@ WhyAnswer answer_of(const node::WhyRow& row) {
       return WhyAnswer::unlinked;
     case Contact::omitted:
       return WhyAnswer::omitted;
-    case Contact::asked:
     case Contact::silent:
       return WhyAnswer::silent;
     case Contact::answered:
       break;
   }
-  switch (row.finding.holding) {
-    case Holding::found:
-      return WhyAnswer::found;
-    case Holding::absent:
-      return WhyAnswer::absent;
-    case Holding::corrupt:
-      return WhyAnswer::corrupt;
-    case Holding::loading:
-      return WhyAnswer::loading;
-    case Holding::busy:
-      return WhyAnswer::busy;
-  }
-  return WhyAnswer::silent;
+  // The first answers of the API are the holdings, in the same order.
+  static_assert(std::to_underlying(WhyAnswer::busy) == std::to_underlying(Holding::busy));
+  return static_cast<WhyAnswer>(row.finding.holding);
 }
 
 // Compares the fields in the order in which the merge does. The first that differs decides.

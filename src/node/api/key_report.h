@@ -50,7 +50,6 @@ struct KeyFinding {
 // One member of the roster.
 struct WhyRow {
   enum class Contact : std::uint8_t {
-    asked,     // No answer yet; never in a finished report.
     answered,  // `finding` is the answer.
     unlinked,  // There is no link to the member, or the link broke.
     silent,    // No answer in time.
@@ -59,7 +58,7 @@ struct WhyRow {
   core::NodeId id;
   std::string name;
   bool is_self = false;
-  Contact contact = Contact::asked;
+  Contact contact = Contact::silent;
   KeyFinding finding{};
   friend bool operator==(const WhyRow&, const WhyRow&) = default;
 };
