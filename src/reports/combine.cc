@@ -14,8 +14,7 @@ namespace starling::reports {
 namespace {
 
 using Kind = core::ConflictRule::Kind;
-using Value = nlohmann::json;                   // Finds fields quickly, however many there are.
-using Live = std::vector<const core::Record*>;  // The newest first.
+using Value = nlohmann::json;  // Finds fields quickly, however many there are.
 
 // ---- numbers and versions -----------------------------------------------------------------------
 
@@ -76,15 +75,15 @@ std::strong_ordering compare(const Quantity& a, const Quantity& b, bool are_vers
   return a.is_negative ? std::strong_ordering::less : std::strong_ordering::greater;
 }
 
-const core::Record* extreme(const Live& live, bool wants_largest) {
+const core::Record* extreme(core::Writes writes, bool wants_largest) {
   bool are_versions = false;
   std::vector<std::pair<Quantity, const core::Record*>> numbers;
-  for (const auto* write : live) {
+  for (const auto* write : writes) {
     if (auto number = number_of(write->value, are_versions)) {
       numbers.emplace_back(*std::move(number), write);
     }
   }
-  if (numbers.empty()) return live.front();
+  if (numbers.empty()) return writes.front();
   // Of equal ones the newest.
   const auto* best = &numbers.front();
   for (const auto& one : numbers) {
@@ -138,9 +137,9 @@ std::string text_of_value(const Value& value) {
 }
 
 // The values of this type, the newest first.
-std::vector<Value> parse_all(const Live& live, Value::value_t type) {
+std::vector<Value> parse_all(core::Writes writes, Value::value_t type) {
   std::vector<Value> values;
-  for (const auto* write : live) {
+  for (const auto* write : writes) {
     // The parser ignores all that follows a zero byte.
     if (write->value.contains('\0') || !Value::accept(write->value)) continue;
     auto value = Value::parse(with_numbers_quoted(write->value), nullptr, false);
@@ -162,14 +161,14 @@ core::Bytes all_members(const std::vector<Value>& arrays) {
   return text_of_value(all);
 }
 
-core::Bytes all_lines(const Live& live) {
-  auto all = live.back()->value;
-  const auto first = core::split(live.back()->value, '\n');
+core::Bytes all_lines(core::Writes writes) {
+  auto all = writes.back()->value;
+  const auto first = core::split(writes.back()->value, '\n');
   std::unordered_set<core::BytesView> known{first.begin(), first.end()};
   const bool ends_with_line = std::ranges::any_of(
-      live, [](const core::Record* write) { return write->value.ends_with('\n'); });
+      writes, [](const core::Record* write) { return write->value.ends_with('\n'); });
   if (all.ends_with('\n')) all.pop_back();
-  for (const auto* write : live | std::views::reverse | std::views::drop(1)) {
+  for (const auto* write : writes | std::views::reverse | std::views::drop(1)) {
     for (const auto line : core::split(write->value, '\n')) {
       if (!known.insert(line).second) continue;
       if (!all.empty()) all += '\n';
@@ -190,23 +189,6 @@ void add_fields(Value& newer, const Value& older) {
       add_fields(*known, value);
     }
   }
-}
-
-// None: the rule does not merge, or the values are too large or do not fit.
-std::optional<core::Bytes> merged_value(Kind kind, const Live& live) {
-  if (kind != Kind::together && kind != Kind::merge_json) return std::nullopt;
-  std::size_t bytes = 0;
-  for (const auto* write : live) bytes += write->value.size();
-  const auto is_flat = [](const core::Record* write) { return is_flat_enough(write->value); };
-  if (bytes > combined_bytes_max || !std::ranges::all_of(live, is_flat)) return std::nullopt;
-  if (kind == Kind::merge_json) {
-    auto objects = parse_all(live, Value::value_t::object);
-    if (objects.empty()) return std::nullopt;
-    for (const auto& older : objects | std::views::drop(1)) add_fields(objects.front(), older);
-    return text_of_value(objects.front());
-  }
-  const auto arrays = parse_all(live, Value::value_t::array);
-  return arrays.size() == live.size() ? all_members(arrays) : all_lines(live);
 }
 
 }
@@ -231,17 +213,28 @@ bool is_flat_enough(core::BytesView text) {
 }
 
 std::optional<core::Bytes> merge_of(const core::ConflictRule& rule, core::Writes writes) {
-  return merged_value(rule.kind, {writes.begin(), writes.end()});
+  if (rule.kind != Kind::together && rule.kind != Kind::merge_json) return std::nullopt;
+  std::size_t bytes = 0;
+  for (const auto* write : writes) bytes += write->value.size();
+  const auto is_flat = [](const core::Record* write) { return is_flat_enough(write->value); };
+  if (bytes > combined_bytes_max || !std::ranges::all_of(writes, is_flat)) return std::nullopt;
+  if (rule.kind == Kind::merge_json) {
+    auto objects = parse_all(writes, Value::value_t::object);
+    if (objects.empty()) return std::nullopt;
+    for (const auto& older : objects | std::views::drop(1)) add_fields(objects.front(), older);
+    return text_of_value(objects.front());
+  }
+  const auto arrays = parse_all(writes, Value::value_t::array);
+  return arrays.size() == writes.size() ? all_members(arrays) : all_lines(writes);
 }
 
 std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes writes) {
   if (writes.empty()) return std::nullopt;
-  const Live live{writes.begin(), writes.end()};
-  const auto* chosen = live.front();
-  if (live.size() > 1 && (rule.kind == Kind::max || rule.kind == Kind::min)) {
-    chosen = extreme(live, rule.kind == Kind::max);
-  } else if (live.size() > 1) {
-    if (auto value = merged_value(rule.kind, live)) {
+  const auto* chosen = writes.front();
+  if (writes.size() > 1 && (rule.kind == Kind::max || rule.kind == Kind::min)) {
+    chosen = extreme(writes, rule.kind == Kind::max);
+  } else if (writes.size() > 1) {
+    if (auto value = merge_of(rule, writes)) {
       core::Record record{chosen->head, *std::move(value)};
       record.head.value_hash = merkle::value_hash(record.value);
       return record;
@@ -249,8 +242,8 @@ std::optional<core::Record> combine(const core::ConflictRule& rule, core::Writes
   }
   for (const auto node : rule.preferred) {
     const auto found = std::ranges::find(
-        live, node, [](const core::Record* write) { return write->head.stamp.origin; });
-    if (found != live.end()) return **found;
+        writes, node, [](const core::Record* write) { return write->head.stamp.origin; });
+    if (found != writes.end()) return **found;
   }
   return *chosen;
 }
