@@ -361,12 +361,10 @@ void conditions(const Status& status, Findings& findings) {
 
 // Which packets pass to the other members. Only a member without any link lacks something.
 void network(const Status& status, Findings& findings) {
-  const auto port =
-      status.members.empty()
-          ? std::string{}
-          : status.members.front().address.substr(status.members.front().address.rfind(':') + 1);
   const auto tcp = names_of_those(status, &MemberStatus::is_tcp_blocked);
   if (!tcp.empty()) {
+    const auto& address = status.members.front().address;
+    const auto port = address.substr(address.rfind(':') + 1);
     findings.push_back({"network", Level::warning,
                         "UDP reaches " + tcp +
                             ", but TCP does not, so data is relayed by other members or delayed",
@@ -377,15 +375,14 @@ void network(const Status& status, Findings& findings) {
     findings.push_back(
         {"network", Level::ok,
          "UDP does not reach " + udp +
-             ", so all traffic uses TCP, which adds about 200 bytes per second on each node",
-         ""});
+             ", so all traffic uses TCP, which adds about 200 bytes per second on each node"});
   }
   const auto far = names_of_those(status, [&](const MemberStatus& member) {
     return !status.is_large && member.is_distant && member.state == MemberState::alive;
   });
   if (!far.empty()) {
     findings.push_back(
-        {"network", Level::ok, "other members relay traffic between this node and " + far, ""});
+        {"network", Level::ok, "other members relay traffic between this node and " + far});
   }
   if (!tcp.empty() || !udp.empty() || !far.empty()) return;
   // A blocked port can be the reason why a member does not respond.

@@ -20,10 +20,6 @@ std::string permille_text(std::optional<std::uint64_t> share) {
   return share ? std::to_string(*share / 10) + "." + std::to_string(*share % 10) + " %" : "?";
 }
 
-std::string duration_text(std::int64_t ms) {
-  return policy::text_of(ms, policy::Unit::milliseconds);
-}
-
 // The first check with this result. Empty: there is none.
 std::string first_check(const policy::Compliance& compliance, policy::Result result) {
   const auto found = std::ranges::find(compliance.findings, result, &policy::CheckFinding::result);
@@ -101,9 +97,6 @@ std::vector<api::AssuranceLine> assurance_lines(const Measurements& from) {
                                           outlook->violations, outlook->violations_corrected));
     }
   }
-  const auto part_of = [](std::uint64_t part, std::uint64_t all) {
-    return fmt::format("{} / {}", part, all);
-  };
   if (const auto& voters = from.daemon.voters)
     add("Voters alive, by weight",
         fmt::format("{} / {}, {} needed", voters->alive, voters->total, voters->needed));
@@ -112,14 +105,14 @@ std::vector<api::AssuranceLine> assurance_lines(const Measurements& from) {
       return ratio ? permille_text(static_cast<std::uint64_t>(*ratio * 1000 + 1e-9)) : "?";
     };
     const auto silent = pairs->members - pairs->answered;
-    add("With a partner", part_of(pairs->with_partner, pairs->members) +
+    add("With a partner", fmt::format("{} / {}", pairs->with_partner, pairs->members) +
                               (silent > 0 ? "; no response from " + std::to_string(silent) : ""));
     add("Coherence, min / median",
         share(pairs->coherence_least) + " / " + share(pairs->coherence_median));
     add("Times alone, 24 h", std::to_string(pairs->times_alone));
   }
   if (const auto& anchors = from.daemon.anchors) {
-    add("Hours confirmed", part_of(anchors->confirmed, anchors->hours));
+    add("Hours confirmed", fmt::format("{} / {}", anchors->confirmed, anchors->hours));
     add("Hours disputed by witnesses", std::to_string(anchors->disputed));
   }
   return lines;
@@ -140,9 +133,10 @@ void add_findings(const policy::Outlook& outlook, std::vector<Finding>& findings
     }
   }
   if (outlook.disk_full_in && outlook.disk_full_in->least < disk_warning_hours) {
+    const auto left_ms = (outlook.disk_full_in->least + 1) * policy::hour_ms;
     findings.push_back({"forecast", Level::warning,
                         "at the current rate, the disk may be full within " +
-                            duration_text((outlook.disk_full_in->least + 1) * policy::hour_ms),
+                            policy::text_of(left_ms, policy::Unit::milliseconds),
                         "starling node forecast"});
   }
 }
