@@ -415,7 +415,7 @@ void Node::watch_horizon() {
       core::Severity::warning, "horizon",
       fmt::format("held back by {} for {} min, so {} tombstones cannot be purged; run starling "
                   "doctor for advice",
-                  name_of(held.by), std::to_string(minutes), storage_.records.tombstones()));
+                  name_of(held.by), minutes, storage_.records.tombstones()));
 }
 
 PairProblem Node::pair_problem_of(const membership::Member& member) const {

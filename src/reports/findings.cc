@@ -230,8 +230,7 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
 
 void members(const Status& status, Findings& findings) {
   const auto alive = std::ranges::count(status.members, MemberState::alive, &MemberStatus::state);
-  const auto summary =
-      fmt::format("{} of {} members are alive", std::to_string(alive), status.members.size());
+  const auto summary = fmt::format("{} of {} members are alive", alive, status.members.size());
   const auto first = findings.size();
   std::size_t shown = 0;
   for (const auto& member : status.members) {
@@ -298,8 +297,8 @@ void removals(const Status& status, Findings& findings) {
       {"roster", is_full ? Level::failure : Level::warning,
        fmt::format("this cluster has forgotten {} ids; forget_after and leave {} at {}, and forget "
                    "stops at {}",
-                   status.forgotten_ids, is_full ? "stopped working" : "stop working",
-                   std::to_string(limit), membership::forgotten_max),
+                   status.forgotten_ids, is_full ? "stopped working" : "stop working", limit,
+                   membership::forgotten_max),
        "preserve data directories across restarts; to clear the list, move the data "
        "to a new cluster with starling kv export and starling kv import"});
 }
@@ -587,8 +586,7 @@ std::optional<Finding> clock(const Facts& facts) {
       return !member.is_self && member.state == MemberState::alive && member.offset_ms;
     });
     if (!is_recent) return std::nullopt;
-    return Finding{"clock", Level::ok,
-                   fmt::format("largest offset {} ms, to {}", std::to_string(offset), name)};
+    return Finding{"clock", Level::ok, fmt::format("largest offset {} ms, to {}", offset, name)};
   }
   if (const auto ours = wall_error_ms(status)) {
     const auto theirs = offset + *ours;
@@ -645,9 +643,9 @@ std::optional<Finding> disk(const Facts& facts, const std::string& data_dir) {
 std::optional<Finding> data_permissions(const Measurements& from) {
   if (!from.daemon.is_data_dir_exposed) return std::nullopt;
   const auto& path = from.daemon.data_dir;
-  return Finding{
-      "data", Level::failure, path + " is accessible to all users, and the node cannot restrict it",
-      fmt::format("chown {} {} && chmod o= {}", std::to_string(from.daemon.user), path, path)};
+  return Finding{"data", Level::failure,
+                 path + " is accessible to all users, and the node cannot restrict it",
+                 fmt::format("chown {} {} && chmod o= {}", from.daemon.user, path, path)};
 }
 
 // Of the clients' connections.
@@ -781,9 +779,8 @@ Finding integrity(const Measurements& from) {
 }
 
 Finding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
-  const auto alive =
-      fmt::format("voters with weight {} of {} are alive, and a decision needs {}",
-                  std::to_string(metrics.alive), std::to_string(metrics.total), metrics.needed);
+  const auto alive = fmt::format("voters with weight {} of {} are alive, and a decision needs {}",
+                                 metrics.alive, metrics.total, metrics.needed);
   const auto lost = metrics.lost_keys == 0
                         ? ""
                         : "; " + plural(metrics.lost_keys, "voter has", "voters have") +
@@ -972,7 +969,7 @@ std::vector<Finding> findings_of(const Measurements& from, const Sights& sights,
     for (const auto& [id, refusal] : sights.rules->refusals())
       findings.push_back({"rules", Level::warning,
                           fmt::format("this node has rejected version {} of {}",
-                                      std::to_string(refusal.specification.version), id),
+                                      refusal.specification.version, id),
                           "starling health --spec " + id});
   }
   if (const auto& anchors = from.daemon.anchors;

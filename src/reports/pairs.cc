@@ -69,8 +69,7 @@ policy::Measured coherence_check(const node::PairStatus& status) {
             status.partner};
   }
   return {static_cast<std::int64_t>(*share / 10'000),
-          fmt::format("in time ({} of {} writes late)", std::to_string(status.day.late),
-                      std::to_string(status.day.writes)),
+          fmt::format("in time ({} of {} writes late)", status.day.late, status.day.writes),
           status.partner};
 }
 

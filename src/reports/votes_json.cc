@@ -28,8 +28,8 @@ std::string voters_text(const VoterList& list, const node::Status& status) {
   std::string text;
   for (const auto& [key, weight] : list) {
     text += fmt::format("key {}, weight {}: {}\n",
-                        core::to_hex(key).substr(0, policy::safe_hash_digits),
-                        std::to_string(weight), voter_name(key, status));
+                        core::to_hex(key).substr(0, policy::safe_hash_digits), weight,
+                        voter_name(key, status));
   }
   return text;
 }

@@ -16,8 +16,8 @@ std::string progress_text(const FirstSyncProgress& progress) {
   const auto& [records, expected] = progress;
   if (!expected) return std::to_string(records) + " records, waiting for a member that is ready";
   if (records == *expected) return std::to_string(records) + " records, verifying";
-  return fmt::format("{} of about {} records ({} %)", std::to_string(records),
-                     std::to_string(*expected), std::to_string(100 * records / *expected));
+  return fmt::format("{} of about {} records ({} %)", records, *expected,
+                     100 * records / *expected);
 }
 
 }

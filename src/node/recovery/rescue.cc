@@ -475,7 +475,7 @@ void Rescue::end_eviction() {
       core::Severity::warning, "rescue",
       fmt::format("discarded {} unmarked records ({} bytes) from the rescue list to free disk "
                   "space; the members had probably deleted them. Unsent records are kept",
-                  std::to_string(ended.records), std::to_string(ended.bytes)));
+                  ended.records, ended.bytes));
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
