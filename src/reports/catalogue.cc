@@ -16,14 +16,13 @@ namespace {
 
 using membership::MemberState;
 using node::Counters;
+using node::MemberStatus;
 using node::Status;
 using Number = std::optional<double>;
 
-double seconds(core::Duration duration) { return std::chrono::duration<double>{duration}.count(); }
-
-Number number(core::Duration value) { return seconds(value); }
+Number number(core::Duration value) { return std::chrono::duration<double>{value}.count(); }
 Number number(const std::optional<core::Duration>& value) {
-  return value ? Number{seconds(*value)} : std::nullopt;
+  return value ? number(*value) : std::nullopt;
 }
 template <typename Value>
   requires std::is_arithmetic_v<Value>
@@ -61,7 +60,11 @@ Number in_databases(const Measurements& from) {
 }
 template <MemberState state>
 Number members(const Measurements& from) {
-  return number(std::ranges::count(from.node.members, state, &node::MemberStatus::state));
+  return number(std::ranges::count(from.node.members, state, &MemberStatus::state));
+}
+template <auto holds>
+Number members_that(const Measurements& from) {
+  return number(std::ranges::count_if(from.node.members, holds));
 }
 
 template <auto member>
@@ -129,24 +132,12 @@ Number points_lost(const Measurements& from) {
   return number(lost_points(from.node.history).size());
 }
 
-Number linked(const Measurements& from) {
-  return number(std::ranges::count(from.node.members, true, &node::MemberStatus::is_linked));
-}
-Number metered_links(const Measurements& from) {
-  return number(std::ranges::count(from.node.members, true, &node::MemberStatus::is_metered));
-}
 Number metered_monthly_bytes(const Measurements& from) {
   Number sum;
   for (const auto& [peer, cost] : from.daemon.link_costs) {
     if (cost.is_metered && cost.monthly_bytes) sum = sum.value_or(0) + *number(*cost.monthly_bytes);
   }
   return sum;
-}
-Number equal(const Measurements& from) {
-  return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_equal));
-}
-Number not_compared(const Measurements& from) {
-  return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_uncompared));
 }
 Number members_apart(const Measurements& from) {
   return number(std::ranges::count_if(
@@ -363,14 +354,17 @@ constexpr Metric all_metrics[] = {
     gauge("members_dead", Unit::count, {"members", "state=dead"}, "", members<MemberState::dead>),
     gauge("members_left", Unit::count, {"members", "state=left"}, "", members<MemberState::left>),
     gauge("members_equal", Unit::count,
-          "Peers confirmed to be in sync with this node within the last minute.", equal),
+          "Peers confirmed to be in sync with this node within the last minute.",
+          members_that<&MemberStatus::is_equal>),
     gauge("members_not_compared", Unit::count,
-          "Live peers that are neither confirmed to be in sync nor known to differ.", not_compared),
+          "Live peers that are neither confirmed to be in sync nor known to differ.",
+          members_that<&MemberStatus::is_uncompared>),
     gauge("members_apart", Unit::count,
           "Peers whose node time remains more than a minute apart from this node's, which "
           "prevents their data from converging.",
           members_apart),
-    gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
+    gauge("peers_linked", Unit::count, "Peers with an open connection.",
+          members_that<&MemberStatus::is_linked>),
     gauge("clock_offset_max", Unit::duration,
           "Largest difference between a peer's wall clock and this host's.", clock_offset_max),
     gauge("clock_lead", Unit::duration,
@@ -531,7 +525,8 @@ constexpr Metric all_metrics[] = {
           traffic<&Daemon::metered_bytes, &Traffic::in>),
     total("metered_bytes_out", {"metered_bytes", "direction=out"}, "",
           traffic<&Daemon::metered_bytes, &Traffic::out>),
-    gauge("metered_links", Unit::count, "Number of metered links.", metered_links),
+    gauge("metered_links", Unit::count, "Number of metered links.",
+          members_that<&MemberStatus::is_metered>),
     gauge("metered_monthly_bytes", Unit::bytes,
           "Estimated traffic per 30 days on all metered links, in both directions.",
           metered_monthly_bytes),
