@@ -16,6 +16,8 @@ namespace {
 using Kind = core::ConflictRule::Kind;
 using Value = nlohmann::json;  // Finds fields quickly, however many there are.
 
+// All lists of writes are ordered newest first.
+
 // ---- numbers and versions -----------------------------------------------------------------------
 
 // "-12.50" or "v1.10.2": groups of digits.

@@ -13,11 +13,6 @@
 #include "node/limits.h"
 
 namespace starling::node {
-namespace {
-
-using Contact = WhyRow::Contact;
-
-}
 
 // ---- calls of applications ----------------------------------------------------------------------
 
@@ -47,6 +42,7 @@ void KeyReports::survey_next() {
 
 void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
                              const SurveyReply& found) {
+  using Contact = WhyRow::Contact;
   auto waiting = reports_.extract(serial);
   if (waiting.empty()) return;  // Its client has gone.
   auto& [reply_to, report] = waiting.mapped();
