@@ -139,7 +139,7 @@ def by_themselves(folder):
             connection.command("AUTH", "one")
             for number in range(200):
                 connection.command("SET", f"k{number}", "x" * 2000)
-        damage_live_table(node, "records", "end")
+        damage_live_table(node, "records", "end", quarantined=1)
         expect("a damaged file of the store", node, 0, "damaged store file was quarantined")
     disk = Disk(folder / "small")
     if disk.mount():

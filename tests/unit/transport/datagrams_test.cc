@@ -88,7 +88,9 @@ TEST_CASE_FIXTURE(Pair, "a datagram needs a channel, and nothing else is accepte
   CHECK(a->counters().bytes_out == 0);
 
   link();
-  CHECK(stranger()->send(b->address(), wire::encode_sealed_datagram(ping(), {6}).value()));
+  auto unencrypted = wire::encode_sealed_datagram(ping(), {6}).value();
+  unencrypted.resize(unencrypted.size() + SealedChannels::added_bytes);
+  CHECK(stranger()->send(b->address(), unencrypted));
   a->send({{6}, b->address().to_text(), ping()});
   REQUIRE(has_received());
   CHECK(b->counters().foreign == 1);

@@ -177,7 +177,7 @@ TEST_CASE("a datagram above the size limit is refused by encoder and decoder") {
   // Packed: a segment table that announces 4,096 words, and then as many zero words.
   core::Bytes large{"\x20\x10"};
   for (int run = 0; run < 16; ++run) large += core::BytesView{"\0\xff", 2};
-  CHECK(decode_sealed_datagram(large, {5}, {6}).error().code == Errc::over_limit);
+  CHECK(decode_sealed_datagram(large, {5}, {6}).error().detail.contains("too large"));
 }
 
 TEST_CASE("a value of the maximum size is accepted, a larger one is not") {
