@@ -30,7 +30,11 @@ Json parse_json(std::string_view text) {
 }
 
 void put_bytes(Json& object, const std::string& name, std::string_view bytes) {
-  detail::put_field(object, name, Binary{bytes});
+  if (text::is_utf8(bytes)) {
+    object[name] = bytes;
+  } else {
+    object[name + "_b64"] = text::to_base64(bytes);
+  }
 }
 
 namespace detail {
@@ -42,16 +46,24 @@ std::string take_name(std::string_view& names) {
   return std::string{name};
 }
 
-void put_field(Json& object, const std::string& name, const Binary& field) {
-  if (!field) return;
-  if (!field.prefers_base64 && text::is_utf8(*field)) {
-    object[name] = *field;
-  } else {
-    object[name + "_b64"] = text::to_base64(*field);
-  }
+void add_field(Json& object, std::string_view& names, Json&& value) {
+  object[take_name(names)] = std::move(value);
 }
 
-void get_field(const Json& object, const std::string& name, Binary& field) {
+const Json* find_field(const Json& object, std::string_view& names) {
+  const auto found = object.find(take_name(names));
+  return found == object.end() ? nullptr : &*found;
+}
+
+void put_field(Json& object, std::string_view& names, const Binary& field) {
+  const auto name = take_name(names);
+  if (!field) return;
+  if (!field.prefers_base64) return put_bytes(object, name, *field);
+  object[name + "_b64"] = text::to_base64(*field);
+}
+
+void get_field(const Json& object, std::string_view& names, Binary& field) {
+  const auto name = take_name(names);
   if (const auto plain = object.find(name); plain != object.end()) {
     field = decode<std::string>(*plain);
   } else if (const auto encoded = object.find(name + "_b64"); encoded != object.end()) {

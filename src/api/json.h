@@ -59,42 +59,88 @@ inline constexpr bool is_a = false;
 template <template <typename...> typename Template, typename... Arguments>
 inline constexpr bool is_a<Template<Arguments...>, Template> = true;
 
-// Removes the first name from a list such as "id, name, default_".
+// Decodes into `value`. Returns false, and changes nothing, if `json` has another type. Decoding in
+// place spares the compiler an optional and a move for each struct.
+template <typename T>
+bool read(const Json& json, T& value);
+
+// All these functions remove the first name from a list such as "id, name, default_".
 std::string take_name(std::string_view& names);
-void put_field(Json& object, const std::string& name, const Binary& field);
-void get_field(const Json& object, const std::string& name, Binary& field);
+void add_field(Json& object, std::string_view& names, Json&& value);
+const Json* find_field(const Json& object, std::string_view& names);  // Null if it is missing.
+void put_field(Json& object, std::string_view& names, const Binary& field);
+void get_field(const Json& object, std::string_view& names, Binary& field);
 
 template <typename T>
-void put_field(Json& object, const std::string& name, const T& field) {
+void put_field(Json& object, std::string_view& names, const T& field) {
   if constexpr (is_a<T, Flat>) {
+    take_name(names);
     if (!field.is_omitted) object.update(encode(field));
   } else if constexpr (is_a<T, Omittable>) {
-    if (field) object[name] = encode(*field);
+    if (field) return add_field(object, names, encode(*field));
+    take_name(names);
   } else {
-    object[name] = encode(field);
+    add_field(object, names, encode(field));
   }
 }
 
 template <typename T>
-void get_field(const Json& object, const std::string& name, T& field) {
+void get_field(const Json& object, std::string_view& names, T& field) {
+  const auto* const found = find_field(object, names);
   if constexpr (is_a<T, Flat>) {
-    field = *decode<T>(object);
-  } else if (const auto found = object.find(name); found == object.end()) {
-    return;
-  } else if constexpr (is_a<T, Omittable>) {
-    field = decode<typename T::value_type>(*found);
-  } else if (auto value = decode<T>(*found)) {
-    field = *std::move(value);
+    field.is_omitted = !read(object, field);
+  } else if (found != nullptr) {
+    read(*found, field);
   }
 }
 
 template <typename... Alternatives>
-bool get_alternative(const Json& json, std::variant<Alternatives...>& variant) {
+bool read_alternative(const Json& json, std::variant<Alternatives...>& variant) {
   const auto keep = [&](auto value) {
     if (value) variant = *std::move(value);
     return value.has_value();
   };
   return (keep(decode<Alternatives>(json)) || ...);
+}
+
+template <typename T>
+bool read(const Json& json, T& value) {
+  if constexpr (std::same_as<T, bool>) {
+    if (!json.is_boolean()) return false;
+    value = json.get<bool>();
+  } else if constexpr (std::integral<T>) {
+    if (!json.is_number_integer()) return false;
+    const bool fits = json.is_number_unsigned() ? std::in_range<T>(json.get<std::uint64_t>())
+                                                : std::in_range<T>(json.get<std::int64_t>());
+    if (!fits) return false;
+    value = json.get<T>();
+  } else if constexpr (std::same_as<T, double>) {
+    if (!json.is_number()) return false;
+    value = json.get<double>();
+  } else if constexpr (std::same_as<T, std::string>) {
+    if (!json.is_string()) return false;
+    value = json.get_ref<const std::string&>();
+  } else if constexpr (std::same_as<T, std::monostate>) {
+    return json.is_null();
+  } else if constexpr (is_a<T, Code>) {
+    return read(json, value.text);
+  } else if constexpr (is_a<T, std::optional> || is_a<T, Omittable>) {
+    if (!read(json, value.emplace())) value.reset();
+  } else if constexpr (is_a<T, std::variant>) {
+    return read_alternative(json, value);
+  } else if constexpr (is_a<T, std::vector>) {
+    if (!json.is_array()) return false;
+    value.clear();
+    for (const auto& element : json) {
+      if (!read(element, value.emplace_back())) value.pop_back();
+    }
+  } else {
+    if (!json.is_object()) return false;
+    value.each_field(
+        [&](std::string_view names, auto&... fields) { (get_field(json, names, fields), ...); });
+    if constexpr (is_a<T, Verbatim>) value.json = dump(json);
+  }
+  return true;
 }
 
 }
@@ -120,7 +166,7 @@ Json encode(const T& value) {
     value.each_field([&](std::string_view names, const auto&... fields) {
       // An object that grows copies all its members.
       object.get_ref<Json::object_t&>().reserve(sizeof...(fields));
-      (detail::put_field(object, detail::take_name(names), fields), ...);
+      (detail::put_field(object, names, fields), ...);
     });
     return object;
   }
@@ -128,41 +174,9 @@ Json encode(const T& value) {
 
 template <typename T>
 std::optional<T> decode(const Json& json) {
-  T value{};
-  if constexpr (std::same_as<T, bool>) {
-    if (!json.is_boolean()) return std::nullopt;
-    value = json.get<bool>();
-  } else if constexpr (std::integral<T>) {
-    if (!json.is_number_integer()) return std::nullopt;
-    const bool fits = json.is_number_unsigned() ? std::in_range<T>(json.get<std::uint64_t>())
-                                                : std::in_range<T>(json.get<std::int64_t>());
-    if (!fits) return std::nullopt;
-    value = json.get<T>();
-  } else if constexpr (std::same_as<T, double>) {
-    if (!json.is_number()) return std::nullopt;
-    value = json.get<double>();
-  } else if constexpr (std::same_as<T, std::string> || detail::is_a<T, Code>) {
-    if (!json.is_string()) return std::nullopt;
-    value = T{json.get_ref<const std::string&>()};
-  } else if constexpr (std::same_as<T, std::monostate>) {
-    if (!json.is_null()) return std::nullopt;
-  } else if constexpr (detail::is_a<T, std::optional>) {
-    value = decode<typename T::value_type>(json);
-  } else if constexpr (detail::is_a<T, std::variant>) {
-    if (!detail::get_alternative(json, value)) return std::nullopt;
-  } else if constexpr (detail::is_a<T, std::vector>) {
-    if (!json.is_array()) return std::nullopt;
-    for (const auto& element : json) {
-      if (auto one = decode<typename T::value_type>(element)) value.push_back(*std::move(one));
-    }
-  } else {
-    if (!json.is_object()) return std::nullopt;
-    value.each_field([&](std::string_view names, auto&... fields) {
-      (detail::get_field(json, detail::take_name(names), fields), ...);
-    });
-    if constexpr (detail::is_a<T, Verbatim>) value.json = dump(json);
-  }
-  return std::optional<T>{std::in_place, std::move(value)};
+  std::optional<T> value;
+  detail::read(json, value);
+  return value;
 }
 
 }
