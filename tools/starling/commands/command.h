@@ -6,6 +6,7 @@
 //   auto& options = get.runs<Get>(run);
 //   get.add("KEY", options.key, "The key to read");
 
+#include <any>
 #include <concepts>
 #include <functional>
 #include <memory>
@@ -86,9 +87,12 @@ struct Command {
   // references to it stay valid.
   template <typename Options>
   Options& runs(Outcome<Exit> (*function)(const Options&, Context)) {
-    const auto values = std::make_shared<Options>();
-    run = [function, values](Context context) { return function(*values, context); };
-    return *values;
+    // A shared_ptr for each type would take the compiler seconds.
+    const auto values = std::make_shared<std::any>();
+    run = [function, values](Context context) {
+      return function(*std::any_cast<Options>(values.get()), context);
+    };
+    return values->emplace<Options>();
   }
 
   // The result is valid until the next option is added.
