@@ -3,7 +3,6 @@
 // policy/anchors.h.
 
 #include <cstddef>
-#include <cstdint>
 
 namespace starling::anchors::limits {
 

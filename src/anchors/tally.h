@@ -3,8 +3,6 @@
 // member can overwrite a document, an accepted result no longer depends on it. These functions
 // block.
 
-#include <map>
-#include <span>
 #include <string>
 
 #include "api/anchors.h"

@@ -4,7 +4,6 @@
 
 #include <map>
 #include <string>
-#include <vector>
 
 #include "app/governance/audit_log.h"
 #include "policy/outlook.h"

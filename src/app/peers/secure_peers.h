@@ -2,12 +2,10 @@
 // Authenticates this node and its peers. Manages the node key, link and datagram encryption,
 // invitations and join tokens, and the exchange by which this node joins another cluster.
 
-#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "app/data_dir/credentials.h"
 #include "app/peers/invitations.h"

@@ -3,7 +3,6 @@
 // `starling cluster token`, and logs every change. See secure_peers.h for token authentication.
 
 #include <functional>
-#include <optional>
 #include <string>
 
 #include "app/governance/audit_log.h"
