@@ -53,8 +53,13 @@ def joins(a, b, c):
         contains(b.cli("join", invitation(a), check=True).stdout, "is a member of that cluster already")
         host, _, port = line.rpartition("@")[2].rpartition(":")
         refused_join(c, "s1" + "A" * 10 + f"@{host}:{port}", "copy the whole line")
-    with checks.case("a host joins by its configuration, and a restart does not join again"):
+    with checks.case("a configured invitation that is refused stops the daemon with exit code 78"):
         c.stop()
+        c.start(peers__join=short)
+        wait_until(lambda: not c.is_running(), 20, "the exit")
+        equal(c.exit_code(), 78, c.log_tail())
+        contains(c.log(), "[peers] join: ", "has expired")
+    with checks.case("a host joins by its configuration, and a restart does not join again"):
         c.start(peers__join=invitation(a)).wait_ready()
         wait_until(lambda: c.redis("GET", "greeting") == b"hello", 20, "the key on the third member")
         identity = c.status()["id"]
