@@ -59,8 +59,8 @@ inline constexpr bool is_a = false;
 template <template <typename...> typename Template, typename... Arguments>
 inline constexpr bool is_a<Template<Arguments...>, Template> = true;
 
-// Decodes into `value`. Returns false, and changes nothing, if `json` has another type. Decoding in
-// place spares the compiler an optional and a move for each struct.
+// Decodes into `value`, which compiles faster than returning an optional for each struct. If `json`
+// has another type, an optional becomes empty; any other `value` is kept, and the result is false.
 template <typename T>
 bool read(const Json& json, T& value);
 

@@ -73,8 +73,10 @@ def damage(node, family, where):
 
 
 def damage_live_table(node, family, where, quarantined):
-    """Returns the table's name once so many files are in quarantine. A stop in the middle of a compaction leaves tables that
-    no longer belong to the store; the next start deletes them in the background. If one of these was damaged, another one is chosen."""
+    """Damages a table, waits until the node has `quarantined` files in quarantine, and returns the table's name.
+
+    A stop in the middle of a compaction leaves tables that no longer belong to the store, and the next start deletes them
+    in the background. If the damaged table was one of these, the function tries again."""
     while True:
         node.stop()  # A start writes the records of the log into tables.
         node.start().wait_ready()

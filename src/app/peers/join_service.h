@@ -83,7 +83,8 @@ class JoinService {
     Purpose purpose;
     identity::Invitation invitation;  // Empty with a token.
     resp::JoinOptions options;
-    core::Bytes setting_hash{};  // These two only for Purpose::configured.
+    // Purpose::configured copies these two from its ConfiguredInvitation.
+    core::Bytes setting_hash{};
     core::Hlc empty_at{};
   };
 
