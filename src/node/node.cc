@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <algorithm>
+#include <functional>
 #include <type_traits>
 #include <utility>
 
@@ -72,6 +73,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 persisted},
       clock_guard_{shared_, joining_},
       conflict_watch_{options.conflict_alarm} {
+  shared_.links.set_observer(std::bind_front(&Node::on_link, this));
   tracker_.resume(persisted.purge_progress);
 }
 
@@ -259,23 +261,9 @@ void Node::on(DialAnswered&& event) {
 
 void Node::on(LinkUp&& event) {
   if (auto notice = link_news_.on_up(event.peer, event.name)) out_.immediately(*std::move(notice));
+  refused_peers_.on_accepted(event.address);
+  refused_peers_.on_accepted(event.met_at);
   shared_.links.on_up(event);
-  metered_links_.on_link_up(event);
-  neighbours_.on_link_up(event.peer, event.continues);
-  if (!event.continues) forwarding_.on_link_up(event.peer);
-  refused_peers_.on_link_up(event.address);
-  refused_peers_.on_link_up(event.met_at);
-  rumours_.on_link_up(event.peer, event.continues);
-  event.continues ? publications_.on_link_drained(event.peer)
-                  : publications_.on_link_up(event.peer);
-  event.continues ? bounds_.on_frames_dropped(event.peer) : bounds_.on_link_ended(event.peer);
-  heartbeats_.on_link_up(event.peer);
-  sessions_.on_link_up(event.peer, event.continues);
-  exchange_.on_link_up(event.peer);
-  paths_.on_link_up(event.peer);
-  joining_.on_link_up(event);
-  dial_tests_.on_link_up(event.peer);  // After the introduction, which has this node's address.
-  readiness_.on_link_up(event.peer);
 }
 
 void Node::on(PeerRefused&& event) {
@@ -289,43 +277,43 @@ void Node::on(PeerRefused&& event) {
 }
 
 void Node::on(LinkDown&& event) {
-  if (shared_.links.is_up(event.peer) && neighbours_.on_link_down(event.peer)) {
+  if (shared_.links.is_up(event.peer) && !neighbours_.is_link_unwanted(event.peer)) {
     link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
-  shared_.links.on_down(event.peer);
-  members_.set_metered(event.peer, false);
-  sync_replication_.on_members_changed();
-  paths_.on_link_down(event.peer);
-  dial_tests_.on_link_down(event.peer);
-  joining_.on_link_down(event.peer);
-  // Someone waits for the result of a comparison.
-  compares_.on_link_down(event.peer);
-  if (!event.may_return) return on(LinkEnded{event.peer});
-  sessions_.on_link_paused(event.peer);
-  rumours_.on_link_paused(event.peer);
-  forwarding_.trees().on_peer_silent(event.peer);
+  if (!shared_.links.is_up(event.peer)) {
+    // The simulator reports the end of a paused link as another LinkDown.
+    sync_replication_.on_members_changed();
+    paths_.on_link(event.peer, LinkChange::paused);
+    dial_tests_.on_link(event.peer, LinkChange::paused);
+    joining_.on_link(event.peer, LinkChange::paused);
+    compares_.on_link(event.peer, LinkChange::paused);
+  }
+  shared_.links.on_down(event.peer, event.may_return);
 }
 
-void Node::on(LinkEnded&& event) {
-  out_.on_link_down(event.peer);
-  metered_links_.on_link_ended(event.peer);
-  sessions_.on_link_down(event.peer);
-  rumours_.on_link_down(event.peer);
-  publications_.on_link_down(event.peer);
-  neighbours_.on_link_ended(event.peer);
-  forwarding_.on_link_ended(event.peer);
-  exchange_.on_link_ended(event.peer);
-  bounds_.on_link_ended(event.peer);
-}
-
-void Node::on(LinkDrained&& event) {
-  metered_links_.on_frames_dropped(event.peer);
-  publications_.on_link_drained(event.peer);
-  neighbours_.on_link_drained(event.peer);
-  forwarding_.trees().on_frames_dropped(event.peer);
-  rumours_.on_frames_dropped(event.peer);
-  sessions_.on_frames_dropped(event.peer);
-  bounds_.on_frames_dropped(event.peer);
+void Node::on_link(core::NodeId peer, LinkChange change) {
+  const auto tell = [&](auto&... components) { (components.on_link(peer, change), ...); };
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::resumed:
+      tell(metered_links_, neighbours_, forwarding_, rumours_, publications_, bounds_);
+      heartbeats_.on_link_up(peer);
+      return tell(sessions_, exchange_, paths_, joining_, dial_tests_, readiness_);
+    case LinkChange::paused:
+      members_.set_metered(peer, false);
+      sync_replication_.on_members_changed();
+      return tell(neighbours_, paths_, dial_tests_, joining_, compares_, sessions_, rumours_,
+                  forwarding_);
+    case LinkChange::ended:
+      return tell(out_, metered_links_, sessions_, rumours_, publications_, neighbours_,
+                  forwarding_, exchange_, bounds_);
+    case LinkChange::drained:
+      return tell(metered_links_, publications_, neighbours_, forwarding_, rumours_, sessions_,
+                  bounds_);
+    case LinkChange::moved:
+      if (shared_.links.is_metered(peer)) members_.on_heard(peer, clock_.instant());
+      return tell(paths_, sessions_, compares_, rumours_, forwarding_);
+  }
 }
 
 void Node::on(AwaitEquality&&) {
@@ -342,12 +330,8 @@ void Node::on(AwaitEquality&&) {
 }
 
 void Node::on(LinkMoved&& event) {
-  if (shared_.links.is_metered(event.peer)) members_.on_heard(event.peer, clock_.instant());
-  paths_.on_heard_by_link(event.peer);
-  sessions_.on_link_moved(event);
-  compares_.on_link_moved(event.peer);
-  rumours_.on_link_moved(event.peer);
-  forwarding_.on_link_moved(event.peer);
+  on_link(event.peer, LinkChange::moved);
+  if (event.has_repair_moved) sessions_.on_repair_moved(event.peer);
 }
 
 void Node::on(FrameReceived&& event) {

@@ -137,11 +137,11 @@ class Node {
   void on(PeerRefused&& event);
   void on(CopyFound&&) { joining_.on_copy_found(); }
   void on(LinkDown&& event);
-  void on(LinkEnded&& event);
+  void on(LinkEnded&& event) { shared_.links.on_ended(event.peer); }
   void on(LinkMoved&& event);
   void on(LinkMeasured&& event) { metered_links_.on_measured(event); }
   void on(FrameReceived&& event);
-  void on(LinkDrained&& event);
+  void on(LinkDrained&& event) { on_link(event.peer, LinkChange::drained); }
   void on(LoadMeasured&& event) { sessions_.on_load(event); }
   void on(RepairNow&& event) { sessions_.repair_now(event.peer); }
   void on(AwaitEquality&&);
@@ -240,6 +240,7 @@ class Node {
 
   core::Result<void> handle_datagram(const membership::Address& from, core::NodeId sender,
                                      const Datagram& datagram);
+  void on_link(core::NodeId peer, LinkChange change);
   void perform(membership::Effects effects);
   void watch();
   void mark_metered_members();

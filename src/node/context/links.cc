@@ -100,8 +100,14 @@ bool Links::is_up_at(const Address& address) const {
 // ---- links --------------------------------------------------------------------------------------
 
 void Links::on_up(const LinkUp& link) {
-  up_[link.peer] = {link.protection, link.keys, link.inviter, link.version};
+  paused_.erase(link.peer);
+  up_[link.peer] = {.details = link};
   if (!link.continues) expulsions_shown_.erase(link.peer);  // It may have an older disk now.
+  remember_addresses(link);
+  observer_(link.peer, link.continues ? LinkChange::resumed : LinkChange::up);
+}
+
+void Links::remember_addresses(const LinkUp& link) {
   const auto& there = link.met_at.empty() ? link.address : link.met_at;
   if (!membership::has_host(there)) return;
   recall(link.peer, there);
@@ -117,9 +123,22 @@ bool Links::knows_expulsions(core::NodeId peer) const {
   return shown != expulsions_shown_.end() && shown->second == expulsion_count_;
 }
 
-void Links::on_down(core::NodeId peer) {
+void Links::on_down(core::NodeId peer, bool may_return) {
+  may_return ? pause(peer) : on_ended(peer);
+}
+
+void Links::on_ended(core::NodeId peer) {
+  pause(peer);
+  paused_.erase(peer);
+  observer_(peer, LinkChange::ended);
+}
+
+void Links::pause(core::NodeId peer) {
+  if (!is_up(peer)) return;
+  paused_[peer] = {.was_metered = is_metered(peer)};
   up_.erase(peer);
   drop_if_needless(peer);
+  observer_(peer, LinkChange::paused);
 }
 
 void Links::on_datagram(core::NodeId peer, const Address& from) {
@@ -128,18 +147,18 @@ void Links::on_datagram(core::NodeId peer, const Address& from) {
 
 const LinkProtection* Links::protection_of(core::NodeId peer) const {
   const auto found = up_.find(peer);
-  return found == up_.end() ? nullptr : &found->second.protection;
+  return found == up_.end() ? nullptr : &found->second.details.protection;
 }
 
 std::span<const core::Bytes> Links::keys_of(core::NodeId peer) const {
   const auto found = up_.find(peer);
   if (found == up_.end()) return {};
-  return found->second.keys;
+  return found->second.details.keys;
 }
 
 core::NodeId Links::inviter_of(core::NodeId peer) const {
   const auto found = up_.find(peer);
-  return found == up_.end() ? core::NodeId{} : found->second.inviter;
+  return found == up_.end() ? core::NodeId{} : found->second.details.inviter;
 }
 
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Tracks which nodes this node connects to, at which addresses, and which links are up.
+// Tracks which nodes this node connects to, at which addresses, and the state of each link.
 // node/overlay/neighbours.h chooses the nodes, and node/roster/joining.h decides who is a member.
 //
 // A node is not always reachable at the address that it announces: a host that has just booted may
@@ -8,14 +8,17 @@
 // ("met").
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <ranges>
 #include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "core/id_map.h"
 #include "node/api/event.h"
+#include "node/context/link_change.h"
 #include "node/context/outgoing.h"
 
 namespace starling::node {
@@ -53,15 +56,26 @@ class Links {
   bool is_up_at(const Address& address) const;
 
   // ---- links ------------------------------------------------------------------------------------
+  // The observer learns of each change of a link's state, after this class has recorded it.
+  using Observer = std::function<void(core::NodeId peer, LinkChange change)>;
+  void set_observer(Observer observer) { observer_ = std::move(observer); }
+  // These handle LinkUp, LinkDown and LinkEnded.
   void on_up(const LinkUp& link);
-  void on_down(core::NodeId peer);
+  void on_down(core::NodeId peer, bool may_return = false);
+  void on_ended(core::NodeId peer);
   // An authenticated datagram of the peer has come from this address.
   void on_datagram(core::NodeId peer, const Address& from);
 
   bool is_up(core::NodeId peer) const { return up_.contains(peer); }
+  // What the driver reported when the link came up or last resumed. Requires a link.
+  const LinkUp& details_of(core::NodeId peer) const { return up_.at(peer).details; }
   // Whether the link saves traffic at the price of latency. False without a link. Both ends come to
   // the same answer, which may change while the link is up.
   bool is_metered(core::NodeId peer) const { return is_up(peer) && up_.at(peer).is_metered; }
+  // Whether the link is paused, and was metered until then.
+  bool was_metered(core::NodeId peer) const {
+    return paused_.contains(peer) && paused_.at(peer).was_metered;
+  }
   // Requires a link.
   void set_metered(core::NodeId peer, bool is_metered) { up_.at(peer).is_metered = is_metered; }
   // Whether the two nodes have no cut in common, because their clocks differ. False without a link.
@@ -79,7 +93,7 @@ class Links {
   // Null without a link.
   const LinkProtection* protection_of(core::NodeId peer) const;
   // Requires a link.
-  const PeerVersion& version_of(core::NodeId peer) const { return up_.at(peer).version; }
+  const PeerVersion& version_of(core::NodeId peer) const { return details_of(peer).version; }
   // The keys of the peer that its link has proved; empty without a link.
   std::span<const core::Bytes> keys_of(core::NodeId peer) const;
   // The member that has vouched for the peer on its link; zero if that was not needed.
@@ -97,13 +111,13 @@ class Links {
 
  private:
   struct Up {
-    LinkProtection protection;
-    std::vector<core::Bytes> keys;
-    core::NodeId inviter;
-    PeerVersion version;
+    LinkUp details;
     bool is_metered = false;
     bool is_apart = false;
     core::Duration least_round_trip{};
+  };
+  struct Paused {
+    bool was_metered = false;
   };
   // The addresses of a node that is kept, has a link, or was met at an unannounced address.
   struct Contact {
@@ -117,11 +131,15 @@ class Links {
   void dial_instead(core::NodeId id, const std::set<Address>& before,
                     const std::set<Address>& after);
   void drop_if_needless(core::NodeId id);
+  void remember_addresses(const LinkUp& link);
+  void pause(core::NodeId peer);
 
   Outgoing& out_;
   core::IdMap<Contact> contacts_;
   std::multiset<Address> looked_at_;
+  Observer observer_ = [](core::NodeId, LinkChange) {};
   core::IdMap<Up> up_;
+  core::IdMap<Paused> paused_;  // No peer is in both.
   std::size_t expulsion_count_ = 0;
   core::IdMap<std::size_t> expulsions_shown_;  // Also for links that may resume.
 };

@@ -8,7 +8,8 @@
 
 namespace starling::node {
 
-void Outgoing::on_link_down(core::NodeId peer) {
+void Outgoing::on_link(core::NodeId peer, LinkChange change) {
+  if (change != LinkChange::ended) return;
   std::erase_if(effects_, [peer](const Effect& effect) {
     const auto* frame = std::get_if<SendFrame>(&effect);
     const auto* drop = std::get_if<DropLink>(&effect);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/api/effect.h"
+#include "node/context/link_change.h"
 #include "replica/state/outbox.h"
 
 namespace starling::node {
@@ -29,8 +30,8 @@ class Outgoing {
     after_written(core::Notice{severity, std::move(topic), std::move(text), kind, to_forget});
   }
 
-  // Frames for the broken link must not be sent over the next link to that peer.
-  void on_link_down(core::NodeId peer);
+  // Frames for a link that has ended must not be sent over the next link to that peer.
+  void on_link(core::NodeId peer, LinkChange change);
 
   // Returns all effects of the turn: `first`, then the others in order.
   Effects take(replica::Requests first);

@@ -249,12 +249,8 @@ void Compares::answer(const Requester& requester, diff::Body body) {
 
 // ---- links and time -----------------------------------------------------------------------------
 
-void Compares::on_link_down(core::NodeId peer) {
-  for (auto& job : jobs_) job.channel.on_link_down(peer);
-}
-
-void Compares::on_link_moved(core::NodeId peer) {
-  for (auto& job : jobs_) job.channel.on_link_moved(peer);
+void Compares::on_link(core::NodeId peer, LinkChange change) {
+  for (auto& job : jobs_) job.channel.on_link(peer, change);
 }
 
 void Compares::end_turn() {

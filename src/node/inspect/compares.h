@@ -30,8 +30,7 @@ class Compares {
 
   // On an error nothing has changed, and the caller drops the link.
   core::Result<void> on_message(core::NodeId link, diff::Message message);
-  void on_link_down(core::NodeId peer);
-  void on_link_moved(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
 
   std::optional<core::Instant> next_deadline() const;
   // Advances all comparisons and delivers any pages that are due.

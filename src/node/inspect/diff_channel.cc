@@ -71,7 +71,13 @@ void DiffChannel::on_answer(core::NodeId link, diff::Message answer) {
   questions_.extract(answer.number).mapped().on_answer(std::move(answer));
 }
 
-void DiffChannel::on_link_down(core::NodeId peer) {
+void DiffChannel::on_link(core::NodeId peer, LinkChange change) {
+  if (change == LinkChange::paused) on_link_paused(peer);
+  if (change == LinkChange::moved) on_link_moved(peer);
+}
+
+// Someone waits for the result, so the questions do not wait for the link to resume.
+void DiffChannel::on_link_paused(core::NodeId peer) {
   for (auto& [number, question] : questions_) {
     if (question.link != peer) continue;
     question.link = {};

@@ -43,8 +43,7 @@ class DiffChannel {
   bool has_asked(const diff::Message& answer) const;
   // Requires has_asked(). `link` is the peer that delivered the reply.
   void on_answer(core::NodeId link, diff::Message answer);
-  void on_link_down(core::NodeId peer);
-  void on_link_moved(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
 
   // Sends any requests that are due. If the channel has failed, returns the reason.
   std::optional<diff::Failure> advance();
@@ -61,6 +60,9 @@ class DiffChannel {
 
   // Returns zero if there is no route.
   core::NodeId next_hop() const;
+  void on_link_paused(core::NodeId peer);
+  void on_link_moved(core::NodeId peer);
+
   void send(core::NodeId link, std::uint64_t number, diff::Body body);
   bool may_get_link() const;
   diff::Failure failure() const;

@@ -51,6 +51,25 @@ void DatagramPaths::on_heard_unlinked(core::NodeId member, core::Instant now) {
   path.last = now;
 }
 
+void DatagramPaths::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::resumed:
+      unlinked_.erase(peer);
+      unheard_.erase(peer);
+      return;
+    case LinkChange::paused:
+      linked_.erase(peer);
+      unheard_.erase(peer);
+      return;
+    case LinkChange::moved:
+      return on_heard_by_link(peer);
+    case LinkChange::ended:
+    case LinkChange::drained:
+      return;
+  }
+}
+
 bool DatagramPaths::is_blocked(core::NodeId peer) const {
   const auto found = linked_.find(peer);
   return found != linked_.end() && found->second.is_blocked();

@@ -17,6 +17,7 @@
 
 #include "core/ids.h"
 #include "core/time.h"
+#include "node/context/link_change.h"
 
 namespace starling::node {
 
@@ -30,14 +31,7 @@ class DatagramPaths {
   void on_told(core::NodeId peer, bool is_unanswered, core::Instant now);
   // A datagram came from a member to which there is no link.
   void on_heard_unlinked(core::NodeId member, core::Instant now);
-  void on_link_up(core::NodeId peer) {
-    unlinked_.erase(peer);
-    unheard_.erase(peer);
-  }
-  void on_link_down(core::NodeId peer) {
-    linked_.erase(peer);
-    unheard_.erase(peer);
-  }
+  void on_link(core::NodeId peer, LinkChange change);
   // The link carries all messages for this peer, so it does not matter whether datagrams pass.
   void stop_testing(core::NodeId peer) { linked_.erase(peer); }
   // These two count the datagram messages sent over the link since anything arrived over it.

@@ -63,15 +63,19 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
   }
 }
 
-// In a small cluster, `forget_after` never removes a peer that stops before it has passed its test.
-void DialTests::on_link_up(core::NodeId peer) {
-  if (shared_.options.forget_after == core::Duration{} || neighbours_.is_large()) return;
-  if (neighbours_.seems_meshed() && needs_test(peer)) shared_.send_frame(peer, DialTest{});
+void DialTests::on_link(core::NodeId peer, LinkChange change) {
+  if (change == LinkChange::up || change == LinkChange::resumed) {
+    ask_on_new_link(peer);
+  } else if (change == LinkChange::paused) {
+    end_attempt(peer);
+    can_dial_us_.erase(peer);
+  }
 }
 
-void DialTests::on_link_down(core::NodeId peer) {
-  end_attempt(peer);
-  can_dial_us_.erase(peer);
+// In a small cluster, `forget_after` never removes a peer that stops before it has passed its test.
+void DialTests::ask_on_new_link(core::NodeId peer) {
+  if (shared_.options.forget_after == core::Duration{} || neighbours_.is_large()) return;
+  if (neighbours_.seems_meshed() && needs_test(peer)) shared_.send_frame(peer, DialTest{});
 }
 
 void DialTests::on_address_changed() {

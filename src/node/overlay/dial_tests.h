@@ -37,8 +37,7 @@ class DialTests {
 
   void on_dial_answered(const DialAnswered& answer);
   void on_message(core::NodeId peer, DialTest test);
-  void on_link_up(core::NodeId peer);
-  void on_link_down(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
   void on_address_changed();
 
   // Runs the tests that are due, and sets the role. Call it at least once a second.
@@ -59,6 +58,8 @@ class DialTests {
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
+  void ask_on_new_link(core::NodeId peer);
+
   // Returns whether a test has failed.
   bool continue_attempts();
   void begin_attempt(const membership::Member& peer, bool is_requested);

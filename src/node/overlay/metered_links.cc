@@ -7,17 +7,31 @@
 
 namespace starling::node {
 
-void MeteredLinks::on_link_up(const LinkUp& event) {
+void MeteredLinks::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+      links_[peer] = {};
+      [[fallthrough]];
+    case LinkChange::resumed:
+      return classify(shared_.links.details_of(peer));
+    case LinkChange::ended:
+      links_.erase(peer);
+      return;
+    case LinkChange::drained:
+      if (const auto link = links_.find(peer); link != links_.end())
+        shared_.send_frame(peer, MeteringUpdate{link->second.ours});
+      return;
+    case LinkChange::paused:
+    case LinkChange::moved:
+      return;
+  }
+}
+
+void MeteredLinks::classify(const LinkUp& event) {
   auto& link = links_[event.peer];
-  if (!event.continues) link = {};
   link.path = event.path;
   link.is_translated = !event.met_at.empty() && event.met_at != event.address;
   if (!decide(event.peer, link)) shared_.out.immediately(SetMetered{event.peer, false});
-}
-
-void MeteredLinks::on_frames_dropped(core::NodeId peer) {
-  if (const auto link = links_.find(peer); link != links_.end())
-    shared_.send_frame(peer, MeteringUpdate{link->second.ours});
 }
 
 void MeteredLinks::on_measured(const LinkMeasured& event) {

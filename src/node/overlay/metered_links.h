@@ -15,10 +15,7 @@ class MeteredLinks {
   MeteredLinks(Shared& shared, const membership::Membership& members)
       : shared_{shared}, members_{members} {}
 
-  // Call it after Links::on_up.
-  void on_link_up(const LinkUp& event);
-  void on_link_ended(core::NodeId peer) { links_.erase(peer); }
-  void on_frames_dropped(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
   void on_measured(const LinkMeasured& event);
   void on_update(core::NodeId peer, MeteringUpdate update);
   // Follows changes of roles. Call it about once a second.
@@ -32,6 +29,7 @@ class MeteredLinks {
     Metering theirs = Metering::lan;
   };
 
+  void classify(const LinkUp& event);
   Metering opinion_on(core::NodeId peer, const Link& link) const;
   // Returns whether it has emitted SetMetered.
   bool decide(core::NodeId peer, Link& link);

@@ -83,6 +83,22 @@ void Neighbours::lose(core::NodeId id) {
   must_update_ = true;
 }
 
+void Neighbours::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::resumed:
+      return on_link_up(peer, change == LinkChange::resumed);
+    case LinkChange::paused:
+      return on_link_paused(peer);
+    case LinkChange::ended:
+      return on_link_ended(peer);
+    case LinkChange::drained:
+      return on_link_drained(peer);
+    case LinkChange::moved:
+      return;
+  }
+}
+
 void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   if (!continues) peers_.erase(peer);
   ++version_;
@@ -99,19 +115,24 @@ void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   must_update_ = true;
 }
 
-bool Neighbours::on_link_down(core::NodeId id) {
+void Neighbours::on_link_paused(core::NodeId id) {
   const auto peer = peers_.find(id);
-  if (peer == peers_.end() || (!is_large_ && !is_member(id))) return true;
+  if (peer == peers_.end() || (!is_large_ && !is_member(id))) return;
   must_update_ = true;
   if (!is_large_ || peer->second.ours.is_wanted) lose(id);
-  if (!is_large_ && links_.is_metered(id)) were_metered_.insert(id);
-  if (is_large_ && !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
+  if (!is_large_ && links_.was_metered(id)) were_metered_.insert(id);
+  if (is_link_unwanted(id)) {
     // Otherwise the transport would keep its frames for some minutes.
     shared_.out.immediately(DropLink{id, unwanted_link});
-    return false;
+    return;
   }
   watched_.insert_or_assign(id, instant() + watched_without_link);
-  return true;
+}
+
+bool Neighbours::is_link_unwanted(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  if (!is_large_ || peer == peers_.end()) return false;
+  return !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted;
 }
 
 void Neighbours::on_link_ended(core::NodeId peer) {

@@ -42,11 +42,9 @@ class Neighbours {
   void on_dialled(core::NodeId id);
   // Whether it is among the last few members that this node has dialled with success.
   bool has_dialled(core::NodeId id) const { return std::ranges::contains(reached_, id); }
-  void on_link_up(core::NodeId peer, bool continues);
-  // Returns false if neither side had a use for the link.
-  bool on_link_down(core::NodeId peer);
-  void on_link_ended(core::NodeId peer);
-  void on_link_drained(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
+  // Whether neither side has a use for the link, so that nobody would miss it.
+  bool is_link_unwanted(core::NodeId peer) const;
   void on_link_use(core::NodeId peer, LinkUse use);
   core::Result<void> on_claims(core::NodeId peer, membership::Claims claims,
                                membership::Effects& effects);
@@ -133,6 +131,11 @@ class Neighbours {
   using Choices = std::vector<membership::Rings::Choice>;
 
   core::Instant instant() const { return shared_.clock.instant(); }
+  void on_link_up(core::NodeId peer, bool continues);
+  void on_link_paused(core::NodeId peer);
+  void on_link_ended(core::NodeId peer);
+  void on_link_drained(core::NodeId peer);
+
   bool is_member(core::NodeId id) const { return roster_ != nullptr && roster_->contains(id); }
   bool is_gone(core::NodeId id) const;
   membership::Rings::Fit fit_of(core::NodeId id) const;

@@ -118,7 +118,7 @@ void RefusedPeers::ensure_capacity(bool is_dialled) {
   peers_.erase(oldest->first);
 }
 
-void RefusedPeers::on_link_up(const membership::Address& address) {
+void RefusedPeers::on_accepted(const membership::Address& address) {
   peers_.erase(address);
   peers_.erase(address.substr(0, address.rfind(':')));
 }

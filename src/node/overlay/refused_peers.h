@@ -26,7 +26,8 @@ class RefusedPeers {
   // logged recently.
   std::optional<core::Notice> on_refused(const PeerRefused& refused, const std::string& name,
                                          core::Instant now, bool is_alone = false);
-  void on_link_up(const membership::Address& address);
+  // A handshake with the node at this address has succeeded.
+  void on_accepted(const membership::Address& address);
   // Returns the nodes that were refused recently.
   std::vector<RefusedPeer> list(core::Instant now) const;
 

@@ -49,16 +49,25 @@ void BoundExchange::on_reply(core::NodeId peer, gossip::BoundsReply reply) {
     replies_.try_emplace(peer, PendingReply{std::move(reply), *sender});
 }
 
-void BoundExchange::on_frames_dropped(core::NodeId peer) {
-  const auto link = links_.find(peer);
-  if (link == links_.end()) return;
-  link->second.asked = {};
-  link->second.is_answered = false;
-}
-
-void BoundExchange::on_link_ended(core::NodeId peer) {
-  links_.erase(peer);
-  replies_.erase(peer);
+void BoundExchange::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::ended:
+      links_.erase(peer);
+      replies_.erase(peer);
+      return;
+    case LinkChange::resumed:
+    case LinkChange::drained:
+      // The last request or reply to this peer may not have arrived.
+      if (const auto link = links_.find(peer); link != links_.end()) {
+        link->second.asked = {};
+        link->second.is_answered = false;
+      }
+      return;
+    case LinkChange::paused:
+    case LinkChange::moved:
+      return;
+  }
 }
 
 void BoundExchange::on_cut(core::Cut newest) {

@@ -34,9 +34,7 @@ class BoundExchange {
   void on_await(LocalAwait call, bool is_stale);
   void on_request(core::NodeId peer, gossip::BoundsRequest request);
   void on_reply(core::NodeId peer, gossip::BoundsReply reply);
-  // The last request or reply to this peer may not have arrived.
-  void on_frames_dropped(core::NodeId peer);
-  void on_link_ended(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
   void on_cut(core::Cut newest);
   // Takes over the bounds of the peers that this node covers now.
   void end_turn();

@@ -18,10 +18,26 @@ core::Hlc Forwarding::oldest_forwarded() const {
   return core::Hlc::from_ms(now_ms - std::min(now_ms, limits::forwarded_age_ms_max));
 }
 
-void Forwarding::on_link_ended(core::NodeId peer) {
-  trees_.on_link_ended(peer);
-  log_.on_link_ended(peer);
-  unacknowledged_.erase(peer);
+void Forwarding::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+      log_.on_link_ended(peer);
+      trees_.on_link_up(peer);
+      must_prune_ = true;
+      return;
+    case LinkChange::paused:
+      return trees_.on_peer_silent(peer);
+    case LinkChange::resumed:
+    case LinkChange::moved:
+      return log_.on_link_moved(peer, instant());
+    case LinkChange::ended:
+      trees_.on_link_ended(peer);
+      log_.on_link_ended(peer);
+      unacknowledged_.erase(peer);
+      return;
+    case LinkChange::drained:
+      return trees_.on_frames_dropped(peer);
+  }
 }
 
 gossip::Trees::Verdict Forwarding::judge(gossip::Trees::Arrival arrival) {

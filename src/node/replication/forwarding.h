@@ -26,13 +26,7 @@ class Forwarding {
   Forwarding(Shared& shared, const membership::Membership& members, const Neighbours& neighbours)
       : shared_{shared}, members_{members}, neighbours_{neighbours} {}
 
-  void on_link_up(core::NodeId peer) {
-    log_.on_link_ended(peer);
-    trees_.on_link_up(peer);
-    must_prune_ = true;
-  }
-  void on_link_ended(core::NodeId peer);
-  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, instant()); }
+  void on_link(core::NodeId peer, LinkChange change);
   gossip::Trees& trees() { return trees_; }
   // Older records come from the other side of a partition that has ended. Forwarding them would
   // flood all links before a tree has formed. Repairs move each of them once.

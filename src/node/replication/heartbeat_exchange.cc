@@ -70,10 +70,15 @@ void HeartbeatExchange::on_horizon(core::NodeId peer, const gossip::NewHorizon& 
   tracker_.on_heartbeat(peer, {.horizon = news.horizon, .roster_hash = news.roster_hash});
 }
 
-void HeartbeatExchange::on_link_ended(core::NodeId peer) {
-  frontier_gossip_.on_link_ended(peer);
-  schedules_.erase(peer);
-  if (neighbours_.is_large()) heartbeats_.forget(peer);
+void HeartbeatExchange::on_link(core::NodeId peer, LinkChange change) {
+  if (change == LinkChange::up || change == LinkChange::resumed) {
+    rest_.wake();
+    schedules_[peer] = gossip::MeteredSchedule{shared_.options.id < peer};
+  } else if (change == LinkChange::ended) {
+    frontier_gossip_.on_link_ended(peer);
+    schedules_.erase(peer);
+    if (neighbours_.is_large()) heartbeats_.forget(peer);
+  }
 }
 
 // ---- cuts ---------------------------------------------------------------------------------------

@@ -47,8 +47,7 @@ class HeartbeatExchange {
   void on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full);
   void on_request(core::NodeId peer);
   void on_horizon(core::NodeId peer, const gossip::NewHorizon& news);
-  void on_link_up(core::NodeId peer);
-  void on_link_ended(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
 
   // ---- steps of a turn, in this order -----------------------------------------------------------
   // Advances the index to the newest cut that has settled, and returns that cut.

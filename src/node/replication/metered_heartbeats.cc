@@ -11,11 +11,6 @@
 
 namespace starling::node {
 
-void HeartbeatExchange::on_link_up(core::NodeId peer) {
-  rest_.wake();
-  schedules_[peer] = gossip::MeteredSchedule{shared_.options.id < peer};
-}
-
 gossip::MeteredSchedule* HeartbeatExchange::schedule_of(core::NodeId peer) {
   if (!shared_.links.is_metered(peer)) return nullptr;
   return &schedules_[peer];

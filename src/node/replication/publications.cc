@@ -162,17 +162,27 @@ void Publications::set_interest(bool is_interested) {
   for (const auto& [id, peer] : peers_) send_interest(id);
 }
 
-void Publications::on_link_up(core::NodeId peer) {
-  peers_.insert_or_assign(peer, Peer{});
-  if (is_interested_ || forwards_) send_interest(peer);
-}
-
-void Publications::on_link_drained(core::NodeId id) {
-  const auto found = peers_.find(id);
-  if (found == peers_.end()) return;
-  // The peer never takes what was dropped, so that would count as waiting for ever.
-  found->second.bytes_sent = found->second.bytes_taken;
-  send_interest(id);
+void Publications::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+      peers_.insert_or_assign(peer, Peer{});
+      if (is_interested_ || forwards_) send_interest(peer);
+      return;
+    case LinkChange::resumed:
+    case LinkChange::drained:
+      if (const auto found = peers_.find(peer); found != peers_.end()) {
+        // The peer never takes what was dropped, so that would count as waiting for ever.
+        found->second.bytes_sent = found->second.bytes_taken;
+        send_interest(peer);
+      }
+      return;
+    case LinkChange::ended:
+      peers_.erase(peer);
+      return;
+    case LinkChange::paused:
+    case LinkChange::moved:
+      return;
+  }
 }
 
 void Publications::send_interest(core::NodeId peer) {

@@ -38,10 +38,7 @@ class Publications {
   void end_turn();
   // Whether applications of this node have subscribed to anything.
   void set_interest(bool is_interested);
-  void on_link_up(core::NodeId peer);
-  void on_link_down(core::NodeId peer) { peers_.erase(peer); }
-  // The queue of this link was full, so some frames may have been dropped.
-  void on_link_drained(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
 
   // A message of a peer.
   void on_publication(core::NodeId peer, Publication message);

@@ -32,6 +32,22 @@ core::NodeId writer_of(const gossip::Rumours& message, core::NodeId sender) {
 
 }
 
+void RumourTraffic::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::resumed:
+      return on_link_up(peer, change == LinkChange::resumed);
+    case LinkChange::paused:
+      return on_link_paused(peer);
+    case LinkChange::ended:
+      return on_link_ended(peer);
+    case LinkChange::drained:
+      return on_link_drained(peer);
+    case LinkChange::moved:
+      return log_.on_link_moved(peer, clock_.instant());
+  }
+}
+
 void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   may_push_ = true;
   // Nobody forwards old records, so the log would send them over every link that returns. A node
@@ -40,7 +56,6 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
     log_.on_link_resumed(peer, clock_.instant());
-    forwarding_.on_link_moved(peer);
     // The pause says nothing about the speed of the link.
     links_[peer].window.on_resumed(clock_.instant());
     links_[peer].drain = {};
@@ -64,7 +79,7 @@ void RumourTraffic::on_link_paused(core::NodeId peer) {
   shared_.outages.on_link_paused(last_contact(peer).has_value());
 }
 
-void RumourTraffic::on_link_down(core::NodeId peer) {
+void RumourTraffic::on_link_ended(core::NodeId peer) {
   note_link_ended(peer);
   log_.on_link_down(peer);
   intake_.on_link_down(peer);
@@ -73,7 +88,7 @@ void RumourTraffic::on_link_down(core::NodeId peer) {
 
 // No acknowledgement comes for a dropped message, and repairs would wait for it. The sequence of an
 // empty message shows the peer what it has missed.
-void RumourTraffic::on_frames_dropped(core::NodeId peer) {
+void RumourTraffic::on_link_drained(core::NodeId peer) {
   forwarding_.give_up_if_silent(peer, core::Instant::max());
   if (auto rumours = log_.hurry(peer))
     out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});

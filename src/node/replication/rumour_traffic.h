@@ -67,16 +67,9 @@ class RumourTraffic {
         log_{shared.rumours},
         waits_{shared, neighbours} {}
 
-  // These handle LinkUp, LinkDown and LinkMoved (node/api/event.h). A paused link keeps its frames,
-  // and `continues` if it comes up again. A link that is down has lost them.
-  void on_link_up(core::NodeId peer, bool continues);
-  void on_link_paused(core::NodeId peer);
-  void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
-  void on_link_down(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
   // A peer has sent its roster, so its rumours may no longer have to wait.
   void on_introduction() { may_push_ = true; }
-  // The link's queue overflowed, and accepts frames again.
-  void on_frames_dropped(core::NodeId peer);
   // The latest change that only a repair with this peer can transfer, even if this node is low on
   // disk space: a local write that the peer missed, or a delete that this node may have missed.
   core::Hlc newest_missed(core::NodeId peer) const;
@@ -168,6 +161,11 @@ class RumourTraffic {
     core::Instant repairs_until{};          // Zero unless is_left_to_repair().
     core::Hlc missed_delete{};              // See newest_missed().
   };
+
+  void on_link_up(core::NodeId peer, bool continues);
+  void on_link_paused(core::NodeId peer);
+  void on_link_ended(core::NodeId peer);
+  void on_link_drained(core::NodeId peer);
 
   // The peer is missing local writes that rumours will eventually deliver, however slow the link.
   // If the link stalls completely, poll() drops it.

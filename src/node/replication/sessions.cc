@@ -402,24 +402,38 @@ void Sessions::on_probe_reply(core::NodeId peer, const reconcile::ProbeReply& re
   }
 }
 
+void Sessions::on_link(core::NodeId peer, LinkChange change) {
+  switch (change) {
+    case LinkChange::up:
+    case LinkChange::resumed:
+      return on_link_up(peer, change == LinkChange::resumed);
+    case LinkChange::paused:
+      return reconcile_.on_link_paused(peer);
+    case LinkChange::ended:
+      return on_link_ended(peer);
+    case LinkChange::drained:
+      return on_link_drained(peer);
+    case LinkChange::moved:
+      return reconcile_.on_link_moved(peer, clock_.instant());
+  }
+}
+
 void Sessions::on_link_up(core::NodeId peer, bool continues) {
   // A repair may have come due while there was no link. Its probe is lost.
-  if (!continues) on_link_down(peer);
+  if (!continues) on_link_ended(peer);
   reset_backoff(peer);  // Each side may have missed writes that can move.
   reconcile_.on_link_up(peer, clock_.instant());
   // A large backlog of rumours counts towards the few bulk copies that a node serves in a row.
   reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
 }
 
-void Sessions::on_frames_dropped(core::NodeId peer) {
+void Sessions::on_link_drained(core::NodeId peer) {
   reconcile::Effects effects;
   reconcile_.on_messages_lost(peer, clock_.instant(), effects);
   perform(std::move(effects));
 }
 
-void Sessions::on_link_paused(core::NodeId peer) { reconcile_.on_link_paused(peer); }
-
-void Sessions::on_link_down(core::NodeId peer) {
+void Sessions::on_link_ended(core::NodeId peer) {
   // Only the count of failures outlives the link, or a link that keeps breaking would never cause a
   // warning.
   if (const auto old = peers_.extract(peer); old && old.mapped().failures.count > 0)

@@ -60,15 +60,10 @@ class Sessions {
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   // Ends the backoff towards a peer if its cause has ended, here or there. Call it regularly.
   void watch_sync_problems(const membership::Membership& members);
-  // A paused link keeps its frames and its repairs, and `continues` if it comes up again.
-  void on_link_up(core::NodeId peer, bool continues);
-  void on_frames_dropped(core::NodeId peer);
-  void on_link_moved(const LinkMoved& event) {
-    reconcile_.on_link_moved(event.peer, clock_.instant());
-    if (event.has_repair_moved) reconcile_.on_part_moved(event.peer, clock_.instant());
-  }
-  void on_link_paused(core::NodeId peer);
-  void on_link_down(core::NodeId peer);
+  // A paused link keeps its repairs.
+  void on_link(core::NodeId peer, LinkChange change);
+  // The link has moved a part of a repair's message.
+  void on_repair_moved(core::NodeId peer) { reconcile_.on_part_moved(peer, clock_.instant()); }
   void on_time();
   std::optional<core::Instant> next_deadline() const { return reconcile_.next_deadline(); }
 
@@ -128,6 +123,10 @@ class Sessions {
   };
 
   const PeerRepair& state_of(core::NodeId peer) const;
+  void on_link_up(core::NodeId peer, bool continues);
+  void on_link_ended(core::NodeId peer);
+  void on_link_drained(core::NodeId peer);
+
   void reset_backoff(core::NodeId peer);
   bool has_one_ended(const PeerRepair::Causes& causes) const;
   // Repairs are allowed only between members of the roster in force.

@@ -83,6 +83,14 @@ void Joining::start() {
 
 // ---- links --------------------------------------------------------------------------------------
 
+void Joining::on_link(core::NodeId peer, LinkChange change) {
+  if (change == LinkChange::up || change == LinkChange::resumed) {
+    on_link_up(links_.details_of(peer));
+  } else if (change == LinkChange::paused) {
+    on_link_paused(peer);
+  }
+}
+
 void Joining::on_link_up(const LinkUp& link) {
   asked_.erase(link.peer);
   if (!save_addresses_at_) save_addresses_at_ = clock_.instant() + save_addresses_after;
@@ -96,7 +104,7 @@ void Joining::on_link_up(const LinkUp& link) {
   if (!link.continues || !links_.knows_expulsions(link.peer)) introduce_to(link.peer, true);
 }
 
-void Joining::on_link_down(core::NodeId peer) {
+void Joining::on_link_paused(core::NodeId peer) {
   parts_of_peers_.erase(peer);
   whole_roster_due_at_.erase(peer);
   if (!rosters_.newest().contains(peer)) links_.forget(peer);

@@ -36,10 +36,9 @@ class Joining {
           core::Prng prng);
 
   void start();
-  void on_link_up(const LinkUp& link);
+  void on_link(core::NodeId peer, LinkChange change);
   // The peer has proved the last of these keys; see LinkUp.
   void on_keys_proved(core::NodeId peer, std::span<const core::Bytes> keys);
-  void on_link_down(core::NodeId peer);
   void on_refused(const PeerRefused& refused);
   bool is_worth_reporting(const PeerRefused& refused) const;
   void on_dial_answered(const DialAnswered& answer);
@@ -138,6 +137,9 @@ class Joining {
   // Why this join needs --force; empty: it does not.
   std::string reasons_not_to_join(const Welcomed& join, const membership::Roster& there) const;
   membership::PartSet parts_to_send(core::NodeId peer) const;
+  void on_link_up(const LinkUp& link);
+  void on_link_paused(core::NodeId peer);
+
   // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);
   membership::Introduction introduction_for(core::NodeId peer, membership::PartSet parts,

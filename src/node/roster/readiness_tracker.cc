@@ -260,7 +260,8 @@ bool ReadinessTracker::is_with_majority() const {
 }
 
 // A link to any other member proves nothing: it may not have heard yet, or be forgotten as well.
-void ReadinessTracker::on_link_up(core::NodeId peer) {
+void ReadinessTracker::on_link(core::NodeId peer, LinkChange change) {
+  if (change != LinkChange::up && change != LinkChange::resumed) return;
   if (peer == forgotten_by_) set_forgotten_by({});
 }
 

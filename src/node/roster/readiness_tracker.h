@@ -40,7 +40,7 @@ class ReadinessTracker {
   // Call it after the clock has observed the message that carried the heartbeat.
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat);
   void on_refused(const PeerRefused& refused);
-  void on_link_up(core::NodeId peer);
+  void on_link(core::NodeId peer, LinkChange change);
   // The driver is still looking for members, so this node must not conclude that it is offline.
   void await_members();
   // A member has put off a repair with this node, because it is busy with others.

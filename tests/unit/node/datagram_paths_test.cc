@@ -83,7 +83,7 @@ TEST_CASE("TCP counts as blocked if datagrams of a member arrive for long and no
   paths.on_heard_unlinked(peer, noon + 30s);
   CHECK(paths.has_only_datagrams(peer, noon + 31s));
   CHECK_FALSE(paths.has_only_datagrams(peer, noon + 51s));
-  paths.on_link_up(peer);
+  paths.on_link(peer, LinkChange::up);
   CHECK_FALSE(paths.has_only_datagrams(peer, noon + 31s));
 }
 

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "node/overlay/discovery.h"
 
@@ -89,6 +91,59 @@ TEST_CASE("an address that is looked at twice is dialled until both have ended")
   node.links.stop_looking("home:1");
   node.links.stop_looking("home:1");
   CHECK(node.done() == "-home:1 ");
+}
+
+// ---- the state of a link ------------------------------------------------------------------------
+
+using Changes = std::vector<LinkChange>;
+
+// A link that has just come up.
+struct ObservedLink : Fixture {
+  static constexpr core::NodeId peer{2};
+  Changes changes;
+
+  ObservedLink() {
+    links.set_observer([this](core::NodeId id, LinkChange change) {
+      CHECK(id == peer);
+      CHECK(links.is_up(id) == (change == LinkChange::up || change == LinkChange::resumed));
+      changes.push_back(change);
+    });
+    link(peer.value, "told:1", "told:1");
+    CHECK(take() == Changes{LinkChange::up});
+  }
+  Changes take() { return std::exchange(changes, {}); }
+};
+
+TEST_CASE_FIXTURE(ObservedLink, "a link that closes pauses before it ends") {
+  links.on_down(peer);
+  CHECK(take() == Changes{LinkChange::paused, LinkChange::ended});
+}
+
+TEST_CASE_FIXTURE(ObservedLink, "a paused link resumes, ends or is replaced") {
+  links.set_metered(peer, true);
+  links.on_down(peer, true);
+  CHECK(take() == Changes{LinkChange::paused});
+  CHECK_FALSE(links.is_metered(peer));
+  CHECK(links.was_metered(peer));
+
+  SUBCASE("it resumes") {
+    links.on_up({.peer = peer, .address = "moved:1", .name = "", .continues = true});
+    CHECK(take() == Changes{LinkChange::resumed});
+    CHECK(links.details_of(peer).address == "moved:1");
+  }
+  SUBCASE("it ends") {
+    links.on_ended(peer);
+    CHECK(take() == Changes{LinkChange::ended});
+  }
+  SUBCASE("it closes, and does not pause again") {
+    links.on_down(peer);
+    CHECK(take() == Changes{LinkChange::ended});
+  }
+  SUBCASE("a new link replaces it") {
+    link(peer.value, "told:1", "told:1");
+    CHECK(take() == Changes{LinkChange::up});
+  }
+  CHECK_FALSE(links.was_metered(peer));
 }
 
 // ---- the local network --------------------------------------------------------------------------

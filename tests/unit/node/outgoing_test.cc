@@ -18,7 +18,7 @@ TEST_CASE("a frame for a broken link is not sent over the next one") {
   node.out.immediately(SendFrame{{1}, {}});
   node.out.immediately(DropLink{{1}, "it misbehaves"});
   node.out.immediately(SendFrame{{2}, {}});
-  node.out.on_link_down({1});
+  node.out.on_link({1}, LinkChange::ended);
   const auto effects = node.out.take({});
   REQUIRE(effects.size() == 1);
   CHECK(std::get<SendFrame>(effects[0]).peer == core::NodeId{2});

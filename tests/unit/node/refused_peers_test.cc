@@ -40,7 +40,7 @@ TEST_CASE("a peer that is linked is not listed any more, whichever side dialled"
   peers.on_refused(edge_b, "edge-b", noon);
   peers.on_refused({"10.0.0.2", {}, LinkRefusal::stranger}, "", noon);
   CHECK(peers.list(noon).size() == 2);
-  peers.on_link_up("10.0.0.2:7381");
+  peers.on_accepted("10.0.0.2:7381");
   CHECK(peers.list(noon).empty());
 }
 
