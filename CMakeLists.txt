@@ -26,8 +26,8 @@ layer(app)
 # The layers within the large folders, lowest first. A sub-folder includes lower rows only, and limits.h of its folder.
 sub_layers(src/app "runtime data_dir" governance peers)
 sub_layers(src/reconcile common "initiator responder")
-sub_layers(src/node api context sync_replication "overlay calls horizon" roster replication recovery "inspect clock"
-  removal)
+sub_layers(src/node api context overlay progress sync_replication "calls horizon" roster replication recovery
+  "inspect clock" removal)
 sub_layers(src/resp protocol lua dispatch "data server operator")
 sub_layers(tools/starling format copy client commands assurance)
 sub_layers(src/replica cache state write "jobs merge")

@@ -97,13 +97,17 @@ void Heartbeats::on_equal(core::NodeId id, core::Cut cut, const merkle::Summary&
   known.confirmed = known.unmatched.empty() ? std::optional{root} : std::nullopt;
 }
 
-void Heartbeats::on_covered(core::NodeId id, std::optional<core::Cut> cut, core::Cut ended) {
+void Heartbeats::on_repaired(core::NodeId id, core::Cut ended) {
   auto& known = peers_[id];
   if (known.awaited) known.awaited = known.covered_at = ended;
-  if (!cut || known.equal_at >= cut) return;
+}
+
+void Heartbeats::on_covered(core::NodeId id, core::Cut cut) {
+  auto& known = peers_[id];
+  if (known.equal_at >= cut) return;
   known.equal_at = cut;
   known.differs = false;
-  known.lags_until = {cut->second + limits::proof_counts_cuts};
+  known.lags_until = {cut.second + limits::proof_counts_cuts};
 }
 
 std::vector<std::pair<core::NodeId, Heartbeat>> Heartbeats::take_matched(

@@ -44,9 +44,10 @@ class Heartbeats {
 
   // A session has found both roots equal at `cut`.
   void on_equal(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
-  // Reports that a repair transferred all differences by the cut `ended`. If `cut` is set, each
-  // node holds everything the other held at that cut, although their roots may differ.
-  void on_covered(core::NodeId peer, std::optional<core::Cut> cut, core::Cut ended);
+  // A repair has transferred all differences by the cut `ended`.
+  void on_repaired(core::NodeId peer, core::Cut ended);
+  // Each node holds everything that the other held at `cut`, although their roots may differ.
+  void on_covered(core::NodeId peer, core::Cut cut);
   // Call after late rumours change our roots. For each peer, returns the newest mismatched
   // heartbeat that now satisfies `is_ours`, and records it as a match.
   std::vector<std::pair<core::NodeId, Heartbeat>> take_matched(

@@ -26,10 +26,17 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                prng.fork("membership")},
       neighbours_{shared_, members_, persisted, prng.fork("neighbours")},
       forwarding_{shared_, members_, neighbours_},
+      progress_{shared_,
+                members_,
+                neighbours_,
+                heartbeats_,
+                {.on_equal_heartbeat = [this](auto peer) { sessions_.on_equal(peer); },
+                 .on_held = [this](auto peer, auto bound) { rumours_.on_held(peer, bound); }}},
       surveys_{
           shared_,
           members_,
           neighbours_,
+          progress_,
           {.has_root = [this](const auto& theirs) { return exchange_.has_root_of(theirs); },
            .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
            .measure = [this] { return own_metrics(); },
@@ -41,7 +48,6 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                },
            .on_frontiers_wanted =
                [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },
-           .on_covered_by = [this](auto member, auto cut) { rumours_.on_equal(member, cut); },
            .may_spare =
                [this](auto peer, auto requester) {
                  return rumours_.is_link_full(peer) &&
@@ -50,17 +56,17 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       router_{shared_, members_, paths_},
       dial_tests_{shared_, members_, neighbours_, router_},
       tracker_{shared_},
-      sync_replication_{shared_, members_, heartbeats_, persisted,
-                        std::bind_front(&Node::pair_problem_of, this)},
-      rumours_{shared_, neighbours_, forwarding_, heartbeats_, sync_replication_},
-      proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
+      sync_replication_{shared_,   members_,  heartbeats_,
+                        progress_, persisted, std::bind_front(&Node::pair_problem_of, this)},
+      rumours_{shared_, neighbours_, forwarding_, heartbeats_, progress_, sync_replication_},
+      proofs_{shared_, heartbeats_, progress_, rumours_, frontier_gossip_},
       readiness_{shared_, members_, persisted},
       joining_{
           shared_, tracker_, members_, neighbours_, readiness_, persisted, prng.fork("joining")},
-      sessions_{shared_,     neighbours_, heartbeats_, rumours_,
-                forwarding_, proofs_,     tracker_,    prng.fork("sessions")},
-      exchange_{shared_,  members_, neighbours_, heartbeats_, router_,   frontier_gossip_,
-                tracker_, rumours_, sessions_,   joining_,    readiness_},
+      sessions_{shared_, neighbours_, heartbeats_,          progress_, rumours_, forwarding_,
+                proofs_, tracker_,    prng.fork("sessions")},
+      exchange_{shared_,          members_, neighbours_, heartbeats_, progress_, router_,
+                frontier_gossip_, tracker_, rumours_,    sessions_,   joining_,  readiness_},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       roll_calls_{shared_,      members_, neighbours_, dial_tests_, tracker_,
                   stuck_watch_, joining_, surveys_,    persisted},
@@ -69,7 +75,8 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, sync_replication_, persisted},
       handover_{shared_,
-                {members_, neighbours_, joining_, readiness_, rumours_, exchange_, local_calls_},
+                {members_, neighbours_, progress_, joining_, readiness_, rumours_, exchange_,
+                 local_calls_},
                 persisted},
       clock_guard_{shared_, joining_},
       conflict_watch_{options.conflict_alarm} {
@@ -480,10 +487,7 @@ void Node::perform(membership::Effects effects) {
 
 void Node::on_new_cut() {
   const auto newest = exchange_.advance_cut();
-  if (std::exchange(cut_, newest) != newest) {
-    cut_at_ = clock_.instant();
-    remember_frontiers();
-  }
+  progress_.on_cut(newest);
   forwarding_.on_cut(newest);
   if (!exchange_.send_new_root()) return;
   watch_horizon();

@@ -37,6 +37,7 @@
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
 #include "node/overlay/router.h"
+#include "node/progress/peer_progress.h"
 #include "node/recovery/past.h"
 #include "node/recovery/rescue.h"
 #include "node/removal/roll_calls.h"
@@ -258,18 +259,8 @@ class Node {
   MemberMetrics own_metrics();
   void add_stability(Status& status);
   void add_members(Status& status);
+  // Without the fields that judge_equality() sets.
   MemberStatus status_of(const membership::Member& member) const;
-  void add_surveyed(MemberStatus& row) const;
-  // The time since the member was last proven equal; the largest duration: never.
-  core::Duration age_of_proof(core::NodeId id) const;
-  core::Duration unproven_for(const membership::Member& member) const;
-  // Whether a neighbour that leads to the other members was proven equal lately.
-  bool has_equal_neighbour() const;
-  bool is_uncompared() const;
-  void remember_frontiers();
-  core::Cut highest_frontier_of(core::NodeId id) const;
-  void add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const;
-  SyncProblem sync_problem_of(const MemberStatus& row) const;
   PairProblem pair_problem_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
 
@@ -284,8 +275,9 @@ class Node {
   Neighbours neighbours_;
   MeteredLinks metered_links_{shared_, members_};
   Forwarding forwarding_;
-  Surveys surveys_;
   gossip::Heartbeats heartbeats_;
+  PeerProgress progress_;
+  Surveys surveys_;
   DatagramPaths paths_;
   Router router_;
   DialTests dial_tests_;
@@ -315,9 +307,6 @@ class Node {
   PreferredHosts preferred_hosts_{storage_};
   RefusedPeers refused_peers_;
   core::Instant watched_at_;
-  core::Cut cut_;  // The newest one, and when it was reached: a clock may stand still.
-  core::Instant cut_at_;
-  core::IdMap<core::Cut> highest_frontiers_;  // Only in a small cluster.
   std::optional<core::Instant> condition_sent_at_;
 };
 

@@ -8,16 +8,12 @@
 #include <utility>
 
 #include "core/limits.h"
-#include "gossip/limits.h"
 #include "node/limits.h"
 #include "node/node.h"
 #include "text/words.h"
 
 namespace starling::node {
 namespace {
-
-// A node reports that it differs from its neighbours after this many cuts. Repairs take fewer.
-constexpr std::uint64_t differs_for_long = 30;
 
 const char* reason_of(Refusal refusal) {
   switch (refusal) {
@@ -243,8 +239,6 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   row.clock_gap = clock_guard_.gap_to(id);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
-    row.equal_at = peer->equal_at;
-    row.differs = peer->differs;
     if (peer->differs) row.differs_since = peer->differs_since;
     if (peer->differs && !peer->unmatched.empty()) row.differs_until = peer->unmatched.back().cut;
   }
@@ -258,7 +252,6 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.heard_ago = std::min(now - member.heard_at, now - member.since + std::chrono::minutes{1});
   if (row.is_distant) {
     row.is_frozen = (member.condition & membership::condition::frozen) != 0;
-    row.differs = (member.condition & membership::condition::differs) != 0;
     row.offset_ms.reset();
     // Only its neighbours hear the member. Their claim shows roughly when it fell silent.
     row.heard_ago = now - member.since;
@@ -273,28 +266,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   // The first news of the member was that it is gone, and claims do not say since when.
   if (member.is_gone() && !member.is_reachable && member.since == member.heard_at)
     row.heard_ago.reset();
-  add_surveyed(row);
   return row;
-}
-
-// An idle neighbour seldom sends its root, so the survey may be newer. A member may
-// only lag: then a proof has come through others since its root began to differ.
-void Node::add_surveyed(MemberStatus& row) const {
-  const auto surveyed = surveys_.result_for(row.id);
-  row.equal_at = std::max(row.equal_at, surveyed.equal_at);
-  const auto covered_at = std::max(surveyed.covered_at, storage_.stability.covered_with(row.id));
-  if (covered_at != core::Cut{}) row.equal_at = std::max(row.equal_at, {covered_at});
-  const auto only_lags = [&](core::Cut differs_since) {
-    return !row.is_frozen && !shared_.is_frozen() && row.equal_at >= differs_since &&
-           row.equal_at->second + gossip::limits::proof_counts_cuts >=
-               storage_.index.newest_cut().second;
-  };
-  const auto* const heard = heartbeats_.peer(row.id);
-  if (!row.is_distant && heard != nullptr && only_lags(heard->differs_since)) row.differs = false;
-  const bool is_news =
-      row.is_distant || heard == nullptr || heard->equal_at < surveyed.differs_since;
-  row.differs |=
-      !row.is_linked && surveyed.differs && is_news && !only_lags(surveyed.differs_since);
 }
 
 void Node::add_members(Status& status) {
@@ -312,10 +284,13 @@ void Node::add_members(Status& status) {
   if (const auto* const contact = roster.find(status.id)) {
     status.members.front().key = contact->key;
   }
-  const bool trusts_reports = has_equal_neighbour();
+  const bool has_equal_neighbour = progress_.has_equal_neighbour();
   for (const auto& member : members_.members().rows()) {
     auto row = status_of(member);
-    add_age(row, member, trusts_reports);
+    auto facts = progress_.facts_of(member);
+    facts.has_equal_neighbour = has_equal_neighbour;
+    facts.repair_problem = sessions_.sync_problem_of(member.id);
+    judge_equality(row, facts);
     if (row.is_in_roster || row.is_linked) status.members.push_back(std::move(row));
   }
   status.returnable = roster.valid_return_keys();
@@ -432,15 +407,6 @@ PairProblem Node::pair_problem_of(const membership::Member& member) const {
 
 membership::Condition Node::condition() const {
   namespace flag = membership::condition;
-  const auto newest = storage_.index.newest_cut();
-  // The hosts of a site may be equal among themselves, and to nobody else.
-  auto linked = neighbours_.linked();
-  std::erase_if(linked, [this](core::NodeId id) { return !neighbours_.leads_out(id); });
-  const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
-    const auto* peer = heartbeats_.peer(id);
-    return peer != nullptr && peer->differs &&
-           peer->differs_since.second + differs_for_long <= newest.second;
-  });
   const bool is_full = storage_.disk.is_full();
   membership::Condition found = 0;
   for (const auto& [holds, one] :
@@ -449,15 +415,13 @@ membership::Condition Node::condition() const {
         {is_full, flag::disk_full},
         {clock_guard_.is_off(), flag::clock_off},
         {shared_.is_frozen(), flag::frozen},
-        {!storage_.stability.is_current(), flag::behind},
-        {is_uncompared(), flag::uncompared},
-        {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
+        {!storage_.stability.is_current(), flag::behind}}) {
     if (holds) found |= one;
   }
   // Release 0.4 cannot read this flag.
   if (storage_.are_all_upgraded && storage_.records.rescued().unsent > 0)
     found |= flag::has_unsent_rescued;
-  return found | stuck_watch_.condition();
+  return found | progress_.condition() | stuck_watch_.condition();
 }
 
 void Node::send_condition() {

@@ -32,20 +32,6 @@ void HorizonTracker::resume(core::BytesView saved) {
   apply();
 }
 
-void HorizonTracker::on_equal(core::NodeId peer, const gossip::Heartbeat& heartbeat,
-                              Relayed relayed) {
-  auto count = [this, peer, cut = heartbeat.cut, is_leased = !heartbeat.unleased,
-                relayed = std::move(relayed), revision = storage_.stability.revision()] {
-    // Frontiers may have fallen meanwhile, as they do under a new roster.
-    const bool is_of_now = storage_.stability.revision() == revision;
-    if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
-    storage_.stability.on_equal(peer, cut, relayed.frontier, is_leased);
-    storage_.stability.on_compared(cut, relayed.compared);
-    replica_.writer.heard().on_frontiers();
-  };
-  out_.after_synced(std::move(count));
-}
-
 void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,
                                   std::span<const core::Cut> acknowledgements) {
   auto& stability = storage_.stability;

@@ -4,7 +4,7 @@
 // completeness and the horizon are persisted before they are announced.
 //
 //   own root durable ─┐                  ┌─▶ completeness ──synced──▶ acknowledgement is sent
-//   equal roots ──────┼──▶ Stability ────┤
+//   PeerProgress ─────┼──▶ Stability ────┤
 //   acknowledgements ─┘                  └─▶ horizon ──synced──▶ in force: tree, sessions, purge
 //
 // Neither advances unless there is something to purge, a member is behind, or a removed host waits
@@ -22,12 +22,6 @@
 
 namespace starling::node {
 
-// What a full heartbeat says about each member, in roster order. Either list may be empty.
-struct Relayed {
-  std::vector<core::Cut> frontier;
-  std::vector<core::Cut> compared;
-};
-
 class HorizonTracker {
  public:
   explicit HorizonTracker(Shared& shared);
@@ -37,9 +31,6 @@ class HorizonTracker {
   void resume(core::BytesView saved);
   // Our root at `cut` is durable.
   void on_own_cut(core::Cut cut) { storage_.stability.on_own_cut(cut); }
-  // A peer's durable root equals ours, under the same roster and horizon. Counts when our
-  // own records are durable, too.
-  void on_equal(core::NodeId peer, const gossip::Heartbeat& heartbeat, Relayed relayed = {});
   // Takes the horizon and acknowledgement of a heartbeat. `acknowledgements`: of all members, as a
   // full heartbeat passes them on.
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,

@@ -301,27 +301,18 @@ void Surveys::note_roots(Open& own) {
   const auto members = stability_.membership_history().members();
   for (std::size_t index = 0; index < members.size(); ++index) {
     if (own.found.equal.contains(index)) {
-      answered_[members[index]] = {own.heartbeat.cut};
+      progress_.record(members[index], SurveyedEqual{own.heartbeat.cut});
     } else if (own.found.different.contains(index)) {
-      auto& answered = answered_[members[index]];
-      if (instant() >= answered.differs_until) answered.differs_since = own.heartbeat.cut;
-      answered.differs_until = wants_frontiers_until_ = instant() + difference_counts_for;
+      wants_frontiers_until_ = instant() + difference_counts_for;
+      progress_.record(members[index],
+                       SurveyedDifferent{own.heartbeat.cut, wants_frontiers_until_});
     }
   }
   for (const auto& [index, age] : std::exchange(own.found.frontiers, {})) {
     if (index >= members.size() || age >= own.heartbeat.cut.second) continue;
     const core::Cut cut{own.heartbeat.cut.second - age};
-    answered_[members[index]].covers_us = cut;
-    if (has_root_all_writes_) callbacks_.on_covered_by(members[index], cut);
+    progress_.record(members[index], SurveyedFrontier{cut, has_root_all_writes_});
   }
-}
-
-Surveys::Result Surveys::result_for(core::NodeId member) const {
-  const auto found = answered_.find(member);
-  if (found == answered_.end()) return {};
-  const auto& [equal_at, differs_until, differs_since, covers_us] = found->second;
-  const auto compared = stability_.compared_of(member);
-  return {equal_at, instant() < differs_until, differs_since, std::min(covers_us, compared)};
 }
 
 }

@@ -21,20 +21,19 @@
 
 #include "node/context/shared.h"
 #include "node/overlay/neighbours.h"
+#include "node/progress/peer_progress.h"
 
 namespace starling::node {
 
 class Surveys {
  public:
-  // How this node finds its own answers, and uses those of others.
+  // How this node finds its own answers, and passes on the questions of others.
   struct Callbacks {
     std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: unknown.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
     std::function<MemberMetrics()> measure;
     std::function<std::optional<gossip::MemberSet>(const Survey&)> answer_roll_call;
     std::function<void()> on_frontiers_wanted;
-    // The member durably holds every record that this node held at the cut, or a successor.
-    std::function<void(core::NodeId, core::Cut)> on_covered_by;
     // True if the link to the peer is saturated and the peer has another route from the requester.
     std::function<bool(core::NodeId peer, core::NodeId requester)> may_spare;
   };
@@ -44,13 +43,14 @@ class Surveys {
 
   // The references outlive this.
   Surveys(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
-          Callbacks callbacks)
+          PeerProgress& progress, Callbacks callbacks)
       : shared_{shared},
         members_{members},
         neighbours_{neighbours},
+        progress_{progress},
         callbacks_{std::move(callbacks)} {}
 
-  // Results are available from result_for(). Does nothing if the last survey was too recent.
+  // The answers go to PeerProgress. Does nothing if the last survey was too recent.
   void ask_for_root(const gossip::Heartbeat& ours);
   bool can_ask_for_key() const { return free_key_slot().has_value(); }
   // Requires can_ask_for_key().
@@ -65,14 +65,6 @@ class Surveys {
   void on_reply(const SurveyReply& reply);
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
-
-  struct Result {
-    std::optional<core::Cut> equal_at;  // The newest cut at which the member had our root.
-    bool differs = false;               // In a survey of the last half minute, and in none since.
-    core::Cut differs_since{};
-    core::Cut covered_at{};  // Each of the two nodes holds all that the other held at this cut.
-  };
-  Result result_for(core::NodeId member) const;
 
  private:
   using Topic = Survey::Topic;
@@ -97,12 +89,6 @@ class Surveys {
     core::Instant until;
     OnAnswers done;
   };
-  struct Answered {
-    std::optional<core::Cut> equal_at;
-    core::Instant differs_until{};
-    core::Cut differs_since{};
-    core::Cut covers_us{};
-  };
 
   core::Instant instant() const { return shared_.clock.instant(); }
   static Series series_of(const Survey& survey) {
@@ -125,6 +111,7 @@ class Surveys {
   const stability::Stability& stability_ = shared_.replica.storage.stability;
   const membership::Membership& members_;
   Neighbours& neighbours_;
+  PeerProgress& progress_;
   Callbacks callbacks_;
   std::map<Series, std::uint64_t> newest_;  // The number of the last survey.
   std::map<Series, Open> open_;
@@ -135,7 +122,6 @@ class Surveys {
   std::optional<core::Instant> root_asked_at_;
   bool has_root_all_writes_ = false;  // Writes enter the tree only once they are stored.
   core::Instant wants_frontiers_until_{};
-  std::map<core::NodeId, Answered> answered_;
 
   std::vector<OnReply> metrics_wanted_;
   MetricsReport metrics_;

@@ -54,8 +54,7 @@ bool CoverageProofs::on_ended(const reconcile::Ended& ended) {
     // Without recent writes nothing explains that the roots still differ.
     if (written + gossip::limits::proof_counts_cuts < watched->cut.second) return false;
     // A repair that began before the peer's answer would discard this proof.
-    heartbeats_.on_covered(ended.peer, std::nullopt,
-                           {core::cut_of(shared_.clock.hlc()).second + 1});
+    heartbeats_.on_repaired(ended.peer, {core::cut_of(shared_.clock.hlc()).second + 1});
   } else {
     // The next heartbeats will prove it, unless rumours always come after them.
     const auto frontier = storage_.stability.frontier_of(ended.peer).value_or(core::Cut{});
@@ -72,7 +71,7 @@ bool CoverageProofs::on_ended(const reconcile::Ended& ended) {
 void CoverageProofs::on_ended_by_peer(core::NodeId peer, reconcile::SessionId session) {
   const auto* const watched = find(peer, Role::responder, session);
   if (watched == nullptr || watched->has_given_word || !rumours_.is_saturated(peer)) return;
-  heartbeats_.on_covered(peer, std::nullopt, {core::cut_of(shared_.clock.hlc()).second + 1});
+  heartbeats_.on_repaired(peer, {core::cut_of(shared_.clock.hlc()).second + 1});
 }
 
 void CoverageProofs::on_covered(core::NodeId peer, const gossip::Covered& theirs) {
@@ -111,13 +110,11 @@ void CoverageProofs::prove(core::NodeId peer, const gossip::Covered& theirs) {
   const auto repair = proven.coverage.on_finished(
       {theirs.cut, theirs.ended,
        gossip::cuts_of(theirs.frontier, storage_.stability.member_count()), theirs.is_partial});
-  heartbeats_.on_covered(peer, repair ? std::optional{repair->cut} : std::nullopt, theirs.ended);
+  heartbeats_.on_repaired(peer, theirs.ended);
   rumours_.on_covered(peer, theirs);
   if (!repair) return;
   ++shared_.counters.coverage_proofs;
-  storage_.stability.on_covered(peer, *repair);
-  shared_.replica.writer.heard().on_frontiers();
-  rumours_.on_equal(peer, repair->cut);
+  progress_.record(peer, CoveringRepair{*repair});
 }
 
 // A repair may go on. If it were forgotten, its next probe would count as its first.

@@ -4,7 +4,7 @@
 // requires both confirmations.
 //
 //   initiator: all has moved ──sync──▶ Covered ──▶ responder ──sync──▶ Covered ──▶ initiator
-//                                                      └──▶ frontiers, WAIT, "equal" ◀──┘
+//                                                      └────────▶ PeerProgress ◀────────┘
 
 #include <cstdint>
 #include <map>
@@ -14,6 +14,7 @@
 #include "gossip/heartbeats.h"
 #include "node/context/shared.h"
 #include "node/horizon/frontier_gossip.h"
+#include "node/progress/peer_progress.h"
 #include "node/replication/rumour_traffic.h"
 #include "reconcile/common/effects.h"
 #include "stability/coverage.h"
@@ -25,10 +26,11 @@ class CoverageProofs {
   enum class Role { initiator, responder };
 
   // All outlive this.
-  CoverageProofs(Shared& shared, gossip::Heartbeats& heartbeats, RumourTraffic& rumours,
-                 const FrontierGossip& frontier_gossip)
+  CoverageProofs(Shared& shared, gossip::Heartbeats& heartbeats, PeerProgress& progress,
+                 RumourTraffic& rumours, const FrontierGossip& frontier_gossip)
       : shared_{shared},
         heartbeats_{heartbeats},
+        progress_{progress},
         rumours_{rumours},
         frontier_gossip_{frontier_gossip} {}
 
@@ -73,6 +75,7 @@ class CoverageProofs {
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
   gossip::Heartbeats& heartbeats_;
+  PeerProgress& progress_;
   RumourTraffic& rumours_;
   const FrontierGossip& frontier_gossip_;
   std::map<std::pair<core::NodeId, Role>, Watched> watched_;  // The newest repair in each role.

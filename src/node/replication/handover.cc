@@ -343,8 +343,8 @@ bool Handover::has_unsent_writes() const {
   const bool are_earlier_held = writer_.was_handed_over_at_start() || shared_up_to_ ||
                                 stability.has_covered_one_after(writer_.last_stamp_before_start());
   const auto last = writer_.last_client_stamp();
-  const bool are_recent_held = last == core::Hlc{} || shared_.rumours.held_by(last) > 0 ||
-                               stability.has_covered_one_after(last);
+  const auto held = parts_.progress.held_by_a_receiver([](core::NodeId) { return true; });
+  const bool are_recent_held = last <= held || stability.has_covered_one_after(last);
   return !are_earlier_held || !are_recent_held;
 }
 

@@ -22,6 +22,7 @@
 #include "node/calls/local_calls.h"
 #include "node/context/shared.h"
 #include "node/overlay/neighbours.h"
+#include "node/progress/peer_progress.h"
 #include "node/replication/heartbeat_exchange.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/roster/joining.h"
@@ -34,6 +35,7 @@ class Handover {
   struct Parts {
     const membership::Membership& members;
     Neighbours& neighbours;
+    const PeerProgress& progress;
     Joining& joining;
     const ReadinessTracker& readiness;
     RumourTraffic& rumours;

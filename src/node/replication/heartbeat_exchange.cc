@@ -9,14 +9,15 @@
 namespace starling::node {
 HeartbeatExchange::HeartbeatExchange(Shared& shared, membership::Membership& members,
                                      const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
-                                     Router& router, FrontierGossip& frontier_gossip,
-                                     HorizonTracker& tracker, RumourTraffic& rumours,
-                                     Sessions& sessions, Joining& joining,
+                                     PeerProgress& progress, Router& router,
+                                     FrontierGossip& frontier_gossip, HorizonTracker& tracker,
+                                     RumourTraffic& rumours, Sessions& sessions, Joining& joining,
                                      ReadinessTracker& readiness)
     : shared_{shared},
       members_{members},
       neighbours_{neighbours},
       heartbeats_{heartbeats},
+      progress_{progress},
       router_{router},
       frontier_gossip_{frontier_gossip},
       tracker_{tracker},

@@ -3,7 +3,7 @@
 // its peers' roots.
 //
 //   new cut ──root is durable──▶ heartbeat ──▶ peer: compare_root
-//       equal: the sender holds these records ─▶ frontiers (HorizonTracker), WAIT (RumourTraffic)
+//       equal: the sender holds these records ─▶ frontiers, WAIT, "in sync" (PeerProgress)
 //       differs, and no rumours can close the gap ─▶ a repair (Sessions)
 //       made under another roster ─▶ an introduction (Joining)
 //       its sender is ready ─▶ a target for the first sync (ReadinessTracker)
@@ -26,6 +26,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/router.h"
+#include "node/progress/peer_progress.h"
 #include "node/replication/rest.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
@@ -38,9 +39,10 @@ class HeartbeatExchange {
  public:
   // All references outlive this.
   HeartbeatExchange(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
-                    gossip::Heartbeats& heartbeats, Router& router, FrontierGossip& frontier_gossip,
-                    HorizonTracker& tracker, RumourTraffic& rumours, Sessions& sessions,
-                    Joining& joining, ReadinessTracker& readiness);
+                    gossip::Heartbeats& heartbeats, PeerProgress& progress, Router& router,
+                    FrontierGossip& frontier_gossip, HorizonTracker& tracker,
+                    RumourTraffic& rumours, Sessions& sessions, Joining& joining,
+                    ReadinessTracker& readiness);
 
   // ---- messages of peers ------------------------------------------------------------------------
   void on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat);
@@ -125,6 +127,7 @@ class HeartbeatExchange {
   membership::Membership& members_;
   const Neighbours& neighbours_;
   gossip::Heartbeats& heartbeats_;
+  PeerProgress& progress_;
   Router& router_;
   FrontierGossip& frontier_gossip_;
   HorizonTracker& tracker_;

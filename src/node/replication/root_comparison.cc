@@ -31,10 +31,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
     if (!relayed.frontier.empty()) sessions_.on_frontier(peer, relayed.frontier);
   }
   if (comparison == gossip::RootVerdict::equal) {
-    // A node sends only durable roots, so the peer holds these records durably.
-    tracker_.on_equal(peer, heartbeat, std::move(relayed));
-    sessions_.on_equal(peer);
-    rumours_.on_equal(peer, heartbeat.cut);
+    progress_.record(peer, EqualHeartbeat{heartbeat.cut, !heartbeat.unleased, std::move(relayed)});
   }
   const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
   if (comparison != gossip::RootVerdict::differs || !may_repair) return;
@@ -55,9 +52,7 @@ void HeartbeatExchange::compare_again() {
     return has_root_of(theirs) == true;
   };
   for (const auto& [peer, heartbeat] : heartbeats_.take_matched(is_ours)) {
-    tracker_.on_equal(peer, heartbeat);
-    sessions_.on_equal(peer);
-    rumours_.on_equal(peer, heartbeat.cut);
+    progress_.record(peer, EqualHeartbeat{heartbeat.cut, !heartbeat.unleased});
     if (shared_.links.is_up(peer)) send_full_heartbeat(peer, heartbeat.cut, true);
   }
 }

@@ -342,12 +342,7 @@ void RumourTraffic::send(core::NodeId peer, const std::optional<gossip::RumourEc
   if (echo) out_.immediately(SendFrame{peer, {clock_.hlc(), *echo}});
 }
 
-void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
-  const auto bound = core::end_of(cut);
-  // Our tree lacks the records that the store has not taken yet. An equal root does not show that
-  // the peer holds them.
-  if (!replica_.writer.has_stored_up_to(bound)) return;
-  log_.on_equal(peer, bound);
+void RumourTraffic::on_held(core::NodeId peer, core::Hlc bound) {
   // Do not spend a scarce link on forwarding what the peer has already.
   if (is_saturated(peer)) forwarding_.on_complete(peer, bound);
   const auto* const known = heartbeats_.peer(peer);
@@ -355,7 +350,6 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   // They reset `covered_at`, which otherwise is the cut at which the last such repair ended.
   const bool are_roots_equal = known != nullptr && known->covered_at == core::Cut{};
   if (are_roots_equal) resume(peer);
-  waits_.on_held(peer, bound);
   has_news_ = true;
 }
 

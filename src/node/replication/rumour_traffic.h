@@ -42,6 +42,7 @@
 #include "gossip/rumour_intake.h"
 #include "gossip/send_window.h"
 #include "node/context/shared.h"
+#include "node/progress/peer_progress.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/lag_meter.h"
 #include "node/replication/waits.h"
@@ -53,7 +54,8 @@ class RumourTraffic {
  public:
   // All outlive this.
   RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding,
-                const gossip::Heartbeats& heartbeats, SyncReplication& sync_replication)
+                const gossip::Heartbeats& heartbeats, const PeerProgress& progress,
+                SyncReplication& sync_replication)
       : shared_{shared},
         neighbours_{neighbours},
         forwarding_{forwarding},
@@ -65,7 +67,7 @@ class RumourTraffic {
         out_{shared.out},
         counters_{shared.counters},
         log_{shared.rumours},
-        waits_{shared, neighbours} {}
+        waits_{shared, neighbours, progress} {}
 
   void on_link(core::NodeId peer, LinkChange change);
   // A peer has sent its roster, so its rumours may no longer have to wait.
@@ -81,8 +83,8 @@ class RumourTraffic {
   void acknowledge(core::NodeId peer);
   // The step runs when the records of all rumours that have arrived so far can be read.
   void after_arrived(Outgoing::Continuation step);
-  // The peer holds durably all that this node held at `cut`, or successors.
-  void on_equal(core::NodeId peer, core::Cut cut);
+  // See PeerProgress::Callbacks.
+  void on_held(core::NodeId peer, core::Hlc bound);
   // A datagram came from a member to which there is no link.
   void on_heard_unlinked() { catch_up_.on_sign(clock_.instant()); }
 

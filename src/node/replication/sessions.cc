@@ -91,7 +91,8 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 
 }
 
-Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
+Sessions::Sessions(Shared& shared, const Neighbours& neighbours,
+                   const gossip::Heartbeats& heartbeats, PeerProgress& progress,
                    RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
                    HorizonTracker& tracker, core::Prng prng)
     : shared_{shared},
@@ -103,6 +104,7 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbe
       options_{shared.options},
       neighbours_{neighbours},
       heartbeats_{heartbeats},
+      progress_{progress},
       rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
@@ -749,9 +751,9 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
       note_sync_problem(ended.peer, SyncProblem::unknown);
   }
   count_repair(ended, is_done);
-  // The equal roots count as a heartbeat would, unless the repair has outlasted its cut.
+  // The equal roots count only if the repair has not outlasted its cut.
   if (is_equal && storage_.index.is_kept(stats.cut)) {
-    heartbeats_.on_equal(ended.peer, stats.cut, storage_.index.root(stats.cut));
+    progress_.record(ended.peer, EqualAfterRepair{stats.cut, storage_.index.root(stats.cut)});
   }
 
   const bool has_moved = stats.records_sent + stats.records_received > 0;

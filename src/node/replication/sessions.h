@@ -31,6 +31,7 @@
 #include "node/context/shared.h"
 #include "node/horizon/horizon_tracker.h"
 #include "node/limits.h"
+#include "node/progress/peer_progress.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/early_purge.h"
 #include "node/replication/forwarding.h"
@@ -42,9 +43,9 @@ namespace starling::node {
 
 class Sessions {
  public:
-  Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
-           RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
-           HorizonTracker& tracker, core::Prng prng);
+  Sessions(Shared& shared, const Neighbours& neighbours, const gossip::Heartbeats& heartbeats,
+           PeerProgress& progress, RumourTraffic& rumours, Forwarding& forwarding,
+           CoverageProofs& proofs, HorizonTracker& tracker, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -192,7 +193,8 @@ class Sessions {
   Counters& counters_;
   const NodeOptions& options_;
   const Neighbours& neighbours_;
-  gossip::Heartbeats& heartbeats_;
+  const gossip::Heartbeats& heartbeats_;
+  PeerProgress& progress_;
   RumourTraffic& rumours_;
   Forwarding& forwarding_;
   CoverageProofs& proofs_;

@@ -19,30 +19,10 @@ void Waits::on_cancel(ClientId client) {
   std::erase_if(waits_, [client](const LocalWait& wait) { return wait.reply_to.client == client; });
 }
 
-void Waits::on_held(core::NodeId member, core::Hlc bound) {
-  if (neighbours_.is_large()) return;
-  held_[member] = std::max(held_[member], bound);
-  const auto& roster = shared_.replica.storage.stability.membership_history();
-  std::erase_if(held_, [&](const auto& one) { return !roster.contains(one.first); });
-}
-
-bool Waits::holds(core::NodeId member, core::Hlc written) const {
-  const auto held = held_.find(member);
-  return (held != held_.end() && held->second >= written) ||
-         log_.held_by_one([member](core::NodeId id) { return id == member; }) >= written;
-}
-
-std::size_t Waits::holders_of(core::Hlc written) const {
-  if (neighbours_.is_large()) return log_.held_by(written);
-  const auto& roster = shared_.replica.storage.stability.membership_history();
-  return static_cast<std::size_t>(std::ranges::count_if(roster.intervals(), [&](const auto& one) {
-    return one.is_member() && one.id != shared_.options.id && holds(one.id, written);
-  }));
-}
-
 bool Waits::awaits(core::NodeId member, core::Cut cut) const {
   return std::ranges::any_of(waits_, [&](const LocalWait& wait) {
-    return wait.written <= core::end_of(cut) && !holds(member, wait.written);
+    return wait.written <= core::end_of(cut) &&
+           wait.written > progress_.holds_our_writes_to(member);
   });
 }
 
@@ -76,11 +56,11 @@ bool Waits::is_over(const LocalWait& wait) const {
   if (neighbours_.is_large() && !neighbours_.linked().empty()) {
     peers = std::min(peers, neighbours_.linked().size());
   }
-  return wait.written == core::Hlc{} || holders_of(wait.written) >= peers;
+  return wait.written == core::Hlc{} || progress_.holders_of(wait.written) >= peers;
 }
 
 void Waits::answer(const LocalWait& wait) {
-  out_.immediately(Reply{wait.reply_to.answer, Holders{holders_of(wait.written)}});
+  out_.immediately(Reply{wait.reply_to.answer, Holders{progress_.holders_of(wait.written)}});
 }
 
 }

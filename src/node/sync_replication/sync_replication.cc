@@ -18,11 +18,12 @@ constexpr std::size_t unconfirmed_bytes_max = gossip::limits::rumour_log_bytes_m
 }
 
 SyncReplication::SyncReplication(Shared& shared, const membership::Membership& members,
-                                 const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                                 PairProblemOf pair_problem_of)
+                                 const gossip::Heartbeats& heartbeats, const PeerProgress& progress,
+                                 const Persisted& persisted, PairProblemOf pair_problem_of)
     : shared_{shared},
       members_{members},
       heartbeats_{heartbeats},
+      progress_{progress},
       pair_problem_of_{std::move(pair_problem_of)},
       meter_{persisted.coherence} {
   if (needs_second_host(options_.ack)) lane_of(options_.ack).was_asked = true;
@@ -206,7 +207,8 @@ void SyncReplication::review(bool has_news) {
 }
 
 void SyncReplication::find_holders(Lane& lane) {
-  lane.held = shared_.rumours.held_by_one([&](core::NodeId peer) { return counts_in(lane, peer); });
+  lane.held =
+      progress_.held_by_a_receiver([&](core::NodeId peer) { return counts_in(lane, peer); });
   if (lane.held >= lane.overdue) lane.overdue = {};
 }
 

@@ -3,7 +3,7 @@
 // Any member that receives this node's rumours can confirm. The partner is merely the one that is
 // asked to sync immediately, so a poor choice affects latency but never safety.
 //
-//   written ──own sync──▶ pending ──RumourLog shows a holder──▶ answered
+//   written ──own sync──▶ pending ──a receiver holds it──▶ answered
 //                            └──timeout──▶ unconfirmed, or answered alone
 //
 // The node is "alone" while it has no link to an eligible member, or while a timed-out write
@@ -17,6 +17,7 @@
 #include "gossip/heartbeats.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
+#include "node/progress/peer_progress.h"
 #include "node/sync_replication/coherence.h"
 
 namespace starling::node {
@@ -27,8 +28,8 @@ class SyncReplication {
 
   // The references outlive this.
   SyncReplication(Shared& shared, const membership::Membership& members,
-                  const gossip::Heartbeats& heartbeats, const Persisted& persisted,
-                  PairProblemOf pair_problem_of);
+                  const gossip::Heartbeats& heartbeats, const PeerProgress& progress,
+                  const Persisted& persisted, PairProblemOf pair_problem_of);
 
   // ---- calls. Each `ack` but that of count_write() must need a second host.
   // Whether such a write must be refused now. The node remembers that a client has asked.
@@ -115,6 +116,7 @@ class SyncReplication {
   Shared& shared_;
   const membership::Membership& members_;
   const gossip::Heartbeats& heartbeats_;
+  const PeerProgress& progress_;
   const PairProblemOf pair_problem_of_;
   const PairOptions& options_ = shared_.options.pairs;
   std::array<Lane, 2> lanes_{Lane{Ack::two_hosts}, Lane{Ack::two_sites}};
