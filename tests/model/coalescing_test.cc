@@ -17,7 +17,6 @@
 #include "core/key.h"
 #include "core/prng.h"
 #include "gossip/forward_log.h"
-#include "gossip/rumour_chain.h"
 #include "gossip/rumours.h"
 #include "support/guards.h"
 
@@ -39,15 +38,15 @@ core::Bytes member(std::uint64_t number) {
 struct Receiver {
   std::map<core::Bytes, core::RecordHead> heads;
   std::set<core::Hlc> met;
-  gossip::RumourChain chain;
+  core::Hlc newest;
 
   bool holds(const core::Bytes& key, const core::RecordHead& head) {
     return heads[key] >= head || (core::is_element(key) && heads[set_key].stamp > head.stamp);
   }
   // Returns the broken promise, if any.
   std::string take(const gossip::Rumours& message) {
-    chain.on_message(message.follows, gossip::newest_of(message));
-    if (!chain.reaches_back_to({})) return "a gap";
+    if (message.follows > newest) return "a gap";
+    newest = std::max(newest, gossip::newest_of(message));
     for (const auto& [key, record] : *message.records) {
       if (record.is_bare && heads[key].stamp < record.head.stamp) return "a TTL without its value";
       heads[key] = std::max(heads[key], record.head);

@@ -210,9 +210,7 @@ void RumourTraffic::merge_or_refuse(core::NodeId peer, gossip::Rumours rumours,
   for (const auto& [key, record] : *rumours.records) {
     lag_.add(now_ms - std::min(now_ms, record.head.made().hlc.ms()), now);
   }
-  if (auto* const chain = chain_of(writer)) {
-    chain->on_message(rumours.follows, gossip::newest_of(rumours));
-  }
+  replica_.writer.heard().on_arrived(writer, {rumours.follows, gossip::newest_of(rumours)});
 
   // Merges may finish in any order, but a replacement must not overtake the messages with its
   // elements.
@@ -252,15 +250,12 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
   auto records = std::move(rumours.records).take();
   const auto premature = std::erase_if(records, [&](const ports::KeyedRecord& one) {
     if (!needs_earlier_rumours(one, rumours)) return false;
-    const auto* const chain = chain_of(writer);
-    return chain == nullptr || !chain->reaches_back_to(one.record.head.stamp.hlc);
+    return !replica_.writer.heard().has_chain_since(writer, one.record.head.stamp.hlc);
   });
   auto finish = [this, writer, span, is_first, premature,
                  done = std::move(done)](replica::Merger::Merged merged) mutable {
     // A refused element may belong to a replacement that is still to come.
-    if (!merged.incomplete.is_empty()) {
-      if (auto* const chain = chain_of(writer)) chain->on_refused(span.newest);
-    }
+    if (!merged.incomplete.is_empty()) replica_.writer.heard().on_refused(writer, span);
     merged.refused += premature;
     // The message vouches for all writes in its span, unless some were refused or the span reaches
     // into the future.
@@ -273,10 +268,6 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
     done(merged);
   };
   replica_.merger.merge_rumours(std::move(records), std::move(finish));
-}
-
-gossip::RumourChain* RumourTraffic::chain_of(core::NodeId writer) {
-  return storage_.stability.membership_history().contains(writer) ? &chains_[writer] : nullptr;
 }
 
 void RumourTraffic::after_arrived(Outgoing::Continuation step) {
@@ -649,8 +640,6 @@ void RumourTraffic::update_peers() {
   peers_version_ = neighbours_.version();
   log_.set_peers(neighbours_.receivers());
   sync_replication_.on_members_changed();
-  const auto& members = storage_.stability.membership_history();
-  std::erase_if(chains_, [&](const auto& one) { return !members.contains(one.first); });
   has_news_ = may_push_ = true;
 }
 

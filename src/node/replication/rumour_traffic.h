@@ -38,7 +38,6 @@
 #include "gossip/batching.h"
 #include "gossip/catch_up.h"
 #include "gossip/heartbeats.h"
-#include "gossip/rumour_chain.h"
 #include "gossip/rumour_intake.h"
 #include "gossip/send_window.h"
 #include "node/context/shared.h"
@@ -190,8 +189,6 @@ class RumourTraffic {
   void merge(core::NodeId writer, gossip::Rumours rumours, replica::Merger::OnMerged done);
   // Acknowledges a merged message after the next sync, and hastens that sync if a client waits.
   void acknowledge_when_durable(gossip::RumourIntake::Receipt receipt, std::uint64_t refused);
-  // Null: the writer is no member.
-  gossip::RumourChain* chain_of(core::NodeId writer);
   void on_merged(std::uint64_t arrival);
   void update_peers();
   // A local client waits for this peer to hold a write.
@@ -247,7 +244,6 @@ class RumourTraffic {
   std::set<std::uint64_t> merging_;  // The numbers of the messages that are not merged yet.
   // Each step runs once all messages up to its number are merged.
   std::deque<std::pair<std::uint64_t, Outgoing::Continuation>> after_arrived_;
-  std::map<core::NodeId, gossip::RumourChain> chains_;  // By writer.
   std::size_t deferred_bytes_ = 0;   // The size of the messages that wait for earlier ones.
   std::uint64_t peers_version_ = 0;  // Neighbours::version() when the log got its peers.
   bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.

@@ -59,6 +59,15 @@ HeardWrites::Writer* HeardWrites::note(const core::Stamp& stamp) {
   return &writer;
 }
 
+// Null for a writer that is no member.
+HeardWrites::Chain* HeardWrites::chain_of(core::NodeId origin) {
+  const auto& members = stability_.membership_history();
+  if (!members.contains(origin)) return nullptr;
+  if (!chains_.contains(origin))
+    chains_.erase_if([&](const auto& chain) { return !members.contains(chain.first); });
+  return &chains_[origin];
+}
+
 void HeardWrites::raise(core::NodeId origin, Writer& writer, core::Hlc bound) {
   const auto frontier = stability_.frontier_of(origin).value_or(core::Cut{});
   bound = std::max({bound, writer.bound, core::end_of(frontier)});
@@ -78,6 +87,17 @@ void HeardWrites::on_element(std::uint64_t key_hash, const core::Stamp& stamp) {
   if (stamp.origin == self_ || !stability_.frontier_of(stamp.origin)) return;
   note(stamp);
   if (dots_.size() < limits::heard_dots_max) dots_.emplace(key_hash, stamp);
+}
+
+void HeardWrites::on_arrived(core::NodeId origin, const Span& span) {
+  auto* const chain = chain_of(origin);
+  if (chain == nullptr) return;
+  if (span.follows > chain->end) chain->begin = std::max(chain->begin, span.follows);
+  chain->end = std::max(chain->end, span.newest);
+}
+
+void HeardWrites::on_refused(core::NodeId origin, const Span& span) {
+  if (auto* const chain = chain_of(origin)) chain->begin = std::max(chain->begin, span.newest);
 }
 
 void HeardWrites::on_span(core::NodeId origin, const Span& span) {
@@ -119,6 +139,12 @@ core::Hlc HeardWrites::bound_of(core::NodeId origin) const {
   if (found == writers_.end()) return core::end_of(frontier.value_or(core::Cut{}));
   const auto& writer = found->second;
   return std::max(writer.bound, frontier ? core::end_of(*frontier) : writer.inherited);
+}
+
+bool HeardWrites::has_chain_since(core::NodeId origin, core::Hlc timestamp) const {
+  if (!stability_.membership_history().contains(origin)) return false;
+  const auto chain = chains_.find(origin);
+  return chain == chains_.end() || chain->second.begin <= timestamp;
 }
 
 core::Hlc HeardWrites::up_to(core::NodeId origin) const {

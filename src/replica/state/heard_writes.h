@@ -9,6 +9,10 @@
 // A bound advances through an unbroken chain of rumours, the writer's frontier, or the bound of a
 // peer that this node covers. Unlike dots, bounds survive a restart and the writer's removal.
 // Losing this state causes waits and false conflicts, but never hides a missing write.
+//
+// A member's *chain* is a weaker fact: the latest of its messages that have arrived without a gap,
+// over any link. It need not reach back to the bound, includes messages that are still being
+// merged, and is not saved. Gaps show because each message names the end of its predecessor.
 
 #include <cstddef>
 #include <cstdint>
@@ -43,6 +47,10 @@ class HeardWrites {
   void on_stored(const core::Stamp& stamp);
   // It has stored an element of the collection whose key has this hash.
   void on_element(std::uint64_t key_hash, const core::Stamp& stamp);
+  // A message with this span has arrived, and will be merged.
+  void on_arrived(core::NodeId origin, const Span& span);
+  // The merge has refused a part of that message.
+  void on_refused(core::NodeId origin, const Span& span);
   // The store has taken this span without a refusal. Spans may come in any order.
   void on_span(core::NodeId origin, const Span& span);
   // This node covers a peer that had this bound.
@@ -56,6 +64,8 @@ class HeardWrites {
   // The bound of any writer; zero if nothing is known. That of this node is the largest timestamp.
   core::Hlc bound_of(core::NodeId origin) const;
   bool holds_up_to(const core::Stamp& write) const { return write.hlc <= bound_of(write.origin); }
+  // Whether no message of this member is missing between the timestamp and its newest message.
+  bool has_chain_since(core::NodeId origin, core::Hlc timestamp) const;
   // As bound_of(), but the maximum for a former member: no more of its writes are expected.
   core::Hlc up_to(core::NodeId origin) const;
   // The bound that a peer may take over. It leaves out an inherited bound while this node is
@@ -85,14 +95,20 @@ class HeardWrites {
     core::Hlc inherited{};
     std::vector<Span> spans{};  // Above the bound. Sorted, and none touches another.
   };
+  struct Chain {
+    core::Hlc begin{};
+    core::Hlc end{};
+  };
 
   Writer* note(const core::Stamp& stamp);
+  Chain* chain_of(core::NodeId origin);
   void raise(core::NodeId origin, Writer& writer, core::Hlc bound = {});
   bool has_gap(core::NodeId origin) const { return bound_of(origin) < writers_.at(origin).newest; }
 
   core::NodeId self_;
   const stability::Stability& stability_;
   core::IdMap<Writer> writers_;
+  core::IdMap<Chain> chains_;
   std::set<core::NodeId> open_;  // The writers whose `bound` is below their `newest`.
   bool has_untracked_ = false;   // Some writer did not fit into `writers_`.
   bool is_saved_ = false;

@@ -27,6 +27,24 @@ struct Heard {
   HeardWrites heard{us, stability, {}};
 };
 
+TEST_CASE_FIXTURE(Heard, "a chain begins after the last gap or refusal, and raises no bound") {
+  heard.on_arrived(writer, {{}, {10}});
+  heard.on_arrived(writer, {{10}, {20}});
+  CHECK(heard.has_chain_since(writer, {}));
+  CHECK(bound() == 0);
+
+  heard.on_arrived(writer, {{30}, {40}});
+  CHECK_FALSE(heard.has_chain_since(writer, {29}));
+  CHECK(heard.has_chain_since(writer, {30}));
+
+  heard.on_refused(writer, {{30}, {40}});
+  CHECK_FALSE(heard.has_chain_since(writer, {39}));
+  CHECK(heard.has_chain_since(writer, {40}));
+
+  forget_writer();
+  CHECK_FALSE(heard.has_chain_since(writer, {40}));
+}
+
 TEST_CASE_FIXTURE(Heard, "elements beyond a gap are dots, and the bound outlives a restart") {
   heard.on_element(7, {{10}, writer});
   heard.on_span(writer, {{}, {10}});
