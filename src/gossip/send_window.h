@@ -43,6 +43,7 @@ class SendWindow {
   // The last burst has filled the window, or the link has fallen behind.
   bool is_busy(core::Instant now) const { return full_since_ || is_coalescing(now); }
   bool is_coalescing(core::Instant now) const { return now < coalesces_until_; }
+  core::Instant coalesces_until() const { return coalesces_until_; }
 
  private:
   struct Asked {

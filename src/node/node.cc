@@ -50,7 +50,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },
            .may_spare =
                [this](auto peer, auto requester) {
-                 return rumours_.is_link_full(peer) &&
+                 return rumours_.load_of(peer) >= gossip::Load::full &&
                         forwarding_.trees().has_pruned(peer, requester);
                }}},
       router_{shared_, members_, paths_},

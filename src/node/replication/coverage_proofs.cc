@@ -70,7 +70,9 @@ bool CoverageProofs::on_ended(const reconcile::Ended& ended) {
 // first, its cut would be too early to confirm a partial proof.
 void CoverageProofs::on_ended_by_peer(core::NodeId peer, reconcile::SessionId session) {
   const auto* const watched = find(peer, Role::responder, session);
-  if (watched == nullptr || watched->has_given_word || !rumours_.is_saturated(peer)) return;
+  if (watched == nullptr || watched->has_given_word ||
+      rumours_.load_of(peer) < gossip::Load::saturated)
+    return;
   heartbeats_.on_repaired(peer, {core::cut_of(shared_.clock.hlc()).second + 1});
 }
 

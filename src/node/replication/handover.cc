@@ -402,7 +402,7 @@ void Handover::finish_shutdown(core::NodeId receiver) {
 void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   if (!parts_.joining.roster().contains(peer)) return;
   if (request.purpose == HandoverPurpose::remove) return remove(peer, request.number);
-  parts_.rumours.acknowledge(peer);
+  parts_.rumours.receiver().acknowledge(peer);
   // Equal records need no cut to pass.
   const bool is_equal = storage_.is_loaded() && !shared_.replica.sweeper.is_behind() &&
                         request.records == storage_.index.newest();

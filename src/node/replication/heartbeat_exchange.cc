@@ -105,7 +105,7 @@ bool HeartbeatExchange::send_new_root() {
 void HeartbeatExchange::collect_roots() {
   for (const auto& [peer, heartbeat] : heartbeats_.take_due(sent_cut_))
     compare_root(peer, heartbeat);
-  if (rumours_.take_has_late()) compare_again();
+  if (rumours_.receiver().take_has_late()) compare_again();
   ask_for_roots(sent_cut_);
   send_frontiers(sent_cut_);
   exchange_frontiers(sent_cut_);
@@ -195,7 +195,7 @@ void HeartbeatExchange::send_root(core::Cut cut) {
     const bool is_large = neighbours_.is_large();
     auto peers = neighbours_.linked();
     std::erase_if(peers, [this](core::NodeId id) {
-      return shared_.links.is_metered(id) || rumours_.is_saturated(id);
+      return shared_.links.is_metered(id) || rumours_.load_of(id) >= gossip::Load::saturated;
     });
     for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
@@ -229,7 +229,8 @@ void HeartbeatExchange::on_someone_waits() {
 }
 
 void HeartbeatExchange::compare_now(core::NodeId peer) {
-  if (rumours_.is_saturated(peer)) return;  // Such a link compares the roots of its rounds.
+  if (rumours_.load_of(peer) >= gossip::Load::saturated)
+    return;  // Such a link compares the roots of its rounds.
   send_root_to(peer);
   shared_.send_frame(peer, gossip::HeartbeatRequest{});
 }
@@ -256,7 +257,7 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   };
   std::size_t asked = 0;
   for (const auto peer : shared_.links.up()) {
-    if (rumours_.is_saturated(peer) || !is_needed(peer)) continue;
+    if (rumours_.load_of(peer) >= gossip::Load::saturated || !is_needed(peer)) continue;
     shared_.send_frame(peer, gossip::HeartbeatRequest{});
     if (++asked == core::limits::small_cluster_peers_max) return;
   }
@@ -351,18 +352,20 @@ void HeartbeatExchange::send_frontiers_to_all() {
 }
 
 void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
-  if (!rumours_.is_saturated(peer)) transmit(peer, std::move(full));
+  if (rumours_.load_of(peer) < gossip::Load::saturated) transmit(peer, std::move(full));
 }
 
 // The root at the end of a round is repeated until the next round ends, because rumours are still
 // completing it, and the frontiers that go with it still rise.
 void HeartbeatExchange::send_round_roots() {
   for (const auto peer : shared_.links.up()) {
-    if (!rumours_.is_saturated(peer)) continue;
-    auto cut = rumours_.round_end(peer, sent_cut_);
+    if (rumours_.load_of(peer) < gossip::Load::saturated) continue;
+    auto cut = gossip::round_end(rumours_.load_of(peer), sent_cut_);
     const auto age = sent_cut_.second - cut.second;
     if (age % gossip::limits::round_heartbeat_cuts != 0) continue;
-    if (age > 0 && (sessions_.is_stalled(peer) || rumours_.is_left_to_repair(peer))) continue;
+    if (age > 0 &&
+        (sessions_.is_stalled(peer) || rumours_.load_of(peer) == gossip::Load::left_to_repair))
+      continue;
     if (cut < storage_.first_sendable() || !storage_.index.is_kept(cut)) cut = sent_cut_;
     with_full_heartbeat(
         cut, [this, peer](gossip::FullHeartbeat full) { transmit(peer, std::move(full)); });
@@ -378,7 +381,7 @@ void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) 
   ++shared_.counters.heartbeats_sent;
   const auto heartbeat = full.heartbeat;
   when_lease_is_durable(heartbeat, [this, peer, full = std::move(full)]() mutable {
-    rumours_.acknowledge(peer);
+    rumours_.receiver().acknowledge(peer);
     shared_.send_frame(peer, std::move(full));
   });
 }

@@ -83,7 +83,6 @@ class HeartbeatExchange {
   void compare_root(core::NodeId peer, const gossip::Heartbeat& heartbeat, Relayed relayed = {});
   void ask_for_lease(core::NodeId peer, const gossip::Heartbeat& theirs);
   void compare_again();
-  bool may_repair_now(core::NodeId peer, bool is_peer_catching_up) const;
 
   gossip::Heartbeat heartbeat_at(core::Cut cut) const;
   core::Cut cut_reached_by_all() const;

@@ -199,7 +199,7 @@ void Publications::on_publication(core::NodeId id, Publication message) {
     return deliver(id, std::move(message));
   }
   arriving_bytes_ += bytes_of(message);
-  rumours_.after_arrived([this, id, message = std::move(message)]() mutable {
+  rumours_.receiver().after_arrived([this, id, message = std::move(message)]() mutable {
     arriving_bytes_ -= bytes_of(message);
     deliver(id, std::move(message));
   });

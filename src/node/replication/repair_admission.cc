@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "core/assert.h"
 #include "node/replication/sessions.h"
 #include "reconcile/common/size.h"
 #include "replica/state/disk_admission.h"
@@ -140,10 +141,29 @@ RepairFacts Sessions::facts_of(core::NodeId peer) const {
   const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
   const auto proxy = state.proxy.id(ours, clock_.instant());
   return {.is_member = may_meet(peer),
-          .is_link_full = rumours_.is_link_full(peer),
+          .is_link_full = rumours_.load_of(peer) >= gossip::Load::full,
           .has_proxy = proxy && shared_.links.is_up(*proxy),
           .sync_problem = state.backoff.problem(),
           .backoff = state.backoff.wait_for(changes(peer), clock_.instant())};
+}
+
+RepairFacts Sessions::facts_of(core::NodeId peer, const gossip::Heartbeat& theirs,
+                               bool was_equal) const {
+  const auto* const known = heartbeats_.peer(peer);
+  STARLING_ASSERT(known != nullptr);
+  auto facts = facts_of(peer);
+  const auto round_end = gossip::round_end(rumours_.load_of(peer), theirs.cut);
+  facts.is_within_round = round_end < theirs.cut && storage_.index.is_kept(round_end);
+  facts.is_before_last_repair = theirs.cut < known->covered_at;
+  facts.mismatch = {.may_be_siblings = was_equal && !storage_.conflict_rules().by_prefix.empty(),
+                    .is_behind = !storage_.stability.is_current(),
+                    .are_strangers = !known->equal_at,
+                    .is_peer_catching_up = theirs.catching_up,
+                    .rumours = rumours_.facts_of(peer)};
+  // Only the side that opens a repair can tell whether the missing records would fit. A node that
+  // is short of space therefore opens one before it backs off.
+  if (state_of(peer).backoff.must_open()) facts.backoff = {};
+  return facts;
 }
 
 bool Sessions::apply(core::NodeId peer, RepairDecision decision) {

@@ -50,6 +50,23 @@ struct PeerRepair {
   membership::Condition condition = 0;  // As the peer last reported it.
 };
 
+// What this node knows about the rumours between it and the peer.
+struct RumourFacts {
+  bool are_in_transit = false;  // They will bring the peer writes that it is missing.
+  bool is_catching_up = false;  // Delayed ones may still arrive, from any member.
+  bool has_gap = false;         // Some for the peer were dropped or refused.
+  bool has_backlog = false;     // Very old ones are crossing the link, in either direction.
+};
+
+// The circumstances of a root that differs.
+struct Mismatch {
+  bool may_be_siblings = false;  // It is the first one, and there are conflict rules.
+  bool is_behind = false;        // This node has missed records below the purge horizon.
+  bool are_strangers = false;    // The two nodes have not been equal since this process started.
+  bool is_peer_catching_up = false;
+  RumourFacts rumours{};
+};
+
 struct RepairFacts {
   bool is_member = true;         // The peer is in the roster in force.
   bool is_link_full = false;     // Rumours saturate the link to the peer.
@@ -58,11 +75,18 @@ struct RepairFacts {
   bool is_peer_current = false;  // Known only if the peer has sent a probe.
   SyncProblem sync_problem = SyncProblem::none;
   core::Duration backoff{};  // The remaining wait.
+  // The rest is set only if this node would open the repair.
+  bool is_within_round = false;        // The link is saturated, and its round has not ended.
+  bool is_before_last_repair = false;  // The cut to compare is earlier than the end of that repair.
+  std::optional<Mismatch> mismatch{};  // None: the repair has another cause.
 };
 
 struct RepairDecision {
-  enum class Action : std::uint8_t { start, wait, delegate, refuse };
+  enum class Action : std::uint8_t { start, skip, wait, delegate, refuse };
   enum class Reason : std::uint8_t {
+    within_round,
+    cut_too_early,
+    left_to_rumours,
     not_a_member,
     proxy_is_ahead,
     already_running,
@@ -77,9 +101,30 @@ struct RepairDecision {
   friend bool operator==(const RepairDecision&, const RepairDecision&) = default;
 };
 
+// Whether the roots may become equal without a repair.
+constexpr bool may_resolve_itself(const Mismatch& mismatch) {
+  // Under a conflict rule, a write moves earlier ones to or from their sibling keys, in all cuts at
+  // once. So roots differ until it has reached both nodes; the next root will tell.
+  if (mismatch.may_be_siblings) return true;
+  // No rumour brings records below the horizon.
+  if (mismatch.is_behind) return false;
+  // Rumours may have been lost at a restart, so only a backlog is worth waiting for.
+  if (mismatch.are_strangers && !mismatch.rumours.has_backlog) return false;
+  // A repair would move the records that are on their way a second time, however slow the link is.
+  if (mismatch.rumours.are_in_transit || mismatch.is_peer_catching_up) return true;
+  if (mismatch.rumours.has_gap) return false;
+  return mismatch.rumours.is_catching_up;
+}
+
 constexpr RepairDecision decide_repair(const RepairFacts& facts) {
   using enum RepairDecision::Action;
   using enum RepairDecision::Reason;
+  // Roots after the end of a round differ by the rumours that wait for the next one.
+  if (facts.is_within_round) return {skip, within_round};
+  // A repair that ran beside deletes or conflicts proves something only once the next one confirms
+  // it, and that one must compare a cut after its end.
+  if (facts.is_before_last_repair) return {skip, cut_too_early};
+  if (facts.mismatch && may_resolve_itself(*facts.mismatch)) return {skip, left_to_rumours};
   // A peer can know the hash of our roster without being a member of it.
   if (!facts.is_member) return {refuse, not_a_member};
   if (facts.is_link_full && facts.has_proxy) return {delegate, proxy_is_ahead};

@@ -15,7 +15,6 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   readiness_.on_heartbeat(peer, heartbeat);
   const auto* known = heartbeats_.peer(peer);
   const bool was_equal = known != nullptr && known->equal_at && known->unmatched.empty();
-  const auto covered_at = known == nullptr ? core::Cut{} : known->covered_at;
   const auto comparison =
       heartbeats_.on_heartbeat(peer, heartbeat, heartbeat_at(heartbeat.cut), storage_.index,
                                may_send_roots(), storage_.first_sendable());
@@ -36,14 +35,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   const bool may_repair = !shared_.is_frozen() && !heartbeat.frozen && shared_.links.is_up(peer);
   if (comparison != gossip::RootVerdict::differs || !may_repair) return;
   rumours_.on_differs(peer);
-  // Under a conflict rule, a write moves earlier ones to or from their sibling keys, in all
-  // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
-  if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
-  // Roots after the end of a round differ by the rumours that wait for the next one.
-  const auto round_end = rumours_.round_end(peer, heartbeat.cut);
-  if (round_end < heartbeat.cut && storage_.index.is_kept(round_end)) return;
-  if (heartbeat.cut < covered_at || !may_repair_now(peer, heartbeat.catching_up)) return;
-  sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
+  sessions_.on_root_differs(peer, heartbeat, was_equal);
 }
 
 // On a link that lags, roots become equal some seconds after they were sent.
@@ -58,18 +50,9 @@ void HeartbeatExchange::compare_again() {
 }
 
 bool HeartbeatExchange::has_saturated_link() const {
-  return std::ranges::any_of(neighbours_.linked(),
-                             [this](core::NodeId id) { return rumours_.is_saturated(id); });
-}
-
-// A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes
-// were never equal since this process started, rumours may have been lost at a restart. Their
-// repair waits only for a backlog, which it would move a second time.
-bool HeartbeatExchange::may_repair_now(core::NodeId peer, bool is_peer_catching_up) const {
-  const auto* known = heartbeats_.peer(peer);
-  const bool are_strangers = known == nullptr || !known->equal_at;
-  return rumours_.needs_repair(peer, is_peer_catching_up) ||
-         (are_strangers && !rumours_.has_backlog(peer));
+  return std::ranges::any_of(neighbours_.linked(), [this](core::NodeId id) {
+    return rumours_.load_of(id) >= gossip::Load::saturated;
+  });
 }
 
 std::optional<bool> HeartbeatExchange::has_root_of(const gossip::Heartbeat& theirs) const {

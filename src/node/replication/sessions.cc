@@ -130,18 +130,17 @@ void Sessions::slow_down(bool is_slow) {
 }
 
 void Sessions::repair_now(core::NodeId peer) {
-  // A saturated link is repaired at the end of each round, which costs far less. But
-  // ask_if_current() needs a repair even if the roots are equal.
-  if (rumours_.is_saturated(peer) && peer != asked_if_current_) return;
-  open_repair(peer);
+  // ask_if_current() needs a repair even if the roots are equal at the end of the round.
+  const bool has_rounds = rumours_.load_of(peer) >= gossip::Load::saturated;
+  open_repair(peer, has_rounds && peer != asked_if_current_);
 }
 
-void Sessions::open_repair(core::NodeId peer) {
+void Sessions::open_repair(core::NodeId peer, bool is_within_round) {
   const auto* const known = heartbeats_.peer(peer);
-  // A repair that ran beside deletes or conflicts proves something only once the next one confirms
-  // it, and that one must compare a cut after its end.
-  if (known != nullptr && known->covered_at > storage_.index.newest_cut()) return;
-  if (!apply(peer, decide_repair(facts_of(peer)))) return;
+  auto facts = facts_of(peer);
+  facts.is_within_round = is_within_round;
+  facts.is_before_last_repair = known != nullptr && storage_.index.newest_cut() < known->covered_at;
+  if (!apply(peer, decide_repair(facts))) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -151,7 +150,8 @@ void Sessions::continue_repairs() {
   // The number of open repairs is limited, so the link that has waited longest comes first.
   std::set<std::pair<core::Cut, core::NodeId>> due;
   for (const auto peer : shared_.links.up()) {
-    const auto* const known = rumours_.is_left_to_repair(peer) ? heartbeats_.peer(peer) : nullptr;
+    if (rumours_.load_of(peer) != gossip::Load::left_to_repair) continue;
+    const auto* const known = heartbeats_.peer(peer);
     if (known == nullptr) continue;
     if (known->is_frozen || is_stalled(peer)) {
       rumours_.resume(peer);  // No repair would run, and the link would carry nothing.
@@ -159,7 +159,7 @@ void Sessions::continue_repairs() {
       due.emplace(known->covered_at, peer);
     }
   }
-  for (const auto peer : std::views::values(due)) open_repair(peer);
+  for (const auto peer : std::views::values(due)) open_repair(peer, false);
 }
 
 void Sessions::update_local_state(bool is_ready) {
@@ -214,19 +214,17 @@ void Sessions::review_backoffs(const reconcile::LocalState& next) {
   }
 }
 
-void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
+void Sessions::on_root_differs(core::NodeId peer, const gossip::Heartbeat& theirs, bool was_equal) {
+  const auto decision = decide_repair(facts_of(peer, theirs, was_equal));
+  if (decision.action == RepairDecision::Action::skip) return;
   if (const auto found = peers_.find(peer); found != peers_.end())
-    found->second.record_count = root.count;
-  auto facts = facts_of(peer);
-  // Only the side that opens a repair can tell whether the missing records would fit. A node that
-  // is short of space therefore opens one before it backs off.
-  if (state_of(peer).backoff.must_open()) facts.backoff = {};
-  if (!apply(peer, decide_repair(facts))) return;
+    found->second.record_count = theirs.root.count;
+  if (!apply(peer, decision)) return;
   // The repair must leave bandwidth for rumours. It gets the least round-trip time, because one
   // that was measured through a full queue would make it lengthen that queue further.
-  if (rumours_.is_link_full(peer))
+  if (rumours_.load_of(peer) >= gossip::Load::full)
     reconcile_.on_link_full(peer, shared_.links.least_round_trip(peer));
-  reconcile_.on_root_heard(peer, cut, root, clock_.instant());
+  reconcile_.on_root_heard(peer, theirs.cut, theirs.root, clock_.instant());
 }
 
 void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
@@ -234,7 +232,7 @@ void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
   // The answer to our own confirmation: both sides have stored everything.
   if (word.is_answer) reset_backoff(peer);
   // Roots from before the end of this repair would only start another one for the same records.
-  if (rumours_.is_link_full(peer)) {
+  if (rumours_.load_of(peer) >= gossip::Load::full) {
     reconcile_.on_repaired_up_to(peer, {core::cut_of(clock_.hlc()).second - 1});
   }
 }
@@ -243,7 +241,7 @@ void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
 // ahead of us for another member, it can be a proxy: one repair with the peer also does the work of
 // a repair with that member. This matters only if the link is too slow for both.
 void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontier) {
-  if (!rumours_.is_link_full(peer)) return;
+  if (rumours_.load_of(peer) < gossip::Load::full) return;
   const auto members = storage_.stability.membership_history().members();
   const auto own = storage_.stability.frontier();
   for (const auto [id, theirs, ours] : std::views::zip(members, frontier, own)) {
@@ -326,7 +324,7 @@ void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
 void Sessions::merge_late(reconcile::Message& message) {
   auto* const records = records_in(message);
   if (records == nullptr) return;
-  if (rumours_.refuses() || storage_.disk.is_low_on_space()) return;
+  if (rumours_.receiver().refuses() || storage_.disk.is_low_on_space()) return;
   // No session has validated the keys. A replacement, which removes the old elements of a key, must
   // not be merged without the new ones from the rest of its session.
   std::erase_if(*records, [](const ports::KeyedRecord& one) {
@@ -389,7 +387,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
 void Sessions::on_probe_reply(core::NodeId peer, const reconcile::ProbeReply& reply,
                               bool was_open) {
   using reconcile::Verdict;
-  // This node has had its turn to open a repair: see on_root_heard().
+  // This node has had its turn to open a repair: see facts_of().
   if (reply.verdict == Verdict::differ || reply.verdict == Verdict::behind)
     peers_[peer].backoff.set_opened(true);
   // The peer backs off on behalf of both sides, because only it can tell when its problem ends.
@@ -589,8 +587,8 @@ void Sessions::perform(reconcile::Merge&& merge) {
   });
   // This node has not forwarded the rumours that it missed, so it passes recent records on. But on
   // a full link, rumours are late and not lost, and a search for new parents would flood it.
-  auto recent = rumours_.is_link_full(merge.peer) ? gossip::SharedRecords{}
-                                                  : forwarding_.recent_of(merge.records);
+  const bool is_link_full = rumours_.load_of(merge.peer) >= gossip::Load::full;
+  auto recent = is_link_full ? gossip::SharedRecords{} : forwarding_.recent_of(merge.records);
   // Versions before these records may be missing from the history. That must be stored no later
   // than the records themselves.
   shared_.gaps.on_repaired(merge.records);

@@ -50,8 +50,8 @@ class Sessions {
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
   void update_local_state(bool is_ready);
-  // The root of this peer differs from ours, and no rumours in transit explain that.
-  void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
+  // Heartbeats has just recorded that this root differs. `was_equal`: the previous one did not.
+  void on_root_differs(core::NodeId peer, const gossip::Heartbeat& theirs, bool was_equal);
   // Fails if the peer has broken the protocol.
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
   // The peer confirms that it has stored all that a repair has sent it (coverage_proofs.h).
@@ -133,6 +133,8 @@ class Sessions {
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
   RepairFacts facts_of(core::NodeId peer) const;
+  // The facts about a root that differs. See on_root_differs().
+  RepairFacts facts_of(core::NodeId peer, const gossip::Heartbeat& theirs, bool was_equal) const;
   // Performs the side effects of the decision, and returns whether the repair may run.
   bool apply(core::NodeId peer, RepairDecision decision);
   // Returns whether the peer's repair may run. If not, sends the refusal.
@@ -177,7 +179,7 @@ class Sessions {
   void perform(reconcile::SetAside&& request);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
-  void open_repair(core::NodeId peer);
+  void open_repair(core::NodeId peer, bool is_within_round);
   // A repair that this node had opened has ended.
   void end_repair(const reconcile::Ended& ended);
   void count_repair(const reconcile::Ended& ended, bool is_done);

@@ -35,10 +35,38 @@ TEST_CASE("the first rule that applies decides whether a repair runs") {
        {wait, no_progress}},
       {{.sync_problem = SyncProblem::both_behind, .backoff = 1ns}, {wait, no_progress}},
       {{.sync_problem = SyncProblem::no_space}, {start, due}},
+      {{.is_within_round = true, .is_before_last_repair = true}, {skip, within_round}},
+      {{.backoff = 1s, .is_before_last_repair = true}, {skip, cut_too_early}},
+      {{.backoff = 1s, .mismatch = Mismatch{.is_peer_catching_up = true}}, {skip, left_to_rumours}},
+      {{.backoff = 1s, .mismatch = Mismatch{}}, {wait, no_progress}},
+      {{.mismatch = Mismatch{}}, {start, due}},
   };
   for (std::size_t row = 0; row < rows.size(); ++row) {
     CAPTURE(row);
     CHECK(decide_repair(rows[row].facts) == rows[row].decision);
+  }
+}
+
+TEST_CASE("a repair waits only for rumours that can make the roots equal") {
+  struct Row {
+    Mismatch mismatch;
+    bool waits;
+  };
+  const std::vector<Row> rows{
+      {{}, false},
+      {{.may_be_siblings = true, .is_behind = true}, true},
+      {{.rumours = {.are_in_transit = true}}, true},
+      {{.is_behind = true, .rumours = {.are_in_transit = true}}, false},
+      {{.are_strangers = true, .rumours = {.are_in_transit = true}}, false},
+      {{.are_strangers = true, .rumours = {.are_in_transit = true, .has_backlog = true}}, true},
+      {{.are_strangers = true, .rumours = {.has_backlog = true}}, false},
+      {{.is_peer_catching_up = true, .rumours = {.has_gap = true}}, true},
+      {{.rumours = {.is_catching_up = true}}, true},
+      {{.rumours = {.is_catching_up = true, .has_gap = true}}, false},
+  };
+  for (std::size_t row = 0; row < rows.size(); ++row) {
+    CAPTURE(row);
+    CHECK(may_resolve_itself(rows[row].mismatch) == rows[row].waits);
   }
 }
 

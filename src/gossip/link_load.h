@@ -1,0 +1,101 @@
+#pragma once
+// Tracks how far one link has fallen behind the writes that it must carry. The state decides how
+// rumours and repairs share the link.
+//
+// Nodes compare their Merkle roots at *cuts*, one for each second, and keep the last eight. A link
+// that cannot keep up gives up more and more:
+//
+//   light ──a side coalesces──▶ full ──no root matches──▶ saturated ──a long backlog──▶ draining
+//     ▲                         │  ▲      for 8 cuts       │ │ ▲  ▲                       │ │
+//     └─────neither side does───┘  └────after a minute─────┘ │ │  └──it is gone, or stays─┘ │
+//                                                            │ │                            │
+//                                           a partial repair ▼ │ equal roots, or a minute   │
+//                                                      left to repair ◀──a partial repair───┘
+//
+// A repair is *partial* if concurrent deletes or conflicts keep it from proving that the nodes are
+// in sync, so that it needs another one (stability/coverage.h).
+//
+// The state affects only when messages are sent. What counts as a proof is the same on any link:
+// equal roots, or a repair after which each node holds all that the other held at its cut.
+
+#include <cstdint>
+#include <optional>
+#include <variant>
+
+#include "core/stamp.h"
+#include "core/time.h"
+#include "gossip/backlog_drain.h"
+
+namespace starling::gossip {
+
+// In ascending order: `load >= Load::saturated` asks whether the link works in rounds.
+enum class Load : std::uint8_t {
+  // Every version is sent.
+  light,
+  // A side coalesces: it sends its backlog in *segments*, which end at a cut and skip the versions
+  // that were overwritten within the segment.
+  full,
+  // Segments end only with a *round* of five cuts, and roots are compared only there. Rumours and
+  // repairs take turns.
+  saturated,
+  // Repairs wait while a long backlog shrinks.
+  draining,
+  // This node sends only rumours that a client waits for, and repairs run back to back.
+  left_to_repair,
+};
+
+class LinkLoad {
+ public:
+  // This node's send window coalesces until then.
+  struct Coalescing {
+    core::Instant until;
+  };
+  // A coalesced message has arrived. Only its sender can see that this direction is full.
+  struct PeerCoalesced {};
+  // The oldest root that late rumours could still have made equal can no longer be compared.
+  struct RootsOverdue {};
+  // A message of a running repair has arrived.
+  struct RepairTraffic {
+    bool will_be_partial = false;
+  };
+  // A partial repair has ended after this many cuts.
+  struct PartialRepair {
+    std::uint64_t cuts = 0;
+  };
+  // Roots are equal, no repair can run, or this node waits for its rumours to arrive.
+  struct RumoursWanted {};
+  // The link has come up again after a pause.
+  struct Resumed {};
+  // At least once a second, with the rumours that wait for the link.
+  struct Tick {
+    BacklogDrain::Backlog backlog{};
+  };
+  using Event = std::variant<Coalescing, PeerCoalesced, RootsOverdue, RepairTraffic, PartialRepair,
+                             RumoursWanted, Resumed, Tick>;
+
+  Load state(core::Instant now) const;
+  void on(const Event& event, core::Instant now);
+
+ private:
+  void leave_to_repair(std::uint64_t last_repair_cuts, core::Instant now);
+
+  core::Instant coalesces_until_{};
+  core::Instant peer_coalesces_until_{};
+  core::Instant saturated_until_{};  // Counts only while the link is full.
+  std::optional<core::Instant> left_to_repair_until_;
+  BacklogDrain drain_;
+};
+
+// The last cut up to `latest` at which a round ends, or `latest` if the link needs no rounds.
+core::Cut round_end(Load load, core::Cut latest);
+
+// What may use a link in the present cut.
+enum class Turn : std::uint8_t {
+  rumours,  // A repair waits for those that are due.
+  repair,   // Rumours pause.
+  both,     // The repair is late, and rumours cannot wait for it any longer.
+};
+// `covered_at` is the cut at which the last repair ended, or zero if roots have been equal since.
+Turn turn_of(Load load, core::Cut covered_at, core::Cut present);
+
+}

@@ -1,0 +1,117 @@
+#include "gossip/link_load.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <vector>
+
+namespace starling::gossip::link_load_test {
+namespace {
+
+using namespace std::chrono_literals;
+using enum Load;
+using L = LinkLoad;
+
+constexpr core::Instant start = core::Instant{} + 1h;
+constexpr L::Tick long_backlog{{.lag = 20s, .size = 1'000}};
+
+// A link that has entered this state at `start`. If it is not light, it coalesces for ten minutes.
+LinkLoad link_that_is(Load load) {
+  LinkLoad link;
+  if (load >= full) link.on(L::Coalescing{start + 10min}, start);
+  if (load >= saturated) link.on(L::RootsOverdue{}, start);
+  if (load == draining) link.on(long_backlog, start);
+  if (load == left_to_repair) link.on(L::PartialRepair{}, start);
+  REQUIRE(link.state(start) == load);
+  return link;
+}
+
+TEST_CASE("each event moves a link along the diagram of its load") {
+  struct Row {
+    Load before;
+    core::Duration later;
+    L::Event event;
+    Load after;
+  };
+  const std::vector<Row> rows{
+      {light, 0s, L::Coalescing{start + 2s}, full},
+      {light, 0s, L::PeerCoalesced{}, full},
+      {light, 0s, L::RootsOverdue{}, light},
+      {light, 0s, L::PartialRepair{}, light},
+      {light, 0s, long_backlog, light},
+      {full, 10min, L::Tick{}, light},
+      {full, 0s, L::RootsOverdue{}, saturated},
+      {full, 0s, L::PartialRepair{}, full},
+      {full, 0s, long_backlog, full},
+      {saturated, 63s, L::Tick{}, saturated},
+      {saturated, 64s, L::Tick{}, full},
+      {saturated, 0s, long_backlog, draining},
+      {saturated, 0s, L::RepairTraffic{.will_be_partial = true}, saturated},
+      {saturated, 0s, L::PartialRepair{}, left_to_repair},
+      {draining, 1s, L::Tick{}, saturated},
+      {draining, 1s, L::Resumed{}, saturated},
+      {draining, 15s, L::Tick{{.lag = 20s, .size = 999}}, draining},
+      {draining, 15s, long_backlog, saturated},
+      {draining, 1s, L::RepairTraffic{}, draining},
+      {draining, 1s, L::RepairTraffic{.will_be_partial = true}, left_to_repair},
+      {draining, 1s, L::PartialRepair{}, left_to_repair},
+      {left_to_repair, 1s, L::RumoursWanted{}, saturated},
+      {left_to_repair, 59s, long_backlog, left_to_repair},
+      {left_to_repair, 60s, long_backlog, saturated},
+  };
+  for (std::size_t row = 0; row < rows.size(); ++row) {
+    CAPTURE(row);
+    const auto& [before, later, event, after] = rows[row];
+    auto link = link_that_is(before);
+    link.on(event, start + later);
+    CHECK(link.state(start + later) == after);
+  }
+}
+
+TEST_CASE("only the side that lags leaves its link to repair") {
+  LinkLoad link;
+  link.on(L::PeerCoalesced{}, start);
+  link.on(L::RootsOverdue{}, start);
+  link.on(L::PartialRepair{}, start);
+  CHECK(link.state(start) == saturated);
+  CHECK(link.state(start + 10s) == light);
+}
+
+TEST_CASE("only a slow repair extends the time for which a link is left to repair") {
+  for (const std::uint64_t cuts : {15u, 16u}) {
+    auto link = link_that_is(left_to_repair);
+    link.on(L::PartialRepair{cuts}, start + 30s);
+    link.on(L::Tick{}, start + 70s);
+    CHECK(link.state(start + 70s) == (cuts == 16 ? left_to_repair : full));
+  }
+}
+
+TEST_CASE("rumours and repairs take turns on a saturated link whose last proof was a repair") {
+  struct Row {
+    Load load;
+    std::uint64_t covered_at;
+    std::uint64_t present;
+    Turn turn;
+  };
+  const std::vector<Row> rows{
+      {saturated, 0, 1'004, Turn::rumours},     {saturated, 998, 999, Turn::rumours},
+      {saturated, 998, 1'002, Turn::rumours},   {saturated, 998, 1'003, Turn::repair},
+      {saturated, 1'000, 1'009, Turn::repair},  {saturated, 1'000, 1'010, Turn::both},
+      {saturated, 1'000, 1'046, Turn::rumours}, {full, 1'000, 1'004, Turn::rumours},
+      {draining, 1'000, 1'004, Turn::rumours},  {left_to_repair, 0, 1'000, Turn::repair},
+  };
+  for (std::size_t row = 0; row < rows.size(); ++row) {
+    CAPTURE(row);
+    const auto& [load, covered_at, present, turn] = rows[row];
+    CHECK(turn_of(load, {covered_at}, {present}) == turn);
+  }
+}
+
+TEST_CASE("only a saturated link has rounds") {
+  CHECK(round_end(full, {1'004}).second == 1'004);
+  CHECK(round_end(saturated, {1'004}).second == 1'000);
+  CHECK(round_end(left_to_repair, {1'005}).second == 1'005);
+}
+
+}
+}
