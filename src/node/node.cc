@@ -287,40 +287,37 @@ void Node::on(LinkDown&& event) {
   if (shared_.links.is_up(event.peer) && !neighbours_.is_link_unwanted(event.peer)) {
     link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
-  if (!shared_.links.is_up(event.peer)) {
-    // The simulator reports the end of a paused link as another LinkDown.
-    sync_replication_.on_members_changed();
-    paths_.on_link(event.peer, LinkChange::paused);
-    dial_tests_.on_link(event.peer, LinkChange::paused);
-    joining_.on_link(event.peer, LinkChange::paused);
-    compares_.on_link(event.peer, LinkChange::paused);
-  }
   shared_.links.on_down(event.peer, event.may_return);
 }
 
+// Every change reaches the components in the same order: each follows those that it relies on.
 void Node::on_link(core::NodeId peer, LinkChange change) {
-  const auto tell = [&](auto&... components) { (components.on_link(peer, change), ...); };
-  switch (change) {
-    case LinkChange::up:
-    case LinkChange::resumed:
-      tell(metered_links_, neighbours_, forwarding_, rumours_, publications_, bounds_);
-      heartbeats_.on_link_up(peer);
-      return tell(sessions_, exchange_, paths_, joining_, dial_tests_, readiness_);
-    case LinkChange::paused:
-      members_.set_metered(peer, false);
-      sync_replication_.on_members_changed();
-      return tell(neighbours_, paths_, dial_tests_, joining_, compares_, sessions_, rumours_,
-                  forwarding_);
-    case LinkChange::ended:
-      return tell(out_, metered_links_, sessions_, rumours_, publications_, neighbours_,
-                  forwarding_, exchange_, bounds_);
-    case LinkChange::drained:
-      return tell(metered_links_, publications_, neighbours_, forwarding_, rumours_, sessions_,
-                  bounds_);
-    case LinkChange::moved:
-      if (shared_.links.is_metered(peer)) members_.on_heard(peer, clock_.instant());
-      return tell(paths_, sessions_, compares_, rumours_, forwarding_);
-  }
+  // First, because it discards the frames of this turn for a link that has ended.
+  out_.on_link(peer, change);
+
+  // These two belong to lower layers, which do not know LinkChange.
+  if (change == LinkChange::up || change == LinkChange::resumed) heartbeats_.on_link_up(peer);
+  if (change == LinkChange::paused) members_.set_metered(peer, false);
+  if (change == LinkChange::moved && shared_.links.is_metered(peer))
+    members_.on_heard(peer, clock_.instant());
+
+  // Before the others, which may ask whether the link is metered.
+  metered_links_.on_link(peer, change);
+  neighbours_.on_link(peer, change);
+  paths_.on_link(peer, change);
+  if (change == LinkChange::paused) sync_replication_.on_members_changed();
+  forwarding_.on_link(peer, change);
+  rumours_.on_link(peer, change);
+  publications_.on_link(peer, change);
+  bounds_.on_link(peer, change);
+  // After the rumours, whose backlog for a new link counts towards the limit on bulk copies.
+  sessions_.on_link(peer, change);
+  exchange_.on_link(peer, change);
+  joining_.on_link(peer, change);
+  // After the introduction, which has this node's address.
+  dial_tests_.on_link(peer, change);
+  readiness_.on_link(peer, change);
+  compares_.on_link(peer, change);
 }
 
 void Node::on(AwaitEquality&&) {
