@@ -25,6 +25,8 @@ enum Role {
   # Spokes can connect to this member.
   spoke @2;
   # This member can connect to another member that cannot connect back.
+  temporaryHub @3;
+  # A spoke that stands in while no hub is reachable. Sent only once all members run release 0.5.
 }
 
 struct MemberUpdate {

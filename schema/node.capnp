@@ -116,9 +116,17 @@ struct Frame {
   # Only release 0.4 sends and reads this.
 }
 
+enum Uplink {
+  # Whether a host can carry the traffic between its site and the hubs.
+  none @0;
+  starting @1;
+  # It has a metered link to a hub, and is still catching up.
+  ready @2;
+}
+
 struct LinkUse {
-  # Tells a peer in a large cluster what the sender uses this link for. Sent on every change. All
-  # fields are initially 0.
+  # Tells a peer what the sender uses this link for. Sent on every change. All fields are initially
+  # 0. The last three are set only once all members run release 0.5.
   isWanted @0 :Bool;
   # A link that neither side wants is closed after a minute.
   hops @1 :UInt8;
@@ -129,6 +137,13 @@ struct LinkUse {
   # From a hub to a spoke: the hub cannot reach that other hub, and needs its messages.
   dependants @4 :List(UInt64);
   # At most 64 spokes that reach a hub only through the sender. They are suspected when it dies.
+  uplink @5 :Uplink;
+  # On an unmetered link: the sender's offer to be the site's gateway.
+  hubs @6 :List(UInt64);
+  # In a small cluster: at most 8 members, other than spokes, that the sender or its gateway is
+  # linked to. It accompanies an offer, and is sent on metered links between spokes.
+  gateway @7 :UInt64;
+  # From a spoke to a hub: the spoke reaches it through this host. The link is closed after 5 s.
 }
 
 struct DialTest {

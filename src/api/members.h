@@ -21,9 +21,9 @@ constexpr auto spellings(MemberState) {
   return std::to_array<std::string_view>({"alive", "suspect", "dead", "left"});
 }
 
-enum class MemberRole : std::uint8_t { unknown, hub, spoke };
+enum class MemberRole : std::uint8_t { unknown, hub, spoke, temporary_hub };
 constexpr auto spellings(MemberRole) {
-  return std::to_array<std::string_view>({"unknown", "hub", "spoke"});
+  return std::to_array<std::string_view>({"unknown", "hub", "spoke", "temporary_hub"});
 }
 
 // A condition that a member reports about itself.

@@ -24,7 +24,17 @@ const char* name_of(MemberState state) {
 }
 
 const char* name_of(Role role) {
-  return role == Role::hub ? "hub" : role == Role::spoke ? "spoke" : "unknown";
+  switch (role) {
+    case Role::hub:
+      return "hub";
+    case Role::spoke:
+      return "spoke";
+    case Role::temporary_hub:
+      return "temporary_hub";
+    case Role::unknown:
+      break;
+  }
+  return "unknown";
 }
 
 bool is_newer(std::uint64_t a, std::uint64_t b) { return a != b && a - b < std::uint64_t{1} << 63; }

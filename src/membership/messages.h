@@ -49,13 +49,17 @@ inline constexpr Condition needs_purge = 256;
 inline constexpr Condition cannot_catch_up = 512;
 // The member's rescue list has writes that the others have probably never received.
 inline constexpr Condition has_unsent_rescued = 1024;
+
+// With any of these, a member may not pass on the writes of others.
+inline constexpr Condition cannot_forward = disk_low | disk_full | clock_off | frozen;
 }
 
 // The role of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
 enum class Role : std::uint8_t {
-  unknown,  // Also used when all members can connect to each other.
-  hub,      // Spokes can connect to it.
-  spoke,    // It can connect to a member that cannot connect back, as from behind NAT.
+  unknown,        // Also used when all members can connect to each other.
+  hub,            // Spokes can connect to it.
+  spoke,          // It can connect to a member that cannot connect back, as from behind NAT.
+  temporary_hub,  // A spoke that stands in while no hub is reachable. Never stored.
 };
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer

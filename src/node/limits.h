@@ -139,6 +139,17 @@ inline constexpr auto futile_dial_pause = 4h;
 inline constexpr std::size_t neighbours_lost_max = 16;
 // A link that neither side wants stays for this time: most members that vanish only restart.
 inline constexpr auto link_unwanted_for = 60s;
+// The same for the link to a hub that the site's gateway reaches, too. The broadcast trees need 4 s
+// to move off it.
+inline constexpr auto link_behind_gateway_for = 5s;
+// A node stops relying on a gateway or a hub with which replication has not worked for this long.
+inline constexpr auto relay_troubled_max = 30s;
+// Spokes choose a temporary hub after this time without a hub. Most hubs only restart.
+inline constexpr auto temporary_hub_after = 20s;
+// A larger cluster keeps its rings instead: each change of role is announced to all members.
+inline constexpr std::size_t temporary_hub_members_max = 100;
+// `doctor` counts a metered link as avoidable from this age on. Roles have been found by then.
+inline constexpr auto roles_found_within = 2min;
 // A spoke links to this many hubs, and keeps as many links to other spokes of its network.
 inline constexpr std::size_t spoke_links = 2;
 // A spoke reaches a hub over at most this many links. The bound ends a count to infinity.
@@ -206,6 +217,8 @@ inline constexpr std::size_t outages_max = 32;
 // ---- synchronous replication -------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.
 inline constexpr auto partner_late_after = 50ms;
+// A host behind a gateway keeps its own links for this long after a client has asked for two sites.
+inline constexpr std::uint64_t two_sites_remembered_ms = 30ULL * 24 * 3'600'000;
 // An equally suitable member replaces the partner only if its round-trip time is this far below
 // half of the partner's, so that jitter does not cause a switch.
 inline constexpr auto partner_nearer_by = 5ms;
@@ -251,6 +264,9 @@ inline constexpr std::uint64_t pop_grace_bytes_per_write_min = 512;
 inline constexpr std::chrono::seconds shutdown_handover_timeout{5};
 // A live member answers a request of a handover within this time.
 inline constexpr std::chrono::seconds handover_reply_timeout{1};
+// A site's gateway that shuts down tries for this long to hand over to a hub. The other hosts of
+// its site are probably about to be switched off, too.
+inline constexpr std::chrono::seconds handover_to_hub_timeout{3};
 // Requests are repeated quickly at first, for a short shutdown, and then slowly, for metered links.
 inline constexpr std::chrono::milliseconds handover_pause_min{20};
 inline constexpr std::chrono::milliseconds handover_pause_max{1000};

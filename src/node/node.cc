@@ -185,6 +185,8 @@ void Node::watch() {
   clock_guard_.poll();
   membership::Effects effects;
   if (sync_replication_.is_other_site_overdue()) neighbours_.on_other_site_overdue();
+  neighbours_.set_health(link_health());
+  if (neighbours_.awaits_gateway()) readiness_.on_gateway_busy();
   neighbours_.poll(effects);
   dial_tests_.poll(effects);
   roll_calls_.poll(readiness_.readiness(), effects);

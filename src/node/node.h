@@ -250,6 +250,7 @@ class Node {
   void on_rules_changed();
   void survey_unproven();
   void send_condition();
+  LinkEconomy::Health link_health() const;
   membership::Condition condition() const;
 
   bool is_unlinked_member(core::NodeId peer) const;

@@ -151,6 +151,7 @@ Status Node::status(core::Now now, Members members) {
   status.pairs = sync_replication_.status();
   add_stability(status);
   status.is_large = neighbours_.is_large();
+  status.metered_mesh_links = neighbours_.count_metered_mesh_links();
   if (members == Members::all) add_members(status);
   return status;
 }
@@ -435,6 +436,33 @@ void Node::send_condition() {
   membership::Effects effects;
   members_.set_condition(present, effects);
   perform(std::move(effects));
+}
+
+LinkEconomy::Health Node::link_health() const {
+  namespace flag = membership::condition;
+  const bool is_loading = readiness_.is_in_first_sync();
+  const auto condition = members_.self().condition;
+  const bool is_uncompared = (condition & flag::uncompared) != 0;
+  LinkEconomy::Health health{
+      .is_ready = !is_loading && !readiness_.is_catching_up(),
+      .needs_own_links = is_loading || is_uncompared || sync_replication_.needs_other_site(),
+      .needs_second_host = sync_replication_.is_in_use()};
+  // The site's other hosts must not suffer from this one's problems.
+  const bool is_fit = handover_.is_serving() && !readiness_.forgotten_by() && !is_uncompared &&
+                      (condition & flag::cannot_forward) == 0;
+  if (is_fit && !health.is_ready) health.fitness = Uplink::starting;
+  if (is_fit && health.is_ready && storage_.stability.is_current()) health.fitness = Uplink::ready;
+  // A hub relies on nobody, and has many links.
+  if (members_.self().role == membership::Role::hub) return health;
+  for (const auto peer : neighbours_.linked()) {
+    const auto* const member = members_.members().find(peer);
+    const bool reports_trouble = member != nullptr && (member->condition & flag::cannot_forward);
+    if (reports_trouble || shared_.links.is_apart(peer) ||
+        sessions_.sync_problem_of(peer) != SyncProblem::none) {
+      health.troubled.push_back(peer);
+    }
+  }
+  return health;
 }
 
 void Node::check_invariants() const {

@@ -92,6 +92,7 @@ enum class Meta : std::uint8_t {
   last_addresses,   // The address at which each member was last seen.
   role,             // 8 bytes: the membership::Role that tests have found.
   dialled,          // The members that this node has connected to, one id per line.
+  two_sites_asked,  // 8 bytes: about when a client last asked for a second site.
   purge_progress,   // stability/progress.h; empty: none.
   absences,         // How long each member has been away: membership/absences.h.
   upgraded,         // The members that are known to run release 0.5 or later, one id per line.

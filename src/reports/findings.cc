@@ -393,6 +393,22 @@ void network(const Status& status, Findings& findings) {
     findings.push_back({"network", Level::ok, "no ports appear to be blocked between members"});
 }
 
+// The cluster cannot tell whose traffic is free, so it does not choose a hub by itself.
+void metered_mesh(const Status& status, Findings& findings) {
+  constexpr std::size_t idle_megabytes_per_month = 50;
+  const auto links = status.metered_mesh_links;
+  if (links < 2) return;
+  findings.push_back(
+      {"network", Level::warning,
+       fmt::format("this node sends each write over {} metered links, which use about {} MB a "
+                   "month when idle",
+                   links, links * idle_megabytes_per_month),
+       fmt::format("under [peers], set role = \"hub\" on a host whose traffic is free and role = "
+                   "\"spoke\" on the metered ones, and restart them; each spoke then has one "
+                   "link, and saves about {} MB a month",
+                   (links - 1) * idle_megabytes_per_month)});
+}
+
 // What to do about a living member that is not equal.
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
@@ -951,6 +967,7 @@ std::vector<Finding> findings_of(const Measurements& from, const Sights& sights,
   returnable(status, findings);
   upgrade(status, findings);
   network(status, findings);
+  metered_mesh(status, findings);
   add_proxy_finding(from, findings);
   data(facts, sights, findings);
   refused(status, findings);

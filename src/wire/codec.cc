@@ -32,7 +32,8 @@ static_assert(are_equal(schema::MemberState::LEFT, membership::MemberState::left
 static_assert(are_equal(schema::Question::ACK, std::variant_size_v<membership::Question> - 1));
 static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
 static_assert(are_equal(schema::TokenState::REVOKED, membership::TokenState::revoked));
-static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
+static_assert(are_equal(schema::Role::TEMPORARY_HUB, membership::Role::temporary_hub));
+static_assert(are_equal(schema::Uplink::READY, node::Uplink::ready));
 static_assert(are_equal(schema::diff::Type::STREAM, crdt::Type::stream));
 static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
 static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));

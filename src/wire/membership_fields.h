@@ -26,7 +26,7 @@ void fields(auto& pass, Is<membership::MemberUpdate> auto& update) {
     update.condition = static_cast<membership::Condition>(high_flags << 8 | low_flags);
   pass.optional(FIELD(Site), update.site, Text{core::limits::site_bytes_max, "site"});
   pass.optional(FIELD(Release), update.release, Text{core::limits::site_bytes_max, "release"});
-  pass(FIELD(Role), update.role, UpTo{membership::Role::spoke});
+  pass(FIELD(Role), update.role, UpTo{membership::Role::temporary_hub});
 }
 
 void part_hashes(auto& pass, auto field, auto& parts) {

@@ -58,6 +58,9 @@ void fields(auto& pass, Is<node::LinkUse> auto& use) {
   pass(FIELD(WantsRelay), use.wants_relay);
   pass.optional(FIELD(Dependants), use.dependants,
                 AtMost{node::LinkUse::dependants_max, "dependants"});
+  pass(FIELD(Uplink), use.uplink, UpTo{node::Uplink::ready});
+  pass.optional(FIELD(Hubs), use.hubs, AtMost{node::LinkUse::hubs_max, "hubs"});
+  pass(FIELD(Gateway), use.gateway, or_none);
 }
 
 void fields(auto& pass, Is<node::DialTest> auto& test) {

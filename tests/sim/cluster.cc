@@ -271,12 +271,14 @@ void Cluster::create_hosts(Surroundings& around, core::Prng& prng) {
     options.skew_ms = static_cast<std::int64_t>(prng.below(2 * skew + 1)) - plan_.knobs.skew_ms;
     options.is_behind_nat = plan_.behind_nat.contains(i);
     if (plan_.knobs.pairs.has_sites) options.site = i % 2 == 0 ? "east" : "west";
+    if (plan_.has_roles) options.role = i == 0 ? membership::Role::hub : membership::Role::spoke;
     auto& hosts = i < plan_.hosts + plan_.spares ? hosts_ : thieves_;
     hosts.push_back(std::make_unique<Host>(options, plan_.knobs, timeline_, around,
                                            prng.fork("host" + std::to_string(i))));
     host_of_address_[at(i).location()] = i;
   }
   for (const auto& [host, bytes] : plan_.small_disks) at(host).set_disk_size(bytes);
+  for (const auto& [host, site] : plan_.sites) network_.set_site(host, site);
   for (const auto& [from, to] : plan_.shut) {
     network_.shut(from, to);
     if (!plan_.shut.contains({to, from})) continue;

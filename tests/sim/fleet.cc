@@ -65,6 +65,9 @@ Fleet::Fleet(const FleetOptions& options)
     host.is_behind_nat = i == 0 && options.first_tells_wrong_address;
     if (i > 0 && prng_.chance(options.behind_nat_per_100, 100)) network_.shut_in(i);
     if (options.offices > 0 && i >= options.offices) network_.shut_in(i);
+    if (options.hubs > 0)
+      host.role = i < options.hubs ? membership::Role::hub : membership::Role::spoke;
+    if (i + options.tills >= options.hosts) network_.set_site(i, 0);
     Surroundings& around = *this;
     hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,
                                             prng_.fork(std::format("host {}", i))));
@@ -407,6 +410,15 @@ void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
   }
   dials_[host].insert(there);
   if (there != host) network_.dial(host, there);  // The transport hangs up on its own node.
+}
+
+void Fleet::on_beacon(std::size_t host) {
+  for (auto other = hosts_.size() - options_.tills; other < hosts_.size(); ++other) {
+    if (other == host || !network_.are_at_site(host, other)) continue;
+    timeline_.after(1ms, [this, host, other] {
+      if (hosts_[other]->is_up()) deliver(other, node::BeaconReceived{hosts_[host]->location()});
+    });
+  }
 }
 
 void Fleet::on_undial(std::size_t host, const node::Undial& effect) {

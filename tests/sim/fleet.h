@@ -29,6 +29,10 @@ struct FleetOptions {
   bool first_tells_wrong_address = false;  // Others must dial it where they have met it.
   // If not 0: only the first so many hosts can be dialled, within the limits on handshakes.
   std::size_t offices = 0;
+  // If not 0: the first so many hosts are configured as hubs, and the others as spokes.
+  std::size_t hubs = 0;
+  // The last so many hosts share one LAN, on which links are not metered and beacons arrive.
+  std::size_t tills = 0;
   bool has_history = false;
   std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
   bool is_metered = false;            // All links are.
@@ -142,7 +146,7 @@ class Fleet : private Receiver, private Surroundings {
                core::BytesView bytes) override;
   void on_dial(std::size_t host, const node::Dial& effect) override;
   void on_undial(std::size_t host, const node::Undial& effect) override;
-  void on_beacon(std::size_t) override {}
+  void on_beacon(std::size_t host) override;
   void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) override;
   void on_metered(std::size_t host, node::SetMetered effect) override;
   void on_new_key(std::size_t) override {}

@@ -139,6 +139,7 @@ void Host::start() {
   node_options.mark_seed = prng_.fork("marks" + std::to_string(lives_)).next();
   node_options.address = address();
   node_options.site = options_.site;
+  node_options.role = options_.role;
   node_options.forget_after = knobs_.forget_after;
   node_options.removes_automatically = knobs_.removes_automatically;
   node_options.pairs.answers_alone = knobs_.pairs.answers_alone;

@@ -69,6 +69,7 @@ struct HostOptions {
   std::int64_t skew_ms = 0;
   bool is_behind_nat = false;
   std::string site{};
+  membership::Role role = membership::Role::unknown;  // The setting.
 };
 
 class Host {

@@ -45,7 +45,7 @@ core::Duration Network::delay(std::size_t from, std::size_t to) {
 }
 
 node::LinkPath Network::path_between(std::size_t one, std::size_t other) const {
-  if (one % knobs_.lans == other % knobs_.lans) return {};
+  if (one % knobs_.lans == other % knobs_.lans || are_at_site(one, other)) return {};
   return {.least_round_trip = node::limits::metered_round_trip};
 }
 

@@ -86,7 +86,13 @@ class Network {
   // The same for all other hosts.
   void shut_in(std::size_t to) { shut_in_.insert(to); }
   void open_in(std::size_t to) { shut_in_.erase(to); }
+  // The hosts of a site share one LAN, whatever the knobs say, and can dial each other.
+  void set_site(std::size_t host, std::size_t site) { sites_[host] = site; }
+  bool are_at_site(std::size_t one, std::size_t other) const {
+    return sites_.contains(one) && sites_.contains(other) && sites_.at(one) == sites_.at(other);
+  }
   bool can_dial(std::size_t from, std::size_t to) const {
+    if (are_at_site(from, to)) return true;
     return !shut_.contains({from, to}) && !shut_in_.contains(to);
   }
   // Whether a connection from `from` would come up now.
@@ -209,6 +215,7 @@ class Network {
   std::multiset<std::size_t> mute_;
   std::set<Pair> shut_;  // (from, to)
   std::set<std::size_t> shut_in_;
+  std::map<std::size_t, std::size_t> sites_;  // By host.
   std::size_t split_ = 0;
   std::map<Pair, core::Instant> asked_;  // (from, to): the last datagram, if the way back is shut.
   std::multiset<std::size_t> narrow_;

@@ -496,6 +496,7 @@ void add_star(core::Prng prng, Plan& plan) {
     end = std::min(plan.hosts, first + 1 + prng.below(3));
     if (end == first + 1 && prng.chance(1, 2)) plan.behind_nat.insert(first);
     for (auto to = first; to < end; ++to) {
+      plan.sites[to] = first;
       for (std::size_t from = 0; from < plan.hosts + plan.spares + plan.thieves; ++from) {
         if (from < first || from >= end) plan.shut.insert({from, to});
       }
@@ -841,6 +842,10 @@ Plan make_plan(const PlanOptions& options) {
     const bool has_two_lans =
         !options.is_star && core::Prng{options.seed}.fork("lans").chance(1, 2);
     plan.knobs.lans = has_two_lans ? 2 : SIZE_MAX;
+    // A VPN whose operator has followed the advice of `doctor`.
+    plan.has_roles = !options.is_star && plan.shut.empty() &&
+                     core::Prng{options.seed}.fork("roles").chance(1, 2);
+    if (plan.has_roles) plan.is_calm = false;
   }
   if (options.has_pairs) {
     auto dice = core::Prng{options.seed}.fork("pairs");
@@ -980,6 +985,7 @@ std::string Plan::text() const {
                                       : "");
     if (fault.forgery) text += text_of(*fault.forgery);
   }
+  if (has_roles) text += "  roles: host 0 is the hub\n";
   if (is_star) {
     text += "  sites behind routers:";
     for (std::size_t host = 2; host < hosts; ++host)

@@ -251,7 +251,9 @@ struct Plan {
   std::optional<SteadyWrites> steady;
   std::vector<Fault> faults;  // By start time; all end within `fault_period`.
   // Routers and firewalls are no faults: they stay after `fault_period`, and the hosts must agree.
-  std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
+  std::map<std::size_t, std::size_t> sites;  // In a star: the first host of each host's site.
+  bool has_roles = false;            // Host 0 is configured as a hub, and all others as spokes.
+  std::set<std::size_t> behind_nat;  // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 
   bool has(FaultKind kind) const;

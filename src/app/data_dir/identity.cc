@@ -146,6 +146,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.last_addresses = facts.bytes(ports::Meta::last_addresses);
   persisted.split_call = facts.bytes(ports::Meta::split_call);
   persisted.role = facts.number(ports::Meta::role);
+  persisted.two_sites_asked = {facts.number(ports::Meta::two_sites_asked)};
   persisted.absences = facts.bytes(ports::Meta::absences);
   persisted.upgraded = facts.bytes(ports::Meta::upgraded);
   persisted.dialled = facts.bytes(ports::Meta::dialled);

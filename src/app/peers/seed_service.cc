@@ -74,12 +74,13 @@ bool is_in_contact(const node::Status& status) {
     return member.is_in_roster && member.state == membership::MemberState::alive;
   });
   const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
-  const auto is_linked_hub = [&](const auto& member) {
-    return is_linked(member) && member.role == membership::Role::hub &&
+  // A distant hub is alive only while a neighbour, such as the site's gateway, leads to a hub.
+  const auto is_reached_hub = [&](const auto& member) {
+    return (is_linked(member) || member.is_distant) && member.role == membership::Role::hub &&
            member.state == membership::MemberState::alive;
   };
   // Most shops may be off at night. The others must not pay for handshakes until the morning.
-  if (acts_as_spoke(status) && std::ranges::any_of(status.members, is_linked_hub)) return true;
+  if (acts_as_spoke(status) && std::ranges::any_of(status.members, is_reached_hub)) return true;
   return std::cmp_greater(2 * alive, status.roster_members) &&
          std::ranges::any_of(status.members, is_linked);
 }

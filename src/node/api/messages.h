@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/limits.h"
 #include "core/range.h"
 #include "core/stamp.h"
 #include "diff/messages.h"
@@ -75,15 +76,29 @@ struct Interest {
   friend bool operator==(const Interest&, const Interest&) = default;
 };
 
+// Whether a host can carry the traffic between its site and the hubs. Higher values are preferred.
+enum class Uplink : std::uint8_t {
+  none,
+  starting,  // It has a link to a hub, and is still catching up.
+  ready,
+};
+
 // What the sender needs this link for. Sent when that changes.
 struct LinkUse {
   static constexpr std::size_t dependants_max = 64;  // The hosts of a large site.
+  static constexpr std::size_t hubs_max = core::limits::small_cluster_peers_max;
 
   bool is_wanted = false;
   std::uint8_t hops = 0;     // Links to the nearest hub; 0: the sender reaches none, or is one.
   core::NodeId other_hub{};  // From a spoke to a hub: the spoke has a link to this one, too.
   bool wants_relay = false;  // From a hub to a spoke: it needs the messages of that other hub.
   std::vector<core::NodeId> dependants{};  // Spokes that reach a hub only through the sender.
+
+  // See node/overlay/link_economy.h for the rest.
+  Uplink uplink = Uplink::none;  // On an unmetered link: the sender's offer to be the gateway.
+  // In a small cluster: the members other than spokes that the sender or its gateway is linked to.
+  std::vector<core::NodeId> hubs{};
+  core::NodeId gateway{};  // From a spoke to a hub: this host makes the link unnecessary.
 
   friend bool operator==(const LinkUse&, const LinkUse&) = default;
 };

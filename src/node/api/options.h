@@ -79,6 +79,7 @@ struct Persisted : replica::Persisted {
   core::Bytes last_addresses;  // "ID ADDRESS", one line for each member: where it was met last.
   std::uint64_t role = 0;      // These two as in ports::Meta.
   core::Bytes dialled{};
+  core::Hlc two_sites_asked{};
   core::Bytes absences{};    // See membership/absences.h.
   core::Bytes upgraded{};    // See ports::Meta.
   core::Bytes split_call{};  // See node/calls/split_call.h.

@@ -308,7 +308,9 @@ struct Status {
   // Hosts that were removed as absent and may return on their keys. Likewise.
   std::vector<membership::ReturnKey> returnable{};
   bool is_large = false;  // In a large cluster this node has links to some members only.
-  core::Hlc horizon;      // 0: it has never moved.
+  // The lasting metered links that the setting `role` could replace by a single one.
+  std::size_t metered_mesh_links = 0;
+  core::Hlc horizon;                            // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.
   std::optional<HorizonHolder> held_by{};
   core::Hlc completeness;             // This node holds all that any member holds up to here.

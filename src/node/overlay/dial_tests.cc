@@ -52,8 +52,8 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     may_ask_at_ = {};
     if (test.has_passed) return;
     // A first failure may be due to a DNS name that is still new.
-    is_failure_in_doubt_ = members_.self().role != Role::spoke ||
-                           std::ranges::contains(std::views::values(can_dial_us_), true);
+    is_failure_in_doubt_ =
+        role_ != Role::spoke || std::ranges::contains(std::views::values(can_dial_us_), true);
     const core::Duration most = limits::futile_dial_pause;
     repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, most);
     failed_at_ = instant();
@@ -87,18 +87,30 @@ void DialTests::on_address_changed() {
 void DialTests::poll(membership::Effects& effects) {
   const bool has_found_spoke = continue_attempts();
   dial_unasked();
-  if (shared_.options.role != Role::unknown) return;
-  ask();
+  if (shared_.options.role == Role::unknown) {
+    ask();
+    update_role(has_found_spoke);
+  }
+  const bool stands_in = role_ == Role::spoke && neighbours_.is_needed_as_hub();
+  if (stands_in != (members_.self().role == Role::temporary_hub)) {
+    shared_.out.notice(core::Severity::info, "role",
+                       stands_in ? "no hub is reachable, so this node forwards writes for the "
+                                   "other spokes until one returns"
+                                 : "this node is no longer a temporary hub");
+  }
+  members_.set_role(stands_in ? Role::temporary_hub : role_, effects);
+}
+
+void DialTests::update_role(bool has_found_spoke) {
   auto role = tested_role();
   // A spoke may have spokes of its own, behind a second router. It stands in if no hub is left.
   if (has_found_spoke && (role == Role::unknown || neighbours_.isolated_since())) role = Role::hub;
   // One member that cannot dial out must not demote the office that many others dial.
-  if (role == Role::spoke && (has_found_spoke || members_.self().role == Role::hub)) {
+  if (role == Role::spoke && (has_found_spoke || role_ == Role::hub)) {
     const auto diallers = std::ranges::count(std::views::values(can_dial_us_), true);
     if (std::cmp_greater(4 * diallers, members_.members().alive_count())) role = Role::hub;
   }
-  if (role == members_.self().role) return;
-  members_.set_role(role, effects);
+  if (std::exchange(role_, role) == role) return;
   shared_.replica.storage.records.write_meta(ports::Meta::role,
                                              core::little_endian(std::to_underlying(role)));
   shared_.out.immediately(core::Notice{
@@ -172,8 +184,11 @@ void DialTests::end_attempt(core::NodeId peer) {
 void DialTests::ask() {
   if (instant() < may_ask_at_) return;
   // An office with a single shop seems meshed, too.
-  if (neighbours_.seems_meshed() && shared_.options.forget_after == core::Duration{}) return;
+  const bool needs_role =
+      !neighbours_.seems_meshed() || shared_.options.forget_after > core::Duration{};
+  if (!needs_role && !neighbours_.gateway()) return;
   for (const auto peer : neighbours_.linked()) {
+    if (!needs_role && !shared_.links.is_metered(peer)) continue;
     if (!needs_test(peer)) continue;
     may_ask_at_ = instant() + 2 * limits::neighbour_timeout;
     return shared_.send_frame(peer, DialTest{});
@@ -188,16 +203,17 @@ bool DialTests::needs_test(core::NodeId peer) const {
   if (const auto result = can_dial_us_.find(peer); result != can_dial_us_.end()) {
     return !result->second && is_due;
   }
-  const auto theirs = neighbours_.role_of(peer);
+  const auto theirs = neighbours_.permanent_role_of(peer);
   if (theirs == Role::spoke) return neighbours_.isolated_since().has_value();
-  return theirs == Role::unknown || members_.self().role != Role::spoke || is_due;
+  return theirs == Role::unknown || role_ != Role::spoke || is_due;
 }
 
 Role DialTests::tested_role() const {
-  auto role = members_.self().role;
+  auto role = role_;
   for (const auto& [peer, can_dial] : can_dial_us_) {
     if (!can_dial) return Role::spoke;
-    if (role != Role::hub && neighbours_.role_of(peer) == Role::hub && shared_.links.is_up(peer))
+    if (role != Role::hub && neighbours_.permanent_role_of(peer) == Role::hub &&
+        shared_.links.is_up(peer))
       role = Role::hub;
   }
   return role;

@@ -11,6 +11,10 @@
 // none, unless `forget_after` is a duration, which needs to know who accepts connections. A spoke
 // repeats its test with backoff, because a busy peer can cause a false failure.
 //
+// A node that shares a metered line with a neighbour tests its role in any case, because only a
+// spoke leaves that line to a gateway. A spoke is announced as a temporary hub while Neighbours
+// needs one; the tests ignore that.
+//
 // Automatic removal needs less: a member must have seen this node connect to it. So in a small mesh
 // this node dials each peer once per process, unasked. A failure has no effect on any role.
 
@@ -66,6 +70,7 @@ class DialTests {
   void dial_unasked();
   void dial(core::NodeId peer, Attempt& attempt);
   void end_attempt(core::NodeId peer);
+  void update_role(bool has_found_spoke);
   void ask();
   bool needs_test(core::NodeId peer) const;
   membership::Role tested_role() const;
@@ -74,6 +79,7 @@ class DialTests {
   membership::Membership& members_;
   const Neighbours& neighbours_;
   Router& router_;
+  membership::Role role_ = members_.self().role;  // Never a temporary hub.
   std::map<core::NodeId, Attempt> attempts_;
   std::map<core::NodeId, bool> can_dial_us_;  // For linked peers.
   std::set<core::NodeId> dialled_;            // The peers that dial_unasked() can leave out.

@@ -63,6 +63,7 @@ void Neighbours::on_changed(const membership::Changed& change) {
       core::keep_earlier(unwatched_due_at_, std::optional{instant() + limits::neighbour_timeout});
     }
   }
+  if (is_gone(change.id)) economy_.on_gone(change.id);
   if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
   note_role(change);
   const bool may_be_chosen = is_back && (role_of(change.id) != Role::spoke || is_isolated_);
@@ -119,7 +120,7 @@ void Neighbours::on_link_paused(core::NodeId id) {
   const auto peer = peers_.find(id);
   if (peer == peers_.end() || (!is_large_ && !is_member(id))) return;
   must_update_ = true;
-  if (!is_large_ || peer->second.ours.is_wanted) lose(id);
+  if (is_large_ ? peer->second.ours.is_wanted : !is_link_unwanted(id)) lose(id);
   if (!is_large_ && links_.was_metered(id)) were_metered_.insert(id);
   if (is_link_unwanted(id)) {
     // Otherwise the transport would keep its frames for some minutes.
@@ -131,8 +132,8 @@ void Neighbours::on_link_paused(core::NodeId id) {
 
 bool Neighbours::is_link_unwanted(core::NodeId id) const {
   const auto peer = peers_.find(id);
-  if (!is_large_ || peer == peers_.end()) return false;
-  return !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted;
+  if (peer == peers_.end() || peer->second.theirs.is_wanted) return false;
+  return is_large_ ? !peer->second.ours.is_wanted : peer->second.is_spared;
 }
 
 void Neighbours::on_link_ended(core::NodeId peer) {
@@ -155,6 +156,8 @@ void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
   peer->second.was_wanted |= use.is_wanted;
   must_update_ |= before.hops != use.hops || before.other_hub != use.other_hub ||
                   before.dependants != use.dependants;
+  must_update_ |=
+      before.uplink != use.uplink || before.hubs != use.hubs || before.gateway != use.gateway;
   dependants_of_.erase(id);
   if (!use.dependants.empty()) dependants_of_[id] = std::move(use.dependants);
 }
@@ -177,7 +180,7 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims cla
     if (is_new_link && claim.state == dead && members_.members().is_present(claim.id))
       claim.state = suspect;
     // Hubs without a link need each other's claims before they can ask for a relay.
-    if (is_from_hub && claim.role != Role::hub && claim.id != shared_.options.id &&
+    if (is_from_hub && acting_role(claim.role) != Role::hub && claim.id != shared_.options.id &&
         roster_->contains(claim.id)) {
       claim_sources_[claim.id] = id;
     }
@@ -286,6 +289,7 @@ Neighbours::Choices Neighbours::choices() const {
 void Neighbours::choose() {
   const auto former = std::exchange(chosen_, {});
   for (const auto& [id, follows_gone] : choices()) {
+    if (is_spared(id)) continue;
     auto& chosen = chosen_[id];
     chosen.follows_gone = chosen.follows_gone || follows_gone;
     const auto before = former.find(id);
@@ -316,7 +320,9 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   });
   std::size_t local = 0;
   for (const auto id : stand_ins) {
-    if (acts_as_spoke_ && role_of(id) == Role::spoke && local++ < limits::spoke_links) {
+    const bool is_affordable = !links_.is_metered(id) || leads_out(id);
+    const bool is_local = acts_as_spoke_ && role_of(id) == Role::spoke && is_affordable;
+    if (is_local && local++ < limits::spoke_links) {
       wanted.insert(id);
     } else if (linked < slots && wanted.insert(id).second) {
       ++linked;
@@ -325,6 +331,7 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   for (const auto id : std::views::keys(visited_)) wanted.insert(id);
   if (giver_) wanted.insert(giver_);
   if (bridge_.member) wanted.insert(bridge_.member);
+  if (gateway()) wanted.insert(gateway());
   return wanted;
 }
 
@@ -364,14 +371,18 @@ void Neighbours::update() {
   const auto were_linked = std::exchange(linked_, {links_.up().begin(), links_.up().end()});
   std::erase_if(linked_, is_no_member);
   update_hubs();
+  update_economy();
   const bool was_isolated = std::exchange(
       is_isolated_,
       std::ranges::none_of(linked_, [this](core::NodeId id) { return leads_out(id); }));
   if (!is_isolated_ || !was_isolated) linked_at_ = instant();
   choose();
+  const auto is_needless = [this](core::NodeId id) { return is_spared(id); };
   auto wanted = wanted_links();
+  std::erase_if(wanted, is_needless);
   send_link_uses(wanted);
   auto dialled = choose_dialled(std::move(wanted));
+  std::erase_if(dialled, is_needless);
   std::erase_if(dialled, is_no_member);
   for (const auto id : dialled_) {
     if (!dialled.contains(id)) links_.give_up(id);
@@ -394,6 +405,8 @@ void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
       use.other_hub = linked_hubs_[linked_hubs_[0] == id ? 1 : 0];
     }
     if (leads_out(id)) use.dependants = dependants();
+    if (spares_links()) economy_.describe(economy_link(id), use);
+    peer.is_spared = is_spared(id);
     peer.was_wanted |= use.is_wanted || chosen_.empty();
     // A new relay has withheld claims. Our hashes make it send them.
     if (use.wants_relay && !peer.ours.wants_relay) peer.knows_our_parts = false;
@@ -427,8 +440,8 @@ bool Neighbours::may_forward_to(core::NodeId id) const {
 
 bool Neighbours::is_closing(core::NodeId id) const {
   const auto peer = peers_.find(id);
-  return is_large_ && peer != peers_.end() &&
-         instant() + trees_move_within >= peer->second.wanted_at + limits::link_unwanted_for;
+  if (peer == peers_.end() || (!is_large_ && !peer->second.is_spared)) return false;
+  return instant() + trees_move_within >= closing_time_of(peer->second);
 }
 
 core::Instant Neighbours::linked_since(core::NodeId id) const {
@@ -464,6 +477,7 @@ void Neighbours::poll(membership::Effects& effects) {
   end_watches(effects);
   suspect_unwatched(effects);
   save_reached();
+  watch_metering();
   skip_unreachable(effects);
   close_unwanted();
   if (is_large_) search();
@@ -507,21 +521,29 @@ void Neighbours::skip_unreachable(membership::Effects& effects) {
   }
 }
 
+core::Instant Neighbours::closing_time_of(const Peer& peer) {
+  const bool is_behind_gateway = peer.ours.gateway || peer.theirs.gateway;
+  if (peer.is_spared && is_behind_gateway) return peer.wanted_at + limits::link_behind_gateway_for;
+  return peer.wanted_at + limits::link_unwanted_for;
+}
+
 void Neighbours::close_unwanted() {
   for (const auto id : linked_) {
     const auto found = peers_.find(id);
     if (found == peers_.end()) continue;
     auto& peer = found->second;
     // With nobody left to choose, every link counts.
-    if (peer.ours.is_wanted || peer.theirs.is_wanted || chosen_.empty()) peer.wanted_at = instant();
-    if (instant() < peer.wanted_at + limits::link_unwanted_for) continue;
+    const bool counts = chosen_.empty() && !peer.is_spared;
+    if (peer.ours.is_wanted || peer.theirs.is_wanted || counts) peer.wanted_at = instant();
+    if (instant() < closing_time_of(peer)) continue;
     peer.wanted_at = instant();
     shared_.out.immediately(DropLink{id, unwanted_link});
   }
 }
 
 void Neighbours::end_turn() {
-  if (roster_ != nullptr && (must_update_ || role_ != members_.self().role)) update();
+  must_update_ |= role_ != acting_role(members_.self().role);
+  if (roster_ != nullptr && must_update_) update();
   if (instant() >= claims_sent_at_ + limits::claims_pause) send_claims();
 }
 

@@ -10,6 +10,7 @@
 //
 // For each chosen member without a link, one other link is kept. Where hosts have roles
 // (dial_tests.h), the hubs form the rings, and each spoke links to two of them: neighbours_hubs.cc.
+// At any size, metered links that another path makes unnecessary are spared: link_economy.h.
 
 #include <algorithm>
 #include <map>
@@ -22,8 +23,13 @@
 #include "membership/rings.h"
 #include "membership/roster.h"
 #include "node/context/shared.h"
+#include "node/overlay/link_economy.h"
 
 namespace starling::node {
+
+constexpr membership::Role acting_role(membership::Role role) {
+  return role == membership::Role::temporary_hub ? membership::Role::hub : role;
+}
 
 class Neighbours {
  public:
@@ -55,6 +61,8 @@ class Neighbours {
   void poll(membership::Effects& effects);
   // Call it before poll() while no neighbour at another site confirms writes in time.
   void on_other_site_overdue();
+  // Call it about once a second.
+  void set_health(LinkEconomy::Health health);
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
   // Sends the new claims now.
@@ -74,7 +82,22 @@ class Neighbours {
   bool is_closing(core::NodeId peer) const;
   // False if this node is a spoke between two hubs, and the second one has another path.
   bool may_pass(core::NodeId from, core::NodeId to) const;
+  // A temporary hub counts as a hub.
   membership::Role role_of(core::NodeId id) const;
+  // A temporary hub counts as a spoke.
+  membership::Role permanent_role_of(core::NodeId id) const;
+  // Whether this node, if it is a spoke, should be a temporary hub now.
+  bool is_needed_as_hub() const;
+  // These three as in LinkEconomy.
+  core::NodeId gateway() const { return economy_.gateway(); }
+  bool awaits_gateway() const { return economy_.awaits_gateway(); }
+  bool is_repaired_by_gateway(core::NodeId peer) const;
+  // Whether this node could link to the member, but reaches it more cheaply through others.
+  bool is_spared(core::NodeId id) const;
+  // If this node is the gateway of other spokes: the hubs to which it has metered links.
+  std::vector<core::NodeId> hubs_of_site() const;
+  // See Status::metered_mesh_links.
+  std::size_t count_metered_mesh_links() const;
   // Whether the member is a spoke, and this node is not on its network.
   bool is_remote_spoke(core::NodeId id) const;
   // This node is a spoke, or may be one: it has no role yet, and hubs exist.
@@ -109,6 +132,8 @@ class Neighbours {
     LinkUse theirs{};
     LinkUse ours{};           // As last sent to the peer.
     bool was_wanted = false;  // By either side, at any time.
+    bool is_spared = false;   // These two are as of the last update.
+    bool is_metered = false;
     core::Instant wanted_at;
     core::Instant began_at;
     core::Instant up_at;             // When it began, or last went on.
@@ -153,6 +178,7 @@ class Neighbours {
   void lose(core::NodeId id);
   void skip_unreachable(membership::Effects& effects);
   void end_watches(membership::Effects& effects);
+  static core::Instant closing_time_of(const Peer& peer);
   void close_unwanted();
 
   // neighbours_searches.cc
@@ -174,6 +200,12 @@ class Neighbours {
   void save_reached();
   std::set<core::NodeId> inherited_spokes() const;
   void suspect_unwatched(membership::Effects& effects);
+
+  // neighbours_costs.cc
+  bool spares_links() const;
+  LinkEconomy::Link economy_link(core::NodeId peer) const;
+  void update_economy();
+  void watch_metering();
 
   Shared& shared_;
   Links& links_;
@@ -203,7 +235,11 @@ class Neighbours {
   core::Instant claims_sent_at_{};
   std::map<core::NodeId, core::NodeId> claim_sources_;  // By member: the hub that brought its news.
 
-  membership::Role role_ = membership::Role::unknown;  // Of this node, at the last update.
+  LinkEconomy economy_{shared_.options.id};
+  bool has_looked_for_gateway_ = false;
+
+  // Of this node, at the last update. A temporary hub counts as a hub.
+  membership::Role role_ = membership::Role::unknown;
   bool acts_as_spoke_ = false;
   std::set<core::NodeId> hubs_;                 // Other members, dead ones too.
   std::optional<membership::Rings> hub_rings_;  // None: `hubs_` has changed.

@@ -6,7 +6,8 @@
 //                     │        only if that hub asks for a relay.
 //                   spoke      Spokes of one network keep the links that they have to each other.
 //
-// In a small cluster all links that come up are kept, and roles only decide whom to dial.
+// In a small cluster roles decide whom to dial, and which metered links are spared. All other links
+// that come up are kept.
 
 #include <algorithm>
 #include <ranges>
@@ -21,7 +22,15 @@ using membership::Role;
 
 Role Neighbours::role_of(core::NodeId id) const {
   const auto* const member = members_.members().find(id);
-  return member == nullptr ? Role::unknown : member->role;
+  if (member == nullptr) return Role::unknown;
+  // Otherwise a temporary hub that was switched off would be dialled like an office.
+  return member->is_gone() ? permanent_role_of(id) : acting_role(member->role);
+}
+
+Role Neighbours::permanent_role_of(core::NodeId id) const {
+  const auto* const member = members_.members().find(id);
+  if (member == nullptr) return Role::unknown;
+  return member->role == Role::temporary_hub ? Role::spoke : member->role;
 }
 
 bool Neighbours::is_remote_spoke(core::NodeId id) const {
@@ -76,7 +85,7 @@ void Neighbours::update_hubs() {
     std::erase_if(ids, [this](core::NodeId id) { return !roster_->contains(id); });
     hub_rings_.emplace(shared_.options.id, ids, shared_.options.links / 2);
   }
-  if (std::exchange(role_, members_.self().role) != role_ || is_isolated_) {
+  if (std::exchange(role_, acting_role(members_.self().role)) != role_ || is_isolated_) {
     unwatched_due_at_ = instant() + limits::spokes_return_within;
   }
   linked_hubs_.clear();

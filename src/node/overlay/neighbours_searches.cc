@@ -119,6 +119,11 @@ void Neighbours::on_other_site_overdue() {
 // Writes that ask for two sites need a link that leaves the site, and the rings may give none.
 void Neighbours::look_for_other_site() {
   if (shared_.options.site.empty() || is_isolated_ || instant() < bridge_.due_at) return;
+  // No client has asked for two sites, and the link would cross the site's line a second time.
+  if (economy_.relies_on_gateway()) {
+    must_update_ |= static_cast<bool>(std::exchange(bridge_.member, {}));
+    return;
+  }
   // The links of the rings are still coming up.
   if (shared_.clock.uptime() < limits::neighbour_timeout) return;
   std::erase_if(bridge_.too_slow, [this](const auto& one) {

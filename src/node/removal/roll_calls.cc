@@ -120,11 +120,12 @@ bool RollCalls::is_overdue(core::NodeId id, const membership::RemovalFacts& fact
 // Finding a role takes a while, and the office may stop before that.
 bool RollCalls::could_dial_us(core::NodeId id) const {
   if (shared_.options.role == membership::Role::hub) return true;
+  if (members_.self().role == membership::Role::temporary_hub) return false;
   return !neighbours_.acts_as_spoke() && !absences_.is_one_way(id);
 }
 
 bool RollCalls::could_be_dialled(core::NodeId id) const {
-  const auto role = neighbours_.role_of(id);
+  const auto role = neighbours_.permanent_role_of(id);
   if (role == membership::Role::hub || neighbours_.has_dialled(id)) return true;
   return neighbours_.is_large() && role != membership::Role::spoke;
 }
@@ -236,7 +237,8 @@ std::vector<core::NodeId> RollCalls::overdue_without_hub() const {
   std::vector<core::NodeId> overdue;
   const auto known = facts();
   for (const auto id : joining_.roster().ids()) {
-    if (id != self_ && seems_present(id) && neighbours_.role_of(id) == membership::Role::hub)
+    if (id != self_ && seems_present(id) &&
+        neighbours_.permanent_role_of(id) == membership::Role::hub)
       return {};
     if (is_overdue(id, known) && !could_dial_us(id)) overdue.push_back(id);
   }

@@ -156,6 +156,7 @@ std::vector<core::NodeId> Handover::candidates() const {
   if (has_left() && shared_.links.is_up(receiver_) &&
       clock_.instant() < attempt_->began_at + limits::handover_reply_timeout)
     return {receiver_};
+  if (auto hubs = hubs_to_prefer(); !hubs.empty()) return hubs;
   auto peers = parts_.neighbours.linked();
   std::erase_if(peers, [this](core::NodeId peer) {
     const auto* const member = parts_.members.members().find(peer);
@@ -169,6 +170,21 @@ std::vector<core::NodeId> Handover::candidates() const {
   });
   peers.resize(std::min(peers.size(), limits::handover_peers_max));
   return peers;
+}
+
+// At closing time, the last writes of a site must leave it with its gateway.
+std::vector<core::NodeId> Handover::hubs_to_prefer() const {
+  const auto now = clock_.instant();
+  if (state_ != State::stopping || now >= attempt_->began_at + limits::handover_to_hub_timeout)
+    return {};
+  const bool may_reply =
+      now < attempt_->first_asked_at.value_or(now) + limits::handover_reply_timeout;
+  auto hubs = parts_.neighbours.hubs_of_site();
+  std::erase_if(hubs, [&](core::NodeId hub) {
+    const auto reply = asked_of(hub).reply;
+    return reply ? reply->availability != Availability::ready : !may_reply;
+  });
+  return hubs;
 }
 
 Handover::Asked Handover::asked_of(core::NodeId peer) const {

@@ -58,6 +58,7 @@ class Handover {
 
   bool has_left() const { return state_ == State::awaiting_removal || state_ == State::removed; }
   bool has_left_in_this_run() const { return has_left() && receiver_; }
+  bool is_serving() const { return state_ == State::serving; }
   LeaveState leave_state() const;
   LeaveStatus status() const;
 
@@ -92,6 +93,7 @@ class Handover {
   };
 
   void enter(State state);
+  std::vector<core::NodeId> hubs_to_prefer() const;
   void begin(HandoverRequest::Purpose purpose, core::Instant ends_at);
   void ask();
   std::vector<core::Stamp> newest_writes() const;

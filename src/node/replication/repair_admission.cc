@@ -121,7 +121,7 @@ void Sessions::watch_sync_problems(const membership::Membership& members) {
 void Sessions::watch_early_purge(const membership::Membership& members) {
   const auto is_spoke_or_alive = [&](core::NodeId id) {
     // A spoke may not know the role of another spoke that has long been off.
-    const auto role = neighbours_.role_of(id);
+    const auto role = neighbours_.permanent_role_of(id);
     const bool is_spoke = neighbours_.acts_as_spoke() ? role != membership::Role::hub
                                                       : role == membership::Role::spoke;
     if (id == options_.id || is_spoke) return true;
@@ -141,6 +141,7 @@ RepairFacts Sessions::facts_of(core::NodeId peer) const {
   const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
   const auto proxy = state.proxy.id(ours, clock_.instant());
   return {.is_member = may_meet(peer),
+          .has_gateway = neighbours_.is_repaired_by_gateway(peer),
           .is_link_full = rumours_.load_of(peer) >= gossip::Load::full,
           .has_proxy = proxy && shared_.links.is_up(*proxy),
           .sync_problem = state.backoff.problem(),

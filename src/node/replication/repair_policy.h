@@ -69,6 +69,7 @@ struct Mismatch {
 
 struct RepairFacts {
   bool is_member = true;         // The peer is in the roster in force.
+  bool has_gateway = false;      // A neighbour at this site repairs with the peer.
   bool is_link_full = false;     // Rumours saturate the link to the peer.
   bool has_proxy = false;        // The peer has a proxy, and the link to that proxy is up.
   bool is_running = false;       // The peer probes again within an open repair.
@@ -88,6 +89,7 @@ struct RepairDecision {
     cut_too_early,
     left_to_rumours,
     not_a_member,
+    left_to_gateway,
     proxy_is_ahead,
     already_running,
     peer_caught_up,  // Both nodes were behind, so the backoff no longer applies.
@@ -127,6 +129,7 @@ constexpr RepairDecision decide_repair(const RepairFacts& facts) {
   if (facts.mismatch && may_resolve_itself(*facts.mismatch)) return {skip, left_to_rumours};
   // A peer can know the hash of our roster without being a member of it.
   if (!facts.is_member) return {refuse, not_a_member};
+  if (facts.has_gateway) return {delegate, left_to_gateway};
   if (facts.is_link_full && facts.has_proxy) return {delegate, proxy_is_ahead};
   if (facts.is_running) return {start, already_running};
   if (facts.is_peer_current && facts.sync_problem == SyncProblem::both_behind)

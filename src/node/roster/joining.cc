@@ -146,6 +146,11 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
 }
 
 void Joining::on_beacon(const BeaconReceived& beacon) {
+  // A VPN can carry broadcasts, and each of them would then bring a spared link back.
+  const auto is_spared_sender = [&](const membership::Member& member) {
+    return member.address == beacon.from && neighbours_.is_spared(member.id);
+  };
+  if (std::ranges::any_of(members_.members().rows(), is_spared_sender)) return;
   // The sender may know no current address, or have no other way to a hub than through this site.
   const bool is_searching =
       misses_member() || neighbours_.misses_neighbour() || neighbours_.acts_as_spoke();
@@ -162,7 +167,8 @@ void Joining::on_address_changed() {
 bool Joining::misses_member() const {
   if (is_large()) return neighbours_.isolated_since() || neighbours_.is_first_of_minority();
   const auto is_missing = [this](const auto& member) {
-    return member.first != options_.id && !links_.is_up(member.first);
+    const auto id = member.first;
+    return id != options_.id && !links_.is_up(id) && !neighbours_.is_spared(id);
   };
   return std::ranges::any_of(rosters_.committed().contacts(), is_missing);
 }

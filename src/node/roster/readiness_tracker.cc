@@ -119,6 +119,11 @@ void ReadinessTracker::on_repair_deferred() {
   if (catch_up_) catch_up_->stalled_for = {};
 }
 
+void ReadinessTracker::on_gateway_busy() {
+  await_members();
+  on_repair_deferred();
+}
+
 void ReadinessTracker::continue_catch_up(Repairs repairs) {
   using enum core::Severity;
   if (!shared_.replica.has_begun() || storage_.is_renewing()) return;

@@ -45,6 +45,8 @@ class ReadinessTracker {
   void await_members();
   // A member has put off a repair with this node, because it is busy with others.
   void on_repair_deferred();
+  // The site's gateway is still catching up, and this node with it.
+  void on_gateway_busy();
   // This node has taken over the bounds of a source: see replication/bound_exchange.h.
   void on_bounds_taken() { has_bounds_ = true; }
   // The conflict rules in force reflect this many changes of the fleet's documents.

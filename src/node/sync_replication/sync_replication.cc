@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "core/little_endian.h"
 #include "gossip/limits.h"
 #include "node/limits.h"
 
@@ -25,7 +26,8 @@ SyncReplication::SyncReplication(Shared& shared, const membership::Membership& m
       heartbeats_{heartbeats},
       progress_{progress},
       pair_problem_of_{std::move(pair_problem_of)},
-      meter_{persisted.coherence} {
+      meter_{persisted.coherence},
+      two_sites_asked_{persisted.two_sites_asked} {
   if (needs_second_host(options_.ack)) lane_of(options_.ack).was_asked = true;
   shared_.rumours.resend_values_if(std::bind_front(&SyncReplication::needs_value, this));
 }
@@ -42,9 +44,26 @@ bool SyncReplication::is_refusing(Ack ack) const {
   return !options_.answers_alone && state_of(lane_of(ack)) != State::ready;
 }
 
+void SyncReplication::note_asked(Lane& lane) {
+  lane.was_asked = true;
+  if (lane.ack != Ack::two_sites) return;
+  constexpr std::uint64_t saved_every_ms = 24 * 3'600'000;
+  const auto now = shared_.clock.hlc();
+  if (now.ms() < two_sites_asked_.ms() + saved_every_ms) return;
+  two_sites_asked_ = now;
+  shared_.replica.storage.records.write_meta(ports::Meta::two_sites_asked,
+                                             core::little_endian(now.value));
+}
+
+bool SyncReplication::needs_other_site() const {
+  if (lane_of(Ack::two_sites).was_asked) return true;
+  return two_sites_asked_ != core::Hlc{} &&
+         shared_.clock.hlc().ms() < two_sites_asked_.ms() + limits::two_sites_remembered_ms;
+}
+
 bool SyncReplication::turns_away(const CallTerms& call) {
   auto& lane = lane_of(call.ack);
-  lane.was_asked = true;
+  note_asked(lane);
   if (!is_refusing(call.ack)) return false;
   set_fails_clients(lane, true);
   // Only deletes can end this state. They wait like any write, and mostly stay unconfirmed.
@@ -107,7 +126,7 @@ void SyncReplication::end_calls(std::uint64_t turn) {
 }
 
 void SyncReplication::hold(Lane& lane, Pending pending) {
-  lane.was_asked = true;
+  note_asked(lane);
   pending.bytes = std::exchange(lane.new_bytes, 0);
   pending.stamp = shared_.replica.writer.last_stamp();
   shared_.out.after_synced([this, &lane, synced = std::move(pending)]() mutable {

@@ -58,6 +58,9 @@ class SyncReplication {
   bool is_waiting() const;
   // The setting, or a client of this process, has asked for a second host.
   bool is_in_use() const;
+  // The same for a second site, but recent processes count, too. The link that such a write needs
+  // must exist before it is made.
+  bool needs_other_site() const;
   // Links lead to another site, but a write that asked for one has timed out and has no holder.
   bool is_other_site_overdue() const { return state_of(lane_of(Ack::two_sites)) == State::overdue; }
   core::NodeId partner() const { return partner_; }
@@ -100,6 +103,7 @@ class SyncReplication {
   Lane& lane_of(Ack ack) { return lanes_[ack == Ack::two_sites]; }
   const Lane& lane_of(Ack ack) const { return lanes_[ack == Ack::two_sites]; }
   State state_of(const Lane& lane) const;
+  void note_asked(Lane& lane);
   bool is_at_other_site(core::NodeId peer) const;
   bool counts_in(const Lane& lane, core::NodeId peer) const;
   bool can_be_partner(const membership::Member& member) const;
@@ -121,6 +125,7 @@ class SyncReplication {
   const PairOptions& options_ = shared_.options.pairs;
   std::array<Lane, 2> lanes_{Lane{Ack::two_hosts}, Lane{Ack::two_sites}};
   CoherenceMeter meter_;
+  core::Hlc two_sites_asked_;  // As in ports::Meta.
   core::NodeId partner_;
   bool must_choose_ = true;
   std::optional<core::Hlc> urgent_;

@@ -44,6 +44,7 @@ constexpr MetaName meta_names[] = {
     {ports::Meta::last_addresses, "places_met"},
     {ports::Meta::role, "role"},
     {ports::Meta::dialled, "dialled"},
+    {ports::Meta::two_sites_asked, "two_sites_asked"},
     {ports::Meta::purge_progress, "purge_progress"},
     {ports::Meta::absences, "absences"},
     {ports::Meta::upgraded, "upgraded"},

@@ -22,6 +22,7 @@ TEST_CASE("the first rule that applies decides whether a repair runs") {
       {{.is_member = false}, {refuse, not_a_member}},
       {{.is_member = false, .is_link_full = true, .has_proxy = true}, {refuse, not_a_member}},
       {{.is_member = false, .is_running = true}, {refuse, not_a_member}},
+      {{.has_gateway = true, .is_running = true}, {delegate, left_to_gateway}},
       {{.is_link_full = true}, {start, due}},
       {{.has_proxy = true}, {start, due}},
       {{.is_link_full = true, .has_proxy = true, .is_running = true}, {delegate, proxy_is_ahead}},

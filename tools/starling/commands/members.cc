@@ -93,6 +93,7 @@ std::vector<std::string> member_row(const Member& member, const Roster& roster) 
   };
   auto state = escaped(member.state.text) + (member.frozen ? ", frozen" : "");
   if (member.role == api::MemberRole::hub) state += ", hub";
+  if (member.role == api::MemberRole::temporary_hub) state += ", temporary hub";
   for (const auto& problem : member.problems) {
     using enum api::MemberProblem;
     if (member.has(disk_full) && (problem == disk_low || problem == refuses_writes)) continue;
