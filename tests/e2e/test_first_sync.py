@@ -24,8 +24,8 @@ checks = Checks()
 def check_loading(node):
     with node.connect() as client:
         for reply in client.pipeline([("GET", "cfg:0"), ("SET", "cfg:0", "default", "NX"), ("DBSIZE",), ("PING",)]):
-            contains(str(reply), "LOADING")
-    contains(node.redis("INFO").decode(), "\nloading:1")
+            equal(str(reply), "LOADING Redis is loading the dataset in memory")
+    contains(node.redis("INFO").decode(), "\nloading:1", "\nloading_reason:")
     equal((node.http("/readyz")[0], node.http("/livez")[0], node.cli("health").returncode), (503, 200, 1))
     equal([node.metrics()[f"starling_{name}"] for name in ("ready", "in_first_sync")], [0, 1])
 
@@ -93,8 +93,8 @@ def first_sync(cluster, stack):
     a.cli("node", "freeze", check=True)  # The first syncs last until the thaw.
     with checks.case("a host with an invitation in its settings refuses data commands, and shows its progress"):
         check_loading(b.start(peers__join=a.invitation()).wait_running())
-        for command in ("export", "backup"):
-            contains(b.cli(command, b.folder / command).stderr, "first sync")
+        for command in ("export", "backup", "get"):
+            contains(b.cli(command, b.folder / command).stderr, "its first sync is running")
         wait_until(lambda: f"0 of about {SETTINGS} records" in b.cli("status").stdout, 30, "the progress")
     with checks.case("watch waits, and a restart does not skip the sync"):
         runs = b.folder / "runs"

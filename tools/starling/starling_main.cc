@@ -4,6 +4,7 @@
 #include <csignal>
 #include <cstdio>
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/command_line.h"
 
 namespace starling::cli {
@@ -24,6 +25,8 @@ Outcome<Exit> perform(const Invocation& invocation) {
   Output output{invocation.look};
   const auto result = invocation.command.run({invocation.access, output});
   output.end_progress();
+  if (!result && result.error().is_loading)
+    return std::unexpected(with_loading_reason(result.error(), invocation.access));
   return result;
 }
 

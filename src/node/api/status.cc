@@ -59,7 +59,7 @@ const MemberStatus* Status::first_sync_blocker() const {
 std::string Status::why_not_ready() const {
   switch (readiness) {
     case Readiness::starting:
-      return "no member has responded yet";
+      return is_index_loaded ? "no member has responded yet" : "it is opening its store";
     case Readiness::loading:
       if (awaits_cluster()) return "it is " + first_sync_text();
       return "its first sync is running: " + first_sync_text();

@@ -58,13 +58,11 @@ std::string text_of(const node::Refused& refused) {
   const auto amount = std::to_string(refused.amount);
   switch (refused.why) {
     case node::Refusal::loading:
-      return "LOADING starling is opening its store";
     case node::Refusal::first_sync:
-      return "LOADING starling has not finished its first sync with the cluster";
     case node::Refusal::no_roster:
-      return "LOADING starling is waiting for its cluster to respond";
     case node::Refusal::new_id:
-      return "LOADING starling is restarting, under a new node id or at the corrected time";
+      // Programs compare the whole sentence. INFO and STARLING STATUS give the reason.
+      return "LOADING Redis is loading the dataset in memory";
     case node::Refusal::record_ahead:
       return "ERR the stored record has a timestamp too far in the future to be overwritten";
     case node::Refusal::value_in_transit:

@@ -46,7 +46,7 @@ reports::Values values_for(Caller caller);
 // Writes an error reply and returns null, for use in an OperationMaker.
 std::nullptr_t refuse(Reply& reply, core::BytesView text);
 
-// The error text for a refusal: "LOADING starling is opening its store", …
+// The error text for a refusal: "ERR starling is stopping", …
 std::string text_of(const node::Refused& refused);
 
 }

@@ -79,8 +79,20 @@ void memory(Section section, Service& service, const reports::Measurements& from
   }
 }
 
+// Why commands get LOADING; empty if they do not. One word, because clients split values at commas.
+std::string_view loading_reason(const node::Status& status) {
+  if (status.write_refusal == node::Refusal::new_id) return "restarting";
+  if (status.is_serving()) return "";
+  if (status.readiness == node::Readiness::stopping) return "stopping";
+  if (!status.is_index_loaded) return "opening_store";
+  if (!status.is_running() || status.roster_members == 1) return "waiting_for_cluster";
+  return "first_sync";
+}
+
 void persistence(Section section, Service&, const reports::Measurements& from) {
   section.add("loading", from.node.is_serving() ? 0 : 1);
+  if (const auto reason = loading_reason(from.node); !reason.empty())
+    section.add("loading_reason", reason);
   section.add("async_loading", 0);
   const auto loaded =
       from.node.first_sync ? from.node.first_sync->records : from.node.records_loaded;

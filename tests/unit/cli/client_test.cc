@@ -17,6 +17,13 @@ TEST_CASE("an error of a server cannot send escape sequences to the terminal") {
   CHECK(failure_of_error("ERR no key a\\x00").what.contains("a\\x00"));
 }
 
+TEST_CASE("the reason for LOADING must be asked for, unless release 0.4 has given it") {
+  CHECK(failure_of_error("LOADING Redis is loading the dataset in memory").is_loading);
+  const auto old = failure_of_error("LOADING starling is opening its store");
+  CHECK_FALSE(old.is_loading);
+  CHECK(old.what == "not ready: starling is opening its store");
+}
+
 TEST_CASE("a reply that is nested too deeply breaks the connection") {
   const testing::TemporaryDirectory folder;
   Access access;

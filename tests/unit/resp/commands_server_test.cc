@@ -32,6 +32,24 @@ TEST_CASE("during the first sync clients can connect, but get no data") {
   CHECK(server.ask("EXEC").starts_with("-EXECABORT "));
 }
 
+TEST_CASE("INFO says why commands get LOADING") {
+  FakeServer server;
+  auto& status = server.node.status;
+  status.is_index_loaded = false;
+  CHECK(has(server.ask("info"), "loading_reason:opening_store"));
+  status.is_index_loaded = true;
+  CHECK(has(server.ask("info"), "loading_reason:waiting_for_cluster"));
+  status.readiness = node::Readiness::loading;
+  status.roster_members = 1;
+  CHECK(has(server.ask("info"), "loading_reason:waiting_for_cluster"));
+  status.roster_members = 2;
+  CHECK(has(server.ask("info"), "loading_reason:first_sync"));
+  status.readiness = node::Readiness::ready;
+  CHECK_FALSE(server.ask("info").contains("loading_reason"));
+  status.write_refusal = node::Refusal::new_id;
+  CHECK(has(server.ask("info"), "loading_reason:restarting"));
+}
+
 TEST_CASE("INFO contains the fields that clients read") {
   FakeServer server;
   CHECK(has(server.ask("info"), "loading:1"));

@@ -266,9 +266,9 @@ TEST_CASE("a refusal of the node is an error with its reason") {
     server.node.refuses = why;
     return server.ask("SET k v");
   };
-  CHECK(refused(node::Refusal::loading) == "-LOADING starling is opening its store\r\n");
-  CHECK(refused(node::Refusal::new_id) ==
-        "-LOADING starling is restarting, under a new node id or at the corrected time\r\n");
+  using enum node::Refusal;
+  for (const auto why : {loading, first_sync, no_roster, new_id})
+    CHECK(refused(why) == "-LOADING Redis is loading the dataset in memory\r\n");
   CHECK(refused(node::Refusal::not_running) == "-ERR starling is stopping\r\n");
   server.node.refuses.reset();
   CHECK(server.ask("SET k v") == "+OK\r\n");

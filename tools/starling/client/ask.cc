@@ -16,4 +16,12 @@ Outcome<std::uint64_t> ask_node_time(Client& client) {
   return *ms;
 }
 
+Failure with_loading_reason(Failure failed, const Access& access) {
+  const auto status = call<api::Status>(access, {"STARLING", "STATUS"});
+  if (!status) return failed;
+  const auto& reason = status->ready ? status->refuses_writes : status->why_not_ready;
+  if (!reason.empty()) failed.what = "the node is not ready: " + escaped(reason);
+  return failed;
+}
+
 }

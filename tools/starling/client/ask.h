@@ -52,4 +52,7 @@ api::Json filter_rows(const api::Json& rows, Predicate is_kept) {
 // Node time in milliseconds since 1970. It can be ahead of the wall clock.
 Outcome<std::uint64_t> ask_node_time(Client& client);
 
+// Asks the node why it replied LOADING. Returns `failed` unchanged if the node no longer says.
+Failure with_loading_reason(Failure failed, const Access& access);
+
 }

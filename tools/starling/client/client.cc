@@ -316,7 +316,13 @@ Failure failure_of_error(const std::string& error) {
     return {"the node rejected the password", "check --user and the contents of --password-file"};
   if (starts("NOPERM User "))
     return {"the node replied: " + text, "another --user, or the unix socket: --addr PATH"};
-  if (starts("LOADING ")) return {"not ready: " + text.substr(8), "starling status"};
+  // Release 0.4 gives the reason in its reply.
+  if (starts("LOADING starling ")) return {"not ready: " + text.substr(8), "starling status"};
+  if (starts("LOADING ")) {
+    return {.what = "the node is not ready: it is loading its data",
+            .remedy = "starling status",
+            .is_loading = true};
+  }
   if (starts("ERR unknown command 'STARLING'") || starts("ERR unknown command 'starling'")) {
     return {"the server at this address is not starlingd", "check --addr"};
   }

@@ -152,8 +152,9 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
                         const char* next, const std::optional<std::string>& argument) {
   const auto reply = ask(context.access, words);
   if (!reply) {
-    const auto& [what, remedy] = reply.error();
-    return failure(what, remedy.empty() ? next : remedy);
+    auto failed = reply.error();
+    if (failed.remedy.empty()) failed.remedy = next;
+    return std::unexpected(std::move(failed));
   }
   return show_done(context, reply->text, type, argument.value_or(words.back()), next);
 }

@@ -12,6 +12,8 @@ namespace starling::cli {
 struct Failure {
   std::string what;    // Without a full stop; names the file, key, node or option.
   std::string remedy;  // A command to run or something to check; may be empty.
+  // The node replied LOADING, which does not say why: see with_loading_reason().
+  bool is_loading = false;
 };
 
 template <typename T>
