@@ -58,8 +58,16 @@ using namespace std::chrono_literals;
 // Room for all entries that the audit log keeps in memory.
 constexpr std::uint64_t last_audit_bytes_max = 1024 * 1024;
 constexpr core::Duration housekeeping_interval = 1s;
-// While the node starts: a restart by systemd is over when the node is reported as ready.
+// While the node starts, because systemd waits for the end of the start.
 constexpr core::Duration starting_interval = 50ms;
+// A node with a new id has no roster until a member responds. The boot waits no longer for that.
+constexpr core::Duration roster_wait_max = 5s;
+
+// Whether systemd may go on with the boot. Only the local disk can delay that: the network may not
+// come up until the boot has finished.
+bool is_start_over(const node::Status& status) {
+  return status.is_running() || (status.is_index_loaded && status.uptime >= roster_wait_max);
+}
 
 }
 
@@ -98,6 +106,7 @@ struct Assembly::Impl final : resp::World {
   wire::Hello hello() const;
   void introduce();
   void join_configured();
+  void report_joining();
 
   void housekeep();
   void announce_address();
@@ -169,6 +178,8 @@ struct Assembly::Impl final : resp::World {
   std::unique_ptr<http::HttpServer> admin;
   std::vector<std::unique_ptr<net::SignalWatch>> signals;
   net::Timer housekeeping{loop, [this] { housekeep(); }};
+  net::Timer joining_watchdog{loop, [this] { report_joining(); }};
+  bool has_started = false;
   bool was_serving = false;
   bool was_ready = false;
 };
@@ -423,9 +434,14 @@ void Assembly::Impl::join_configured() {
     }
     notice({core::Severity::warning, "join",
             error.detail + "; retrying, and waiting for that member to connect to this node"});
-    supervisor.still_starting("waiting for the inviting member");
     join_configured();
   });
+}
+
+// One attempt to join can take longer than systemd's watchdog allows.
+void Assembly::Impl::report_joining() {
+  supervisor.busy("waiting for the inviting member");
+  joining_watchdog.arm(loop.now().instant + housekeeping_interval);
 }
 
 core::Result<void> Assembly::Impl::reload_users() {
@@ -440,7 +456,7 @@ core::Result<void> Assembly::Impl::reload_users() {
 
 void Assembly::Impl::reload() {
   if (shutdown->has_begun()) return;
-  if (was_serving) supervisor.reloading();
+  if (has_started) supervisor.reloading();
   const auto level = settings.log.level;
   const auto changes = configuration.read_again();
   if (!changes) {
@@ -463,7 +479,7 @@ void Assembly::Impl::reload() {
               loop.now().wall);
     log.set_least(settings.log.level);
   }
-  if (was_serving) supervisor.ready();
+  if (has_started) supervisor.ready();
 }
 
 void Assembly::Impl::on_signal() {
@@ -507,8 +523,8 @@ void Assembly::Impl::housekeep() {
   secret_links.poll(*workers);
   auditor->on_time(measured, loop.now());
   write_audit();
+  if (is_start_over(status) && !std::exchange(has_started, true)) supervisor.ready();
   if (status.is_serving() && !std::exchange(was_serving, true)) {
-    supervisor.ready();
     if (status.forgotten_by || node->has_left()) {
       notice(
           {core::Severity::warning, "start", "this node is not ready: " + status.why_not_ready()});
@@ -523,7 +539,7 @@ void Assembly::Impl::housekeep() {
                                        : fmt::format("in sync with {} of {} peers", equal,
                                                      status.members.size() - 1));
   if (disk->is_alive()) {
-    was_serving ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
+    has_started ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }
   housekeeping.arm(loop.now().instant +
                    (status.is_running() ? housekeeping_interval : starting_interval));
@@ -622,6 +638,7 @@ Assembly::~Assembly() { impl_->data_dir.store().stop_waiting(); }
 
 core::Result<Assembly::End> Assembly::run() {
   if (impl_->invitation) {
+    impl_->report_joining();
     impl_->join_configured();
   } else {
     impl_->introduce();

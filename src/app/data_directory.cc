@@ -42,7 +42,7 @@ bool DataDirectory::is_exposed() const {
 core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,
                                             const Reader& read) {
   auto opened = STARLING_TRY(store::open_or_salvage(options, [this](std::uint64_t records) {
-    Supervisor{}.still_starting("repairing the store: " + std::to_string(records) + " records");
+    Supervisor{}.busy("repairing the store: " + std::to_string(records) + " records");
     notice({core::Severity::info, "store", "repairing the store"});
   }));
   store_ = std::move(opened.store);

@@ -60,7 +60,7 @@ def steady_writes(node):
         writer.join()
 
 
-def start_under_systemd(node):
+def start_under_systemd(node, **settings):
     """Returns the list that collects the node's notifications."""
     systemd, told = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), []
     systemd.bind(str(node.folder / "notify"))
@@ -71,7 +71,7 @@ def start_under_systemd(node):
 
     threading.Thread(target=listen, daemon=True).start()
     os.environ["NOTIFY_SOCKET"] = systemd.getsockname()
-    node.start()
+    node.start(**settings)
     del os.environ["NOTIFY_SOCKET"]
     return told
 
@@ -111,13 +111,13 @@ def first_sync(cluster, stack):
         for node in (b, c):
             check_loading(node)
         d.kill()
-    with checks.case("systemd is asked for more time"):
-        contains("\n".join(told[-4:]), "EXTEND_TIMEOUT_USEC=", "WATCHDOG=1", "first sync")
-        assert "READY=1" not in told
+    with checks.case("systemd does not wait for the sync, and shows it"):
+        wait_until(lambda: "READY=1" in told, 30, "the end of systemctl start")
+        contains("\n".join(told[-4:]), "WATCHDOG=1", "first sync")
     with checks.case("the sync ends under steady writes, and watch runs its command once, with all keys"), steady_writes(a):
         a.cli("node", "thaw", check=True)
         equal(wait_until(lambda: join.poll() is not None and join, 60, "the end of join").returncode, 0)
-        wait_until(lambda: "READY=1" in told, 60, "the notification")
+        b.wait_ready(60)
         equal([len(node.redis("KEYS", "cfg:*")) for node in (b, c)], [SETTINGS] * 2)
         equal(wait_until(lambda: runs.exists() and runs.read_text().split(), 60, "a run"), [str(SETTINGS)])
 
@@ -166,6 +166,10 @@ def before_the_join(cluster):
         with running(a, "join", "--keep-data", of_c):
             wait_until((a.folder / "data/node.key.next").exists, 30, "the start of the join")
             contains(b.start().wait_ready().cli("join", of_a).stderr, "is joining a cluster itself")
+    with checks.case("systemd does not wait for the member of a configured invitation, and its watchdog is kept quiet"):
+        b.kill()
+        told = start_under_systemd(b, peers__join=of_c)
+        wait_until(lambda: told.count("READY=1\nWATCHDOG=1\nSTATUS=waiting for the inviting member") >= 2, 30, "two notifications")
     for node in cluster.nodes:
         node.kill()
     shutil.rmtree(b.folder)
@@ -176,6 +180,7 @@ def before_the_join(cluster):
         b.kill()
         told = start_under_systemd(b)
         check_loading(b.wait_running())
+        wait_until(lambda: "READY=1" in told, 30, "the end of systemctl start")
 
         def is_served():
             with contextlib.suppress(OSError, ReplyError):
@@ -184,7 +189,6 @@ def before_the_join(cluster):
         with running(b, "join", a.invitation()) as join:
             equal(wait_until(is_served, 60, "the first answer"), [b"chosen"])
             equal(join.wait(), 0)
-        wait_until(lambda: "READY=1" in told, 30, "the notification")
 
 
 def start_salvaged(node, **settings):

@@ -9,6 +9,7 @@ Packages: patchelf
 import os
 import pathlib
 import shlex
+import shlex
 import shutil
 import signal
 import subprocess
@@ -48,10 +49,10 @@ def copy_of_this_system(folder):
     return root
 
 
-def exec_start(root):
-    unit = (root / "usr/lib/systemd/system/starlingd.service").read_text()
+def exec_start(root, name="starlingd"):
+    unit = (root / f"usr/lib/systemd/system/{name}.service").read_text()
     line = next(line for line in unit.splitlines() if line.startswith("ExecStart="))
-    return line.removeprefix("ExecStart=").replace("%E", "/etc").split()
+    return shlex.split(line.removeprefix("ExecStart=").replace("%E", "/etc"))
 
 
 def main(folder):
@@ -60,7 +61,7 @@ def main(folder):
     with checks.case("the package brings its libraries, and has man pages and shell completion"):
         equal(run("dpkg-deb", "--field", package, "Depends"), "passwd\n")
         contains(run("dpkg-deb", "--contents", package), "man1/starling.1.gz", "man8/starlingd.8.gz",
-                 "system/starlingd.service", "completions/starling")
+                 "system/starlingd.service", "system/starling-ready.service", "completions/starling")
     with checks.case("the package has every page of the manual, and their links work"):
         run("dpkg-deb", "--extract", package, f"{folder}/unpacked")
         installed = pathlib.Path(folder, "unpacked/usr/share/doc/starling")
@@ -109,7 +110,7 @@ def main(folder):
         finally:
             daemon.terminate()
             daemon.wait(20)
-    with checks.case("the daemon that join starts serves no client before it has the data"), \
+    with checks.case("the daemon that join starts serves no client before it has the data, and starling-ready waits"), \
             Cluster(pathlib.Path(folder, "cluster"), 1) as cluster:
         inside("sh", "-c", "rm -rf /var/lib/starling/* /etc/starling")
         (root / "usr/local/sbin/systemctl").write_text('#!/bin/sh\necho "$@" > /root/systemctl\n')
@@ -122,13 +123,17 @@ def main(folder):
         wait_until((root / "root/systemctl").exists, 30, "the start of the service")
         free_ports = ["--resp-listen=127.0.0.1:8379", "--admin-listen=127.0.0.1:8380", "--peers-listen=127.0.0.1:8381"]
         daemon = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root), *free_ports])
+        waiting = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root, "starling-ready")])
         try:
             contains(join.communicate()[1], "revoked")
             inside("starling", "set", "greeting", "default", code=2)
-            contains((root / "root/systemctl").read_text(), "--no-block")
+            contains((root / "root/systemctl").read_text(), "enable --now starlingd")
+            equal(waiting.poll(), None, "the exit code of starling-ready before the join")
             inside("starling", "join", office.invitation())
             equal(inside("starling", "get", "greeting").strip(), "chosen")
+            equal(waiting.wait(60), 0, "the exit code of starling-ready")
         finally:
+            waiting.kill()
             daemon.terminate()
             daemon.wait(20)
     with checks.case("the shell completes commands and their options"):

@@ -272,7 +272,7 @@ def few_descriptors(cluster):
 
 def repair_before_ready(node, peer):
     start(peer)  # A salvaged node is ready when it has caught up.
-    with checks.case("a repair of the store before the node is ready extends systemd's timeouts"), \
+    with checks.case("a repair of the store does not hold up the boot, and keeps systemd's watchdog quiet"), \
             socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         (node.folder / "data/DAMAGED").write_text("for a test\n")
         systemd.bind(str(node.folder / "notify"))
@@ -284,7 +284,7 @@ def repair_before_ready(node, peer):
             told.append(systemd.recv(4096).decode())
         del os.environ["NOTIFY_SOCKET"]
         repairing = [message for message in told if "STATUS=repairing the store" in message]
-        contains(repairing[0], "EXTEND_TIMEOUT_USEC=", "WATCHDOG=1")
+        contains(repairing[0], "READY=1", "WATCHDOG=1")
         node.stop()
 
 

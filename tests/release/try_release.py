@@ -43,6 +43,14 @@ while True:
     except OSError:
         time.sleep(0.05)
 """
+TILL = """
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=starling get greeting
+[Install]
+WantedBy=multi-user.target
+"""
 checks = Checks()
 
 
@@ -75,6 +83,10 @@ class Host:
 
     def __call__(self, script, **options):
         return run("docker", "exec", "-i", self.container, "sh", "-ec", script, **options)
+
+    def reboot(self):
+        run("docker", "restart", self.container)
+        wait_until(lambda: self("systemctl is-active multi-user.target", code=None).strip() == "active", 120, "the boot", 0.3)
 
     def type_in(self, script):
         """Commands of the manual. It answers the question of apt, and has downloaded only the package for its processor."""
@@ -136,6 +148,13 @@ def first_day(suite, a, b):
         wait_until(lambda: "scrub_days" in a("journalctl -u starlingd -p warning"), 20, "the warning", 0.3)
         a("kill -9 $(systemctl show -p MainPID --value starlingd)")
         wait_until(lambda: a("starling get greeting", code=None).strip() == "hello", 30, "the node again", 0.3)
+    with checks.case(f"{suite}: the boot does not wait for a node without a cluster, but an application does"):
+        b("cat > /etc/systemd/system/till.service", stdin=code_of("members.md", "Start applications with systemd", "ini") + TILL)
+        b("systemctl enable till; systemctl stop starlingd; rm -r /var/lib/starling/*")  # `join` has set await_join.
+        b.reboot()
+        equal(b("systemctl is-active starlingd till", code=None).split(), ["active", "inactive"])
+        b(f"starling join {a('starling invite -q').strip()}")
+        wait_until(lambda: b("systemctl is-active till", code=None).strip() == "active", 60, "the application", 0.3)
     with checks.case(f"{suite}: a purge keeps the data; then the archive works for a user without privileges"):
         a("apt-get -y purge starling && test -e /var/lib/starling/CURRENT")
         a("tar -xf starling_*_amd64.tar.gz -C /opt && cd / && runuser -u nobody /opt/starling-*/self-test")

@@ -12,7 +12,7 @@ install(CODE "
 
 # tools/release/pack.py takes these. There is no configuration among them: "starling init" creates one.
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME files)
-install(FILES deploy/systemd/starlingd.service DESTINATION lib/systemd/system)
+install(FILES deploy/systemd/starlingd.service deploy/systemd/starling-ready.service DESTINATION lib/systemd/system)
 install(FILES deploy/systemd/starling.sysusers DESTINATION lib/sysusers.d RENAME starling.conf)
 install(FILES deploy/systemd/starling.tmpfiles DESTINATION lib/tmpfiles.d RENAME starling.conf)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS SECURITY.md)

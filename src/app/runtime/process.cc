@@ -125,6 +125,10 @@ void Supervisor::still_starting(const std::string& line) const {
   sd_notifyf(0, "EXTEND_TIMEOUT_USEC=60000000\nWATCHDOG=1\nSTATUS=%s", line.c_str());
 }
 
+void Supervisor::busy(const std::string& line) const {
+  sd_notifyf(0, "READY=1\nWATCHDOG=1\nSTATUS=%s", line.c_str());
+}
+
 // The allocator keeps freed memory for a second. Large calls free some 20 MiB each.
 void MemoryTrimmer::on_turn(core::Instant now) {
   constexpr std::chrono::milliseconds between_looks{10};

@@ -58,6 +58,7 @@ bool is_stderr_journal();
 // Notifies systemd of the state of the daemon. Without systemd every call does nothing.
 class Supervisor {
  public:
+  // The start is over. The boot waits for this, so it must never depend on another host.
   void ready() const;
   void stopping() const;
   void status(const std::string& line) const;
@@ -66,6 +67,9 @@ class Supervisor {
   void reloading() const;
   // The start is making progress: systemd allows it another minute.
   void still_starting(const std::string& line) const;
+  // Ends the start although no client can connect yet, so that a long wait does not hold up the
+  // boot. Must be repeated, because it also stands for alive().
+  void busy(const std::string& line) const;
 };
 
 }

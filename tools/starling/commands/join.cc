@@ -122,8 +122,7 @@ Outcome<void> start_service(Context context) {
   Output quiet{{.is_quiet = true}};
   const Init init{.folder = "", .name = host.data(), .awaits_join = true};
   STARLING_TRY(initialise(init, {context.access, quiet}));
-  // For systemd, the start ends only with the first sync.
-  if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
+  if (exit_code_of({"systemctl", "enable", "--now", "starlingd"}) != 0) {
     return failure("the starlingd service failed to start", "journalctl -u starlingd");
   }
   STARLING_TRY(await_status(context.access, member_timeout,
