@@ -166,10 +166,23 @@ bool is_own_former_id(const MemberStatus& member, const Status& status) {
   return status.is_joiner && member.id == status.former_origin;
 }
 
+// Whether the silence of other members may be this host's fault. A spoke's links within its own
+// site do not show that the site's line works.
+bool may_be_cut_off(const Status& status) {
+  const bool is_spoke = status.members.front().role == membership::Role::spoke;
+  return std::ranges::none_of(status.members, [&](const MemberStatus& member) {
+    return member.is_linked && (!is_spoke || member.role == membership::Role::hub);
+  });
+}
+
 std::string advice_about_absent(const MemberStatus& member, const Status& status) {
   const std::string name = called(member, status);
   if (is_long_gone(member, status))
     return "only if it is gone for good: starling cluster forget " + name;
+  if (member.state == MemberState::dead && may_be_cut_off(status)) {
+    return "this host may be the one that is cut off; check its network first, and then whether " +
+           name + " is running";
+  }
   return "start or reconnect the host; it will catch up automatically";
 }
 
@@ -197,11 +210,13 @@ void look_for_others(const Status& status, Findings& findings) {
   auto level = Level::warning;
   for (const auto& member : status.members) {
     if (member.is_self) continue;
-    if (member.is_linked || !is_away(member)) return;
+    // Without its neighbours, this node can only suspect the members behind them.
+    const bool is_unknown = member.is_distant && member.state == MemberState::suspect;
+    if (member.is_linked || !(is_away(member) || is_unknown)) return;
     if (member.state == MemberState::dead || has_not_returned(member)) level = Level::failure;
   }
   std::string fix =
-      "check that the other members are running, and check this host's network; if addresses have "
+      "check this host's network, and that the other members are running; if addresses have "
       "changed, run starling cluster meet ADDRESS here with a member's current address, such as "
       "10.0.0.4:7381";
   // Anyone can cause a refusal, so the advice must not point to the refused host.

@@ -206,6 +206,35 @@ TEST_CASE("a node reports that it is isolated even if the others shut down clean
   CHECK(worst_of(from, "member").fix.contains("starling invite on one of your current members"));
 }
 
+TEST_CASE("a spoke blames a silent hub only if it reaches another one") {
+  auto from = healthy();
+  auto& members = from.node.members;
+  members[0].role = members[2].role = membership::Role::spoke;
+  members[1].role = membership::Role::hub;
+  members[1].state = MemberState::dead;
+  members[1].is_linked = false;
+  const auto advice_about_hub = [&] {
+    for (const auto& finding : findings_of(from, {}, now)) {
+      if (finding.text.starts_with("edge-b at ")) return finding.fix;
+    }
+    return std::string{};
+  };
+  SUBCASE("it reaches nobody") {
+    members[2].is_linked = false;
+    members[2].is_distant = true;
+    members[2].state = MemberState::suspect;
+    CHECK(worst_of(from, "member").text == "no other member is reachable");
+    CHECK(advice_about_hub().starts_with("this host may be the one that is cut off"));
+  }
+  SUBCASE("it reaches only a spoke at its own site") {
+    CHECK(advice_about_hub().starts_with("this host may be the one that is cut off"));
+  }
+  SUBCASE("it reaches a second hub") {
+    members[2].role = membership::Role::hub;
+    CHECK(advice_about_hub().starts_with("start or reconnect the host"));
+  }
+}
+
 TEST_CASE("refusing a removed host is not a failure, but being refused as one is") {
   for (const bool is_by_peer : {false, true}) {
     auto from = healthy();
