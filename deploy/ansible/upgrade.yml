@@ -8,3 +8,12 @@
     - ansible.builtin.import_role:
         name: starling
         tasks_from: upgrade
+
+- name: Name the hosts that were skipped
+  hosts: starling
+  gather_facts: false
+  tasks:
+    - name: Run this playbook again when these hosts are back
+      ansible.builtin.debug:
+        msg: "{{ inventory_hostname }} was skipped: {{ starling_skipped }}"
+      when: starling_skipped != ''

@@ -9,6 +9,7 @@ In the last two stories, one host's clock is five minutes fast instead, and that
 """
 import contextlib
 import functools
+import json
 import os
 import pathlib
 import shutil
@@ -203,15 +204,23 @@ class Story:
         self.start(node)
 
     def upgrade(self, node):
-        """Every host writes while this one is down, and again when it is back."""
+        """Every host writes while this one is down, and again when it is back. The checks are those of the manual and the role."""
+        self.check(node, "check")
+        node.bin_folder = None  # The new command, with the old daemon.
+        self.check(node, "cluster", "upgrade", "--check", "--to", "0.5.0", "--skip-offline")
         node.stop()
         for other in self.running():
             self.set(other, {f"{other.name} without {node.name}": "v"})
-        node.bin_folder = None
         self.start(node)
         for other in self.running():
             self.set(other, {f"{other.name} with {node.name}": "v"})
         self.wait_for_sync()
+        self.check(node, "check", "--all", "--skip-offline")
+
+    def check(self, node, *words):
+        """The command must succeed, and name the member that is off."""
+        done = node.cli(*words, "--within", "90s", "--json", check=True)
+        equal([member["name"] for member in json.loads(done.stdout)["ignored"]], ["closed"])
 
     def skip(self, seconds):
         self.fast.timeline.skip(seconds)

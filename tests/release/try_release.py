@@ -21,7 +21,7 @@ from procedures import code_of  # noqa: E402
 DIST = TOP / "build/dist"
 VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
 NEXT = f"{VERSION}-next"
-EXAMPLE_VERSIONS = {"0.4.0": VERSION, "0.5.0": NEXT}  # As upgrade.md writes them.
+EXAMPLE_VERSIONS = {"0.4.0": VERSION, "VERSION": NEXT}  # As upgrade.md writes them.
 NAME = f"starling-release-{os.getpid()}"
 SYSTEMD = "systemd systemd-sysv dbus"
 # systemd needs control groups that it can write to: those below the container's own.
@@ -211,7 +211,9 @@ def fleet():
                         f"/project/deploy/ansible/{book}.yml -e '{variables}'", **options)
 
     def upgrade(**options):
-        play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
+        return play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
+
+    def versions():
         return [host.status()["version"] for host in hosts]
 
     with checks.case("the role makes one cluster of nine hosts, and a second run changes nothing"):
@@ -225,12 +227,21 @@ def fleet():
     with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
         hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
                  stdin="[Service]\nExecStartPost=starling node freeze\n")
-        equal(upgrade(code=2), [NEXT] * 4 + [VERSION] * 5)
+        upgrade(code=2)
+        equal(versions(), [NEXT] * 4 + [VERSION] * 5)
         hosts[3]("starling node thaw")
     with checks.case("one host goes back as the manual says"):
         go_back(hosts[1], hosts[0])
-    with checks.case("then the upgrade goes on, skips no host, and every host has every acknowledged write"):
-        equal(upgrade(), [NEXT] * 9)
+    with checks.case("then the upgrade goes on without a host that is off and one whose service is stopped, and names both"):
+        hosts[5]("systemctl kill ssh; systemctl stop starlingd ssh")  # Ansible keeps its connections open.
+        hosts[6]("systemctl stop starlingd")
+        contains(upgrade(), "edge-6 was skipped: unreachable", "edge-7 was skipped: starlingd is stopped")
+        for host in hosts[5:7]:
+            host("systemctl start ssh starling-ready")
+        equal(versions(), [NEXT] * 5 + [VERSION] * 2 + [NEXT] * 2)
+    with checks.case("the next run upgrades them, and every host has every acknowledged write"):
+        upgrade()
+        equal(versions(), [NEXT] * 9)
         written = {key for host in hosts for key in host("systemctl stop writer; cat /root/written").split()}
         hosts[0]("starling check --all --within 60s")
         print(f"      {len(written):,} writes")

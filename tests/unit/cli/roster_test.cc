@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 namespace starling::cli::roster_test {
 namespace {
 
@@ -18,10 +20,10 @@ Member other(const std::string& name, std::optional<std::uint64_t> equal_at) {
           .equal_at = equal_at};
 }
 
-Verdict verdict_on(std::vector<Member> others, bool is_whole_roster = true) {
+Verdict verdict_on(std::vector<Member> others, Scope scope = Scope::all) {
   Roster roster{{.cut = cut, .members = {self()}}};
   for (auto& member : others) roster.members.push_back(std::move(member));
-  return judge(roster, cut, is_whole_roster);
+  return judge(roster, cut, scope);
 }
 
 }
@@ -59,15 +61,56 @@ TEST_CASE("an unreachable member is reported with --all, and ignored without it"
   auto gone = other("edge-c", cut + 5);
   gone.state = api::MemberState::dead;
   gone.heard_ago_ms = 9'000;
-  const auto all = verdict_on({other("edge-b", cut), gone}, true);
+  const auto all = verdict_on({other("edge-b", cut), gone}, Scope::all);
   CHECK(all.members == 3);
   CHECK(all.equal == 2);
   CHECK(all.doubts.at(0).name == "edge-c");
   CHECK(all.doubts.at(0).why == "dead: last seen 9.0 s ago");
-  const auto reachable = verdict_on({other("edge-b", cut), gone}, false);
+  const auto reachable = verdict_on({other("edge-b", cut), gone}, Scope::alive);
   CHECK(reachable.is_equal());
   CHECK(reachable.members == 2);
   CHECK(reachable.ignored.at(0).name == "edge-c");
+}
+
+TEST_CASE("--skip-offline skips a member only if nothing suggests that it is running") {
+  Roster roster{{.members = {self(), other("open", cut), other("closed", std::nullopt)}}};
+  auto& me = roster.members[0];
+  auto& open = roster.members[1];
+  auto& closed = roster.members[2];
+  closed.state = api::MemberState::dead;
+  const auto is_skipped = [&](Milliseconds uptime = Milliseconds{60'000}) {
+    const auto verdict = judge(roster, cut, Scope::not_offline, uptime);
+    CHECK(verdict.is_equal() == !verdict.ignored.empty());
+    return std::ranges::contains(verdict.ignored, "closed", &Verdict::Doubt::name);
+  };
+  REQUIRE(is_skipped());
+  SUBCASE("it is only suspected") {
+    closed.state = api::MemberState::suspect;
+    CHECK_FALSE(is_skipped());
+  }
+  SUBCASE("it is refused") {
+    roster.refused_peers = {{.name = "closed"}};
+    CHECK_FALSE(is_skipped());
+  }
+  SUBCASE("this node has just started") {
+    CHECK_FALSE(is_skipped(Milliseconds{1'000}));
+    closed.state = api::MemberState::left;
+    CHECK(is_skipped(Milliseconds{1'000}));
+  }
+  SUBCASE("this node reaches nobody") {
+    open.state = api::MemberState::left;
+    CHECK_FALSE(is_skipped());
+  }
+  SUBCASE("this node is a spoke") {
+    me.role = open.role = api::MemberRole::spoke;
+    CHECK_FALSE(is_skipped());
+    open.role = api::MemberRole::hub;
+    CHECK(is_skipped());
+  }
+  SUBCASE("a running member differs") {
+    open.equal_at = cut - 1;
+    CHECK(judge(roster, cut, Scope::not_offline).doubts.at(0).name == "open");
+  }
 }
 
 TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
@@ -81,8 +124,8 @@ TEST_CASE("nobody is told to start the old id of a host that has rejoined") {
 TEST_CASE("a stopped member counts like a dead one, and a single node is equal") {
   auto gone = other("edge-b", std::nullopt);
   gone.state = api::MemberState::left;
-  CHECK(verdict_on({gone}, true).doubts.at(0).why.starts_with("stopped: "));
-  CHECK(verdict_on({gone}, false).ignored.at(0).name == "edge-b");
+  CHECK(verdict_on({gone}, Scope::all).doubts.at(0).why.starts_with("stopped: "));
+  CHECK(verdict_on({gone}, Scope::alive).ignored.at(0).name == "edge-b");
   CHECK(verdict_on({}).members == 1);
 }
 
@@ -126,7 +169,7 @@ TEST_CASE("the reason for a difference names the worst disk problem on each side
   using enum api::MemberProblem;
   roster.members[0].problems = {disk_low};
   roster.members[1].problems = {refuses_writes, disk_low, disk_full};
-  CHECK(judge(roster, cut, true).doubts.at(0).why ==
+  CHECK(judge(roster, cut, Scope::all).doubts.at(0).why ==
         "not compared yet; it has a full disk; this node is low on disk space");
 }
 

@@ -9,6 +9,9 @@
 namespace starling::cli {
 namespace {
 
+// A running member dials a lost neighbour at least every 15 s (transport/limits.h).
+constexpr Milliseconds reconnect_time{20'000};
+
 // "; it is frozen; it has a full disk"
 std::string known_causes(const Member& member, const std::string& subject) {
   const auto disk = disk_problem(member);
@@ -45,6 +48,33 @@ std::string next_step_for(const Member& member) {
   return member.is_alive() ? diff_command(member) : "starling doctor";
 }
 
+bool is_spoke(const Roster& roster) {
+  return roster.self() != nullptr && roster.self()->role == api::MemberRole::spoke;
+}
+
+// Members at a spoke's own site do not show that the site's line works.
+bool may_be_cut_off(const Roster& roster) {
+  return std::ranges::none_of(roster.members, [needs_hub = is_spoke(roster)](const Member& member) {
+    return !member.self && member.is_alive() && (!needs_hub || member.role == api::MemberRole::hub);
+  });
+}
+
+// Why a member that is not alive may be running nevertheless; empty if nothing suggests that.
+std::string why_not_offline(const Member& member, const Roster& roster, Milliseconds uptime) {
+  if (may_be_cut_off(roster)) return "this node may be the one that is cut off";
+  if (!is_gone(member)) return "it may just be slow";
+  if (std::ranges::contains(roster.refused_peers, member.name, &api::RefusedPeer::name))
+    return "a connection with it was refused recently";
+  // A node that has just started takes every member for dead. A spoke learns better from its hub.
+  const bool is_unheard = member.state == api::MemberState::dead && !member.heard_ago_ms;
+  if (is_unheard && uptime < reconnect_time && !is_spoke(roster)) return "it may still reconnect";
+  return "";
+}
+
+}
+
+bool is_gone(const Member& member) {
+  return member.state == api::MemberState::dead || member.state == api::MemberState::left;
 }
 
 std::string diff_command(const Member& member) {
@@ -81,7 +111,7 @@ Outcome<Roster> ask_roster(Client& client) {
   return parse_roster(reply.text);
 }
 
-Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
+Verdict judge(const Roster& roster, std::uint64_t cut, Scope scope, Milliseconds uptime) {
   // A member that has not answered yet is least likely to be the cause.
   std::vector<std::reference_wrapper<const Member>> members{roster.members.begin(),
                                                             roster.members.end()};
@@ -98,9 +128,13 @@ Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster) {
                               std::ranges::count(roster.members, member.name, &Member::name) > 1;
     if (has_namesake)
       why += "; its id is " + escaped(member.id) + ", and another member has the same name";
-    if (!is_whole_roster && !member.is_alive() && !member.self) {
-      verdict.ignored.push_back({member.name, why});
-      continue;
+    if (scope != Scope::all && !member.is_alive() && !member.self) {
+      const auto reason = scope == Scope::alive ? "" : why_not_offline(member, roster, uptime);
+      if (reason.empty()) {
+        verdict.ignored.push_back({member.name, why});
+        continue;
+      }
+      if (!why.empty()) why += "; not skipped, because " + reason;
     }
     ++verdict.members;
     if (!why.empty()) {

@@ -25,6 +25,9 @@ struct Roster : api::Members {
   }
 };
 
+// Whether the member has stopped, or has been declared dead.
+bool is_gone(const Member& member);
+
 // Returns the command that lists the keys that differ on this member, or `starling doctor` if the
 // link to it is down.
 std::string diff_command(const Member& member);
@@ -36,6 +39,15 @@ Outcome<Roster> parse_roster(const std::string& json);
 Outcome<Roster> ask_roster(Client& client);
 
 // ---- whether all are equal ----------------------------------------------------------------------
+// The members that must be equal. The others are skipped.
+enum class Scope : std::uint8_t {
+  alive,
+  // All but those that are known to be offline. A member that may be running is not skipped, and
+  // none is if this node may be the one that is cut off.
+  not_offline,
+  all,
+};
+
 struct Verdict {
   struct Doubt {
     std::string name;
@@ -47,13 +59,15 @@ struct Verdict {
   std::size_t equal = 0;               // Including this node.
   std::optional<std::uint64_t> cut{};  // The oldest of the cuts at which members were last equal.
   std::vector<Doubt> doubts;           // Checked, and not known to be equal. The worst first.
-  std::vector<Doubt> ignored;          // Not alive, and `is_whole_roster` was false.
+  std::vector<Doubt> ignored;          // Outside the scope.
 
   bool is_equal() const { return doubts.empty(); }
 };
 
 // A member is equal if it is alive and its root matched ours at `cut` or later.
-Verdict judge(const Roster& roster, std::uint64_t cut, bool is_whole_roster);
+// `uptime` is that of the node whose roster this is.
+Verdict judge(const Roster& roster, std::uint64_t cut, Scope scope,
+              Milliseconds uptime = Milliseconds::max());
 
 // The first cut that contains every record stamped up to `ms`.
 std::uint64_t cut_after(std::uint64_t ms);

@@ -24,17 +24,25 @@ namespace {
 
 struct Check {
   bool is_whole_roster = false;
+  bool skips_offline = false;
   Milliseconds within{};
+
+  Scope scope() const {
+    if (!is_whole_roster) return Scope::alive;
+    return skips_offline ? Scope::not_offline : Scope::all;
+  }
 };
 
 struct Upgrade {
   std::string to;  // A release; empty: any that is new.
+  bool skips_offline = false;
   Milliseconds within{};
 };
 
 using Clock = std::chrono::steady_clock;
 constexpr Milliseconds between_looks{200};
 constexpr std::size_t doubts_shown_max = 20;
+constexpr const char* skip_offline_help = "Skip and name the members that are offline";
 
 api::Json doubts_of(const std::vector<Verdict::Doubt>& doubts) {
   auto list = api::Json::array();
@@ -53,15 +61,26 @@ void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
                          {"ignored", doubts_of(verdict.ignored)}}));
 }
 
-void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
-  const auto more = [](std::size_t count) {
-    return "and " + grouped(count - doubts_shown_max) + " more (use --json to list all)";
-  };
+std::string more_doubts(std::size_t count) {
+  return "and " + grouped(count - doubts_shown_max) + " more (use --json to list all)";
+}
+
+void note_unchecked(const Verdict& verdict, Output& output) {
   for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max)) {
     output.note(fmt::format("{} was not checked: {}; include it with --all", escaped(absent.name),
                             absent.why));
   }
-  if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
+  if (verdict.ignored.size() > doubts_shown_max) output.note(more_doubts(verdict.ignored.size()));
+}
+
+// The operator has to come back to these members, so they are part of the result.
+void list_offline(const Verdict& verdict, Output& output) {
+  for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max))
+    output.line(fmt::format("skipped {} ({})", escaped(absent.name), absent.why));
+  if (verdict.ignored.size() > doubts_shown_max) output.line(more_doubts(verdict.ignored.size()));
+}
+
+void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
   const auto of_all = " of " + plural(verdict.members, "member", "members");
   if (verdict.is_equal()) {
     output.line(output.painted(Paint::good, "in sync") + ": " + grouped(verdict.equal) + of_all +
@@ -77,7 +96,8 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
   for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
   }
-  if (verdict.doubts.size() > doubts_shown_max) output.line("    " + more(verdict.doubts.size()));
+  if (verdict.doubts.size() > doubts_shown_max)
+    output.line("    " + more_doubts(verdict.doubts.size()));
   const auto& worst = verdict.doubts.front();
   output.next(worst.is_next_a_diff ? worst.next + "        starling doctor" : worst.next);
 }
@@ -128,7 +148,9 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     // While somebody asks, the node asks the others for their roots.
     STARLING_TRY(client.ask({"STARLING", "CHECK"}));
     const auto roster = STARLING_TRY(ask_roster(client));
-    auto verdict = judge(roster, cut, command.is_whole_roster);
+    const auto uptime = Milliseconds{status.uptime_ms} +
+                        std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
+    auto verdict = judge(roster, cut, command.scope(), uptime);
     if (roster.in_first_sync && verdict.is_equal()) {
       verdict.doubts.push_back(
           {"the cluster", "this node has not finished its first sync", "starling status"});
@@ -138,7 +160,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
       ++verdict.members;
     } else if (verdict.members == 1) {
       // Skipping every other member would confirm nothing.
-      verdict = judge(roster, cut, true);
+      verdict = judge(roster, cut, Scope::all);
     }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
       const auto later = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
@@ -190,7 +212,7 @@ std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Check
   for (const auto& member : checked.roster.members) {
     if (!member.in_roster || std::ranges::contains(blockers, member.name, &Verdict::Doubt::name))
       continue;
-    if (member.frozen)
+    if (member.frozen && !is_gone(member))
       blockers.push_back({member.name, "it is frozen", "starling node thaw, on that host"});
   }
   auto others = releases_of(checked);
@@ -214,6 +236,8 @@ Outcome<Exit> run(const Check& command, Context context) {
   if (context.output.is_json()) {
     report_json(checked.verdict, checked.took, context.output);
   } else {
+    command.skips_offline ? list_offline(checked.verdict, context.output)
+                          : note_unchecked(checked.verdict, context.output);
     report(checked.verdict, checked.cut, checked.took, context.output);
   }
   return checked.verdict.is_equal() ? Exit::yes : Exit::no;
@@ -225,8 +249,9 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
     return failure(escaped(command.to) + " is not a valid release number",
                    "starling cluster upgrade --check --to 0.5.0");
   }
-  const auto checked =
-      STARLING_TRY(await_equality({.is_whole_roster = true, .within = command.within}, context));
+  const Check check{
+      .is_whole_roster = true, .skips_offline = command.skips_offline, .within = command.within};
+  const auto checked = STARLING_TRY(await_equality(check, context));
   auto& output = context.output;
   const auto blockers = upgrade_blockers(command, checked);
   const auto exit = blockers.empty() ? Exit::yes : Exit::no;
@@ -234,7 +259,8 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
     output.line(api::dump({{"type", "upgrade"},
                            {"allowed", blockers.empty()},
                            {"releases", releases_of(checked)},
-                           {"reasons", doubts_of(blockers)}}));
+                           {"reasons", doubts_of(blockers)},
+                           {"ignored", doubts_of(checked.verdict.ignored)}}));
     return exit;
   }
   for (const auto& [release, members] : releases_of(checked)) {
@@ -242,9 +268,13 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
         (release.empty() ? "release unknown (not connected)" : "release " + escaped(release)) +
         ": " + plural(members, "member", "members"));
   }
-  output.line(blockers.empty() ? output.painted(Paint::good, "you can upgrade a host now") +
-                                     ": all members are alive and in sync"
-                               : output.painted(Paint::bad, "do not upgrade now"));
+  list_offline(checked.verdict, output);
+  const auto* const evidence = checked.verdict.ignored.empty()
+                                   ? ": all members are alive and in sync"
+                                   : ": all other members are alive and in sync";
+  output.line(blockers.empty()
+                  ? output.painted(Paint::good, "you can upgrade a host now") + evidence
+                  : output.painted(Paint::bad, "do not upgrade now"));
   for (const auto& blocker : blockers)
     output.line(" !  " + escaped(blocker.name) + "   " + blocker.why);
   output.next(blockers.empty()
@@ -257,8 +287,9 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
 
 Command declare_check() {
   Command command{"check", "Wait until the members hold the same data", R"(
-  starling check                     # the members that are alive
-  starling check --all --within 30s  # all members; fails if one is unreachable
+  starling check                       # the members that are alive
+  starling check --all --within 30s    # all members; fails if one is unreachable
+  starling check --all --skip-offline  # all members, except those known to be offline
 
 Use this to confirm that earlier writes have replicated. Exits with 1 if the members are not in
 sync in time; starling diff then shows which keys differ. To look for damage on this node's disk
@@ -266,9 +297,15 @@ instead, use starling node verify.
 
 Without --all, members that are not alive are skipped, but at least one other member must be in
 sync (unless this node is the only member).
+
+--skip-offline is stricter. It skips and names the members that have stopped or are dead, but
+not one that may still be running. It skips none if this node may be the one that is cut off,
+because it reaches no other member, or is a spoke and reaches no hub.
 )"};
   auto& options = command.runs<Check>(run);
   command.add("--all", options.is_whole_roster, "Include members that are not alive");
+  auto& skip = command.add("--skip-offline", options.skips_offline, skip_offline_help);
+  skip.needs = {"--all"};
   command.add("--within TIME", options.within, "How long to wait").default_value = "30s";
   return command;
 }
@@ -277,14 +314,19 @@ Command declare_upgrade() {
   Command command{"upgrade", "Check whether it is safe to upgrade a host now", R"(
   starling cluster upgrade --check             # before the first host
   starling cluster upgrade --check --to 0.5.0  # before each of the others
+  starling cluster upgrade --check --to 0.5.0 --skip-offline
 
 Exits with 1 unless all members are alive and in sync, and the previous upgrade is complete.
 Each release works with the one before it, so upgrade one host at a time and do not skip
 releases.
+
+With --skip-offline, members may be offline, as in starling check. Their release is not checked,
+so upgrade them before you begin the next upgrade.
 )"};
   auto& options = command.runs<Upgrade>(run);
   command.add("--check", "Only check; use apt to install the release").is_required = true;
   command.add("--to RELEASE", options.to, "The new release, which some members may already run");
+  command.add("--skip-offline", options.skips_offline, skip_offline_help);
   auto& within = command.add("--within TIME", options.within,
                              "How long to wait for the members to be in sync");
   within.default_value = "30s";

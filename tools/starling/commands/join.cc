@@ -112,7 +112,7 @@ bool has_equal_member(const Access& access, std::uint64_t cut) {
   // While somebody asks, the node asks the others for their roots.
   if (!client || !client->ask({"STARLING", "CHECK", "ANY"})) return false;
   const auto roster = ask_roster(*client);
-  return roster && !roster->in_first_sync && judge(*roster, cut, false).equal > 1;
+  return roster && !roster->in_first_sync && judge(*roster, cut, Scope::alive).equal > 1;
 }
 
 Outcome<void> start_service(Context context) {

@@ -7,8 +7,10 @@
 
 - ansible.builtin.import_tasks: facts.yml
 
-- ansible.builtin.import_tasks: package.yml
-  when: not starling_installed.stdout.startswith('installed ')
+- when: not starling_installed.stdout.startswith('installed ')
+  block:
+    - ansible.builtin.import_tasks: copy.yml
+    - ansible.builtin.import_tasks: package.yml
 
 - name: Create the configuration
   ansible.builtin.command:
@@ -61,7 +63,7 @@
   register: starling_founding
   diff: false  # The file may contain secret settings.
 
-# Do not wait here, because no founder becomes ready until the others have started.
+# The service of release 0.4 does not finish starting until it is ready, and a founder is not ready until the others have started.
 - name: Start the node
   ansible.builtin.systemd:
     name: starlingd

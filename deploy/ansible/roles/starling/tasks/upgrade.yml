@@ -1,23 +1,58 @@
-# Upgrades this host if all members are healthy, and waits until they are healthy again. Run it on one host at a time.
-- ansible.builtin.import_tasks: facts.yml
+# Upgrades this host if all running members are healthy, and waits until they are healthy again. Run it on one host at a time.
+# If the host is offline, it does nothing but set starling_skipped to the reason.
+- name: Check whether the host and its service are running
+  ansible.builtin.command: systemctl is-active starlingd
+  register: starling_service
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  ignore_unreachable: true
+  any_errors_fatal: false  # Otherwise an unreachable host still ends the play.
 
-- name: Upgrade this host
-  when: starling_installed.stdout != 'installed ' ~ starling_version
+# A service that has failed is not "inactive", so it stops the upgrade below.
+- name: Record whether the host is offline
+  ansible.builtin.set_fact:
+    starling_skipped: >-
+      {{ 'unreachable' if starling_service is unreachable else
+         'starlingd is stopped' if starling_service.stdout == 'inactive' else '' }}
+
+- when: starling_skipped == ''
   block:
-    - name: Check that it is safe to upgrade
-      ansible.builtin.command: starling cluster upgrade --check --to {{ starling_version }} --within {{ starling_equal_within }}
+    - ansible.builtin.import_tasks: facts.yml
+
+    - name: Upgrade this host
+      when: starling_installed.stdout != 'installed ' ~ starling_version
+      block:
+        - ansible.builtin.import_tasks: copy.yml
+
+        # The installed release may be 0.4.0, which has no --skip-offline. The new command works with the old daemon.
+        # Until it is installed, it has to be started through its own loader.
+        - name: Check that it is safe to upgrade
+          ansible.builtin.shell: |
+            set -e
+            new=$(mktemp -d /var/cache/starling.XXXXXX)
+            trap 'rm -r "$new"' EXIT
+            dpkg-deb --extract /var/cache/starling.deb "$new"
+            "$new"/usr/lib/starling/lib/ld-linux* "$new/usr/lib/starling/starling" cluster upgrade --check --skip-offline \
+              --to {{ starling_version | quote }} --within {{ starling_equal_within | quote }}
+          changed_when: false
+
+        - ansible.builtin.import_tasks: package.yml
+
+    - ansible.builtin.import_tasks: facts.yml
+
+    - name: Check that the node runs the new release
+      ansible.builtin.command: starling status --json
+      register: starling_status
+      changed_when: false
+      failed_when: starling_status.rc != 0 or (starling_status.stdout | from_json).version != starling_version
+
+    - name: Wait until this host is in sync with all running members
+      ansible.builtin.command: starling check --all --skip-offline --json --within {{ starling_equal_within }}
+      register: starling_check
       changed_when: false
 
-    - ansible.builtin.import_tasks: package.yml
-
-- ansible.builtin.import_tasks: facts.yml
-
-- name: Check that the node runs the new release
-  ansible.builtin.command: starling status --json
-  register: starling_status
-  changed_when: false
-  failed_when: starling_status.rc != 0 or (starling_status.stdout | from_json).version != starling_version
-
-- name: Wait until this host is in sync with all members
-  ansible.builtin.command: starling check --all --within {{ starling_equal_within }}
-  changed_when: false
+    - name: Name the members that were not checked
+      ansible.builtin.debug:
+        msg: "Offline members: {{ (starling_check.stdout | from_json).ignored | map(attribute='name') | join(', ') }}"
+      when: starling_check is not skipped and (starling_check.stdout | from_json).ignored | length > 0
