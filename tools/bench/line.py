@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the traffic on a shop's line with Starling, NATS and Valkey. deploy/manual/operations/bandwidth.md describes the setup.
 
-    line.py [--systems starling star5] [--parts idle set] [--publish]
+    line.py [--systems starling star5] [--parts idle set vpn] [--publish]
 
 Without options, it runs everything in about 16 minutes, and writes the results into that page and its plot.
 It needs a quiet machine: under load, writes bunch together and the kernel retransmits packets.
@@ -10,6 +10,7 @@ Packages: nats-server valkey-server openssl python3-matplotlib
 """
 import argparse
 import concurrent.futures
+import functools
 import pathlib
 import sys
 
@@ -20,15 +21,28 @@ import demo  # noqa: E402
 import indexes  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from line_parts import report  # noqa: E402
-from line_parts.systems import make_system  # noqa: E402
+from line_parts.networks import NETWORKS  # noqa: E402
+from line_parts.systems import make_system, starling_title  # noqa: E402
 from line_parts.workloads import PARTS, Workloads  # noqa: E402
 from namespaces import Namespaces  # noqa: E402
+
+
+def make_jobs(site, index, systems, parts):
+    """Yields (title of a column, function that returns amounts for it). Each has hosts of its own, so all can run at the same time."""
+    if any(part in PARTS for part in parts):
+        for name in systems:
+            system = make_system(site, name)
+            yield system.title(), functools.partial(Workloads(system, index).run, parts)
+    if "starling" in systems:
+        for part, network in NETWORKS.items():
+            if part in parts:
+                yield starling_title(), network(site, index).measure
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--systems", nargs="+", default=["starling", "star12", "nats", "valkey"])
-    parser.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS)
+    parser.add_argument("--parts", nargs="+", choices=[*PARTS, *NETWORKS], default=[*PARTS, *NETWORKS])
     parser.add_argument("--publish", action="store_true", default=len(sys.argv) == 1, help="write a partial run into the manual")
     options = parser.parse_args()
     index = indexes.load(demo.CACHE)[-1]
@@ -36,10 +50,12 @@ def main():
         sys.exit("compression must be measured on real text; download it with: tools/dev run -- python3 tools/demo/demo.py fetch")
     commit = report.measured_commit()
     with Cluster(count=0, backend=Namespaces()) as site:
-        systems = [make_system(site, name) for name in options.systems]
-        with concurrent.futures.ThreadPoolExecutor(len(systems)) as pool:
-            runs = {system.title(): pool.submit(Workloads(system, index).run, options.parts) for system in systems}
-    results = {title: run.result() for title, run in runs.items()}
+        jobs = list(make_jobs(site, index, options.systems, options.parts))
+        with concurrent.futures.ThreadPoolExecutor(len(jobs) or 1) as pool:
+            runs = [(title, pool.submit(job)) for title, job in jobs]
+    results = {}
+    for title, run in runs:
+        results.setdefault(title, {}).update(run.result())
     print(report.table(results, report.rows_of(results)))
     if options.publish:
         report.publish(results, commit)

@@ -13,7 +13,8 @@ from support import HarnessError, run, wait_until
 
 NETWORK = "10.96.0"
 GATEWAY = f"{NETWORK}.1"  # The caller's own address on the switch.
-BEHIND_NAT, SECOND_BEHIND_NAT, ROUTER = "192.168.1.10", "192.168.1.11", "192.168.1.1"  # The same behind every router.
+PRIVATE_NETWORK, FIRST_PRIVATE_NUMBER = "192.168.1", 10  # The same behind every router.
+BEHIND_NAT, ROUTER = f"{PRIVATE_NETWORK}.{FIRST_PRIVATE_NUMBER}", f"{PRIVATE_NETWORK}.1"
 
 
 def make_switch(name):
@@ -88,7 +89,11 @@ class NamespaceNode(Namespace, Node):
     `beside` is a node behind NAT whose router this one shares."""
 
     def __init__(self, cluster, index, name, number, is_behind_nat=False, disk_mib=None, beside=None):
-        Node.__init__(self, cluster, index, name, SECOND_BEHIND_NAT if beside else BEHIND_NAT if is_behind_nat else f"{NETWORK}.{number}")
+        address = BEHIND_NAT if is_behind_nat else f"{NETWORK}.{number}"
+        if beside:
+            neighbours = sum(node.router is beside.router for node in cluster.nodes)
+            address = f"{PRIVATE_NETWORK}.{FIRST_PRIVATE_NUMBER + neighbours}"
+        Node.__init__(self, cluster, index, name, address)
         Namespace.__init__(self)
         self.cleanup = cluster.backend.cleanup
         self.cleanup.callback(self.close)

@@ -1,4 +1,4 @@
-"""Turns the uplink of a router from namespaces.py into a slow line that counts its IP packets, as a carrier does."""
+"""Turns the uplink of a node from namespaces.py into a slow line that counts its IP packets, as a carrier does."""
 import collections
 import multiprocessing
 import select
@@ -14,17 +14,20 @@ PREROUTING = 0  # The number of netfilter's hook.
 
 
 class WanLine:
-    """Create it before any thread: it forks the process that carries the packets."""
+    """Behind NAT, the line is that of the node's router, so the other nodes of the site share it.
+    Create it before any thread: it forks the process that carries the packets."""
 
-    def __init__(self, router, round_trip, bytes_per_second):
-        self.router, self.delay, self.bytes_per_second = router, round_trip / 2, bytes_per_second
+    def __init__(self, node, round_trip, bytes_per_second):
+        self.end, self.device = (node.router, "wan") if node.router else (node, "eth0")
+        self.delay, self.bytes_per_second = round_trip / 2, bytes_per_second
         processes = multiprocessing.get_context("fork")
         self._bytes, self._is_down = processes.RawArray("q", 2), processes.RawValue("b")
         ready = processes.Event()
         processes.Process(target=self._carry, args=(ready,), daemon=True).start()
         if not ready.wait(30):
             raise HarnessError("cannot open a netfilter queue")
-        router.iptables(f"-t mangle -A PREROUTING -i wan ! -d {NETWORK}.255 -j NFQUEUE", "-t mangle -A POSTROUTING -o wan -j NFQUEUE")
+        self.end.iptables(f"-t mangle -A PREROUTING -i {self.device} ! -d {NETWORK}.255 -j NFQUEUE",
+                          f"-t mangle -A POSTROUTING -o {self.device} -j NFQUEUE")
 
     def traffic(self):
         """The bytes that the site has (received, sent)."""
@@ -34,9 +37,9 @@ class WanLine:
         self._is_down.value = True
 
     def reconnect(self, number=None):
-        """`number`: the last part of the router's new address. No connection survives such a change."""
+        """`number`: the last part of the new public address. No connection survives such a change."""
         if number:
-            self.router.set_address(f"{NETWORK}.{number}", GATEWAY, "wan")
+            self.end.set_address(f"{NETWORK}.{number}", GATEWAY, self.device)
         self._is_down.value = False
 
     def _carry(self, ready):
@@ -51,7 +54,7 @@ class WanLine:
             busy_until[direction] = max(busy_until[direction], time.monotonic()) + size / self.bytes_per_second
             directions[direction].append((busy_until[direction] + self.delay, packet))
 
-        with self.router.entered():
+        with self.end.entered():
             queue = NetfilterQueue()
             queue.bind(0, take, PACKETS_MAX, sock_len=4 << 20)
         ready.set()

@@ -16,23 +16,27 @@ def rows_of(results):
     return list(dict.fromkeys(row for amounts in results.values() for row in amounts))
 
 
+def is_compared(results, row):
+    return sum(row in amounts for amounts in results.values()) > 1
+
+
 def amount_text(amount):
     return f"{amount:,.0f}" if amount >= 100 else f"{amount:.1f}"
 
 
 def table(results, rows):
-    """The least amount of each row is bold."""
+    """If a row has several amounts, the least is bold."""
     lines = [["Workload", "Unit", *results], ["---", "---", *["---:"] * len(results)]]
     for row in rows:
         least = amount_text(min(amounts.get(row, math.inf) for amounts in results.values()))
         cells = [amount_text(amounts[row]) if row in amounts else "" for amounts in results.values()]
-        lines.append([*row, *(f"**{cell}**" if cell == least else cell for cell in cells)])
+        lines.append([*row, *(f"**{cell}**" if cell == least and is_compared(results, row) else cell for cell in cells)])
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 
 def plot(results, path):
     """One panel for each workload, because their units differ."""
-    rows = [row for row in rows_of(results) if not row[0].startswith(NOT_PLOTTED)]
+    rows = [row for row in rows_of(results) if is_compared(results, row) and not row[0].startswith(NOT_PLOTTED)]
     height = math.ceil(len(rows) / 2)
     pyplot.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "line", "font.size": 9})
     figure, panels = pyplot.subplots(height, 2, figsize=(8, 1.3 * height), sharey=True, layout="constrained")

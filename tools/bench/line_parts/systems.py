@@ -32,14 +32,19 @@ def version_of(program):
     return re.search(r"\d+\.\d+\.\d+", run(program, "--version").stdout)[0]
 
 
+def starling_title():
+    return f"Starling {version_of(BIN / 'starlingd')}"
+
+
 class System:
     """Subclasses provide title(), start_office(), which sets `writer`, and start_shop()."""
+    is_behind_nat = True
 
     def __init__(self, site, name):
         self.name, self.writer, self.other_shops = name, None, []
         self.office = site.add(f"{name}-office", next(free_numbers))
-        self.shop = site.add(f"{name}-shop", next(free_numbers), is_behind_nat=True)
-        self.line = WanLine(self.shop.router, ROUND_TRIP, BYTES_PER_SECOND)
+        self.shop = site.add(f"{name}-shop", next(free_numbers), is_behind_nat=self.is_behind_nat)
+        self.line = WanLine(self.shop, ROUND_TRIP, BYTES_PER_SECOND)
 
     def write(self, commands):
         for batch in itertools.batched(commands, PIPELINE):
@@ -74,12 +79,12 @@ class Starling(System):
 
     def __init__(self, site, name):
         super().__init__(site, name)
-        self.members = 2 if name == "starling" else int(name.removeprefix("star"))
-        self.other_shops = [site.add(f"{name}-shop{number}", next(free_numbers), is_behind_nat=True)
+        self.members = int(re.search(r"\d*$", name)[0] or 2)
+        self.other_shops = [site.add(f"{name}-shop{number}", next(free_numbers), is_behind_nat=self.is_behind_nat)
                             for number in range(2, self.members)]
 
     def title(self):
-        return f"Starling, {self.members} members" if self.other_shops else f"Starling {version_of(BIN / 'starlingd')}"
+        return f"Starling, {self.members} members" if self.other_shops else starling_title()
 
     def start_office(self):
         self.writer = self.office.start().wait_healthy().connect(TIMEOUT)
@@ -101,6 +106,18 @@ class Starling(System):
     def reported_bytes(self):
         members = self.shop.others() if self.shop.process else []
         return sum(member["traffic"]["bytes_in"] + member["traffic"]["bytes_out"] for member in members if "traffic" in member)
+
+
+class StarlingInVpn(Starling):
+    """Every host can reach every other, and each shop has a line of its own. The roles are set as the manual advises."""
+    is_behind_nat = False
+
+    def __init__(self, site, name):
+        super().__init__(site, name)
+        self.other_lines = [WanLine(shop, ROUND_TRIP, BYTES_PER_SECOND) for shop in self.other_shops]
+        self.office.settings["peers.role"] = "hub"
+        for shop in self.shop, *self.other_shops:
+            shop.settings["peers.role"] = "spoke"
 
 
 class Valkey(System):

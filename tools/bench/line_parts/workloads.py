@@ -74,13 +74,12 @@ class Workloads:
         """Returns {(workload, unit): amount}."""
         self.start(fills="fill" in parts and not self.system.other_shops)
         if "idle" in parts:
-            with self.measured("idle", "MB/month", 1e6 * IDLE / MONTH):
-                time.sleep(IDLE)
+            self.stay_idle("idle")
         commands = [name for name in ("SET", "HSET", "XADD") if name.lower() in parts]
         if commands:
             self.lose_packets()
         for name, size, rate in itertools.product(commands, (100, 1000), (1, 10)):
-            self.write_steadily(name, size, rate)
+            self.write_steadily(f"{name} of {size:,} B, {rate}/s", name, size, rate)
         if "document" in parts:
             self.change_document()
         if "outages" in parts:
@@ -98,7 +97,7 @@ class Workloads:
         carried, reported = sum(system.line.traffic()) - carried, system.reported_bytes() - reported
         self.results[workload, unit] = carried / bytes_per_unit
         remark = f" (the node reports {reported / bytes_per_unit:,.1f})" if reported else ""
-        print(f"{system.name:9} {workload:28} {carried / bytes_per_unit:10,.1f} {unit}{remark}", flush=True)
+        print(f"{system.name:9} {workload:36} {carried / bytes_per_unit:10,.1f} {unit}{remark}", flush=True)
 
     def finish(self, sets):
         self.system.await_arrival(sets)
@@ -119,6 +118,10 @@ class Workloads:
             self.finish(sets)
         time.sleep(SETTLING_OF_STAR if self.system.other_shops else SETTLING)
 
+    def stay_idle(self, workload):
+        with self.measured(workload, "MB/month", 1e6 * IDLE / MONTH):
+            time.sleep(IDLE)
+
     def lose_packets(self):
         """Every real connection has lost a packet at some time, and may behave differently afterwards."""
         self.system.line.disconnect()
@@ -128,7 +131,7 @@ class Workloads:
         self.system.line.reconnect()
         time.sleep(SETTLING)
 
-    def write_steadily(self, name, size, rate):
+    def write_steadily(self, workload, name, size, rate):
         moments = itertools.count(time.monotonic() + 1 / rate, 1 / rate)
 
         def write_for(seconds):
@@ -137,7 +140,7 @@ class Workloads:
                 sleep_until(next(moments))
 
         write_for(WARM_UP)
-        with self.measured(f"{name} of {size:,} B, {rate}/s", "bytes/write", WRITING * rate):
+        with self.measured(workload, "bytes/write", WRITING * rate):
             write_for(WRITING)
 
     def change_document(self):
