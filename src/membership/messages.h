@@ -62,6 +62,8 @@ enum class Role : std::uint8_t {
   temporary_hub,  // A spoke that stands in while no hub is reachable. Never stored.
 };
 
+constexpr Role acting_role(Role role) { return role == Role::temporary_hub ? Role::hub : role; }
+
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
 // incarnation replaces an older one, and only the member itself raises it. Incarnations are
 // compared modulo 2^64 (RFC 1982), so every claim can be refuted, however large its number.

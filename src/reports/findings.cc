@@ -171,7 +171,11 @@ bool is_own_former_id(const MemberStatus& member, const Status& status) {
 bool may_be_cut_off(const Status& status) {
   const bool is_spoke = status.members.front().role == membership::Role::spoke;
   return std::ranges::none_of(status.members, [&](const MemberStatus& member) {
-    return member.is_linked && (!is_spoke || member.role == membership::Role::hub);
+    if (!is_spoke) return member.is_linked;
+    // A distant member is shown as alive only while a neighbour, such as a gateway, leads to a hub.
+    return member.is_distant ? member.state == MemberState::alive
+                             : member.is_linked && membership::acting_role(member.role) ==
+                                                       membership::Role::hub;
   });
 }
 

@@ -27,10 +27,6 @@
 
 namespace starling::node {
 
-constexpr membership::Role acting_role(membership::Role role) {
-  return role == membership::Role::temporary_hub ? membership::Role::hub : role;
-}
-
 class Neighbours {
  public:
   // The references outlive this.
