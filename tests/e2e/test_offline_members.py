@@ -22,7 +22,7 @@ checks = Checks()
 def expect_skipped(node, names):
     for command in (CHECK, UPGRADE):
         done = node.cli(*command, "--within", "90s", "--json", check=True)
-        equal([member["name"] for member in json.loads(done.stdout)["ignored"]], names)
+        equal(sorted(member["name"] for member in json.loads(done.stdout)["ignored"]), names)
 
 
 def expect_refusal(node, *reasons):
@@ -76,11 +76,13 @@ def run(site, fast):
         shop.unblock()
         wait_for_state(shop, office, "alive")
         expect_skipped(shop, ["closed"])
-    with checks.case("an office whose shops are all off has nobody to be in sync with"):
+    with checks.case("an office whose shops are all off can be upgraded, but does not claim to be in sync"):
         for node in (shop, other):
             node.stop()
             wait_for_state(office, node, "left")
-        expect_refusal(office, "this node may be the one that is cut off")
+        expect_skipped(office, ["closed", "other", "shop"])
+        for command in (CHECK, UPGRADE):
+            contains(office.cli(*command, check=True).stdout, "nothing was compared")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:

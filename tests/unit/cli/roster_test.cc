@@ -97,9 +97,9 @@ TEST_CASE("--skip-offline skips a member only if nothing suggests that it is run
     closed.state = api::MemberState::left;
     CHECK(is_skipped(Milliseconds{1'000}));
   }
-  SUBCASE("this node reaches nobody") {
+  SUBCASE("this node reaches nobody, like an office at night") {
     open.state = api::MemberState::left;
-    CHECK_FALSE(is_skipped());
+    CHECK(is_skipped());
   }
   SUBCASE("this node is a spoke") {
     me.role = open.role = api::MemberRole::spoke;

@@ -52,11 +52,12 @@ bool is_spoke(const Roster& roster) {
   return roster.self() != nullptr && roster.self()->role == api::MemberRole::spoke;
 }
 
-// Members at a spoke's own site do not show that the site's line works.
+// Members at a spoke's own site do not show that the site's line works. An office, on the other
+// hand, is alone whenever its shops are closed.
 bool may_be_cut_off(const Roster& roster) {
-  return std::ranges::none_of(roster.members, [needs_hub = is_spoke(roster)](const Member& member) {
-    return !member.self && member.is_alive() && (!needs_hub || member.role == api::MemberRole::hub);
-  });
+  return is_spoke(roster) && std::ranges::none_of(roster.members, [](const Member& member) {
+           return member.is_alive() && member.role == api::MemberRole::hub;
+         });
 }
 
 // Why a member that is not alive may be running nevertheless; empty if nothing suggests that.

@@ -43,7 +43,7 @@ Outcome<Roster> ask_roster(Client& client);
 enum class Scope : std::uint8_t {
   alive,
   // All but those that are known to be offline. A member that may be running is not skipped, and
-  // none is if this node may be the one that is cut off.
+  // none is on a spoke that reaches no hub.
   not_offline,
   all,
 };

@@ -80,8 +80,13 @@ void list_offline(const Verdict& verdict, Output& output) {
   if (verdict.ignored.size() > doubts_shown_max) output.line(more_doubts(verdict.ignored.size()));
 }
 
+constexpr auto nothing_compared = "no other member is reachable, so nothing was compared";
+
+bool is_alone(const Verdict& verdict) { return verdict.members == 1 && !verdict.ignored.empty(); }
+
 void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
   const auto of_all = " of " + plural(verdict.members, "member", "members");
+  if (verdict.is_equal() && is_alone(verdict)) return output.line(nothing_compared);
   if (verdict.is_equal()) {
     output.line(output.painted(Paint::good, "in sync") + ": " + grouped(verdict.equal) + of_all +
                 " as of " + clock_text(verdict.cut.value_or(asked_cut) * 1000, false) + ", after " +
@@ -269,11 +274,11 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
         ": " + plural(members, "member", "members"));
   }
   list_offline(checked.verdict, output);
-  const auto* const evidence = checked.verdict.ignored.empty()
-                                   ? ": all members are alive and in sync"
-                                   : ": all other members are alive and in sync";
+  std::string evidence = "all other members are alive and in sync";
+  if (checked.verdict.ignored.empty()) evidence = "all members are alive and in sync";
+  if (is_alone(checked.verdict)) evidence = nothing_compared;
   output.line(blockers.empty()
-                  ? output.painted(Paint::good, "you can upgrade a host now") + evidence
+                  ? output.painted(Paint::good, "you can upgrade a host now") + ": " + evidence
                   : output.painted(Paint::bad, "do not upgrade now"));
   for (const auto& blocker : blockers)
     output.line(" !  " + escaped(blocker.name) + "   " + blocker.why);
@@ -299,8 +304,8 @@ Without --all, members that are not alive are skipped, but at least one other me
 sync (unless this node is the only member).
 
 --skip-offline is stricter. It skips and names the members that have stopped or are dead, but
-not one that may still be running. It skips none if this node may be the one that is cut off,
-because it reaches no other member, or is a spoke and reaches no hub.
+not one that may still be running. It skips none on a spoke that reaches no hub, because that
+node may be the one that is cut off.
 )"};
   auto& options = command.runs<Check>(run);
   command.add("--all", options.is_whole_roster, "Include members that are not alive");

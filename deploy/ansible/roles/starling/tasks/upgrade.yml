@@ -37,6 +37,12 @@
               --to {{ starling_version | quote }} --within {{ starling_equal_within | quote }}
           changed_when: false
 
+        - name: Count the members that this host reaches
+          ansible.builtin.command: starling members --json
+          register: starling_before
+          failed_when: false
+          changed_when: false
+
         - ansible.builtin.import_tasks: package.yml
 
     - ansible.builtin.import_tasks: facts.yml
@@ -51,6 +57,15 @@
       ansible.builtin.command: starling check --all --skip-offline --json --within {{ starling_equal_within }}
       register: starling_check
       changed_when: false
+
+    - name: Check that the upgrade has not cut this host off
+      ansible.builtin.assert:
+        that: (starling_check.stdout | from_json).members_equal > 1
+        fail_msg: "{{ inventory_hostname }} no longer reaches any member; run starling doctor there"
+        quiet: true
+      when:
+        - starling_before is not skipped
+        - (starling_before.stdout | from_json).members | selectattr('state', 'eq', 'alive') | list | length > 1
 
     - name: Name the members that were not checked
       ansible.builtin.debug:
