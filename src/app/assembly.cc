@@ -113,6 +113,7 @@ struct Assembly::Impl final : resp::World {
   void write_audit();
   void on_signal();
   void reload();
+  void retry_refused(core::Duration period);
   core::Result<void> reload_users();
   void restart_process(const std::string& topic, const std::string& reason,
                        core::Severity severity = core::Severity::alarm);
@@ -256,7 +257,8 @@ void Assembly::Impl::make_node() {
                                     prng.fork("join"));
   seeds = std::make_unique<SeedService>(
       SeedService::Parts{loop, *node, *driver, *secure_peers, *joins, settings,
-                         [this] { return hello(); }, notifier()},
+                         [this] { return hello(); }, notifier(),
+                         [this](const std::string& at) { network->links().retry_refused(at); }},
       prng.fork("seeds"));
   disk = std::make_unique<DiskMonitor>(
       DiskMonitor::Parts{loop, *workers, data_dir.store(), *node, *driver, on_store_error(),
@@ -289,28 +291,29 @@ void Assembly::Impl::submit(node::Event event) {
 }
 
 void Assembly::Impl::make_services() {
-  operators =
-      std::make_unique<OperatorService>(OperatorService::Parts{identity.id,
-                                                               loop,
-                                                               configuration,
-                                                               data_dir.store(),
-                                                               *workers,
-                                                               *secure_peers,
-                                                               address,
-                                                               *node,
-                                                               *driver,
-                                                               network->links(),
-                                                               monitor,
-                                                               *audit,
-                                                               *auditor,
-                                                               *rules,
-                                                               *anchoring,
-                                                               *joins,
-                                                               *tokens,
-                                                               [this] { return measure(); },
-                                                               [this] { return reload_users(); },
-                                                               notifier(),
-                                                               on_store_error()});
+  operators = std::make_unique<OperatorService>(
+      OperatorService::Parts{identity.id,
+                             loop,
+                             configuration,
+                             data_dir.store(),
+                             *workers,
+                             *secure_peers,
+                             address,
+                             *node,
+                             *driver,
+                             network->links(),
+                             monitor,
+                             *audit,
+                             *auditor,
+                             *rules,
+                             *anchoring,
+                             *joins,
+                             *tokens,
+                             [this] { return measure(); },
+                             [this] { return reload_users(); },
+                             notifier(),
+                             on_store_error(),
+                             std::bind_front(&Impl::retry_refused, this)});
   clients =
       std::make_unique<resp::RespServer>(loop, configuration.resp_settings(), *this, *operators);
   load_meter =
@@ -454,8 +457,14 @@ core::Result<void> Assembly::Impl::reload_users() {
   return {};
 }
 
+void Assembly::Impl::retry_refused(core::Duration period) {
+  network->links().retry_all_refused(period);
+  seeds->retry_now();
+}
+
 void Assembly::Impl::reload() {
   if (shutdown->has_begun()) return;
+  retry_refused({});
   if (has_started) supervisor.reloading();
   const auto level = settings.log.level;
   const auto changes = configuration.read_again();

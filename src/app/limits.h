@@ -1,6 +1,7 @@
 #pragma once
 // Limits used only by app/, with the reason for each. See core/limits.h for shared limits.
 
+#include <chrono>
 #include <cstddef>
 
 #include "core/limits.h"
@@ -15,6 +16,11 @@ inline constexpr std::size_t worker_jobs_max = 2 * core::limits::pending_operati
 // Vouchers in one hello, see core::limits::hello_bytes_max.
 inline constexpr std::size_t vouchers_max = 4;
 
+// A refused probe takes about 11 kB, so this pause limits the cost to some 16 MB a month.
+inline constexpr auto seed_refused_pause_most = std::chrono::minutes{30};
+// After `starling invite`, a node dials the addresses that refuse it without long pauses for this
+// long. If it is behind NAT, the invited host has to wait for such a connection.
+inline constexpr auto invited_host_dialled_for = std::chrono::hours{1};
 // Seeds probed concurrently. Each probe costs a handshake.
 inline constexpr std::size_t seed_probes_max = 8;
 // Addresses in one round. A DNS answer has 64 KiB at most, which is room for about this many.

@@ -6,6 +6,7 @@
 #include "anchors/tally.h"
 #include "api/report.h"
 #include "app/data_dir/backup.h"
+#include "app/limits.h"
 #include "app/runtime/submit_job.h"
 #include "reports/report_json.h"
 #include "reports/rules_json.h"
@@ -84,6 +85,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
   if (auto fine = parts_.secure_peers.check_in_cluster(); !fine)
     return done(std::unexpected(fine.error()));
   if (is_missing_permit("invite", answer)) return;
+  parts_.retry_refused(limits::invited_host_dialled_for);
   invitations.make(request.uses, request.valid_for, parts_.address.all(), done);
 }
 
@@ -98,6 +100,7 @@ void OperatorService::meet(node::LocalMeet request) {
       result->text += "; " + failure->second.why;
     request.reply_to.answer(std::move(reply));
   };
+  parts_.retry_refused({});
   parts_.driver.deliver(std::move(request));
 }
 
@@ -246,6 +249,7 @@ void OperatorService::answer_from_worker(bool& is_busy, const node::OnReply& ans
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::JoinRequest& request) {
   parts_.joins.join(reply_to, request.invitation, request.options);
+  parts_.retry_refused({});  // If this node is still a member, it only needs a link.
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::TokenCommand& request) {

@@ -44,6 +44,8 @@ class OperatorService final : public resp::Administration {
     std::function<core::Result<void>()> load_users;
     std::function<void(const core::Notice&)> notice;
     std::function<void(const core::Error&)> give_up;
+    // Contacts the seeds and peers that have refused this node. See LinkPool::retry_all_refused.
+    std::function<void(core::Duration period)> retry_refused;
   };
   explicit OperatorService(Parts parts) : parts_{std::move(parts)} {}
 

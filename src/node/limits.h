@@ -72,9 +72,6 @@ inline constexpr std::size_t rescue_chunk_records = 64;
 inline constexpr std::size_t rescue_jobs_max = 64;
 
 // ---- links ------------------------------------------------------------------------------------
-// A link whose shortest round trip is this long has left the local network. Wi-Fi reaches 2 to 5
-// ms.
-inline constexpr auto metered_round_trip = 10ms;
 // After records have arrived or been lost outside of rumours, metered links compare roots for this
 // many cuts. By then the newest of these records is in a settled cut.
 inline constexpr std::uint64_t metered_hurry_cuts = 4;

@@ -133,7 +133,8 @@ Status Node::status(core::Now now, Members members) {
   status.forgotten_ids = joining_.roster().forgotten_count();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
   status.is_joiner = joining_.is_joiner() || readiness_.is_returning();
-  status.refused_peers = refused_peers_.list(clock_.instant());
+  status.refused_peers = refused_peers_.list(
+      clock_.instant(), [this](const auto& address) { return shared_.links.is_dialled(address); });
   status.conflict_rules = storage_.shared_conflict_rules();
   status.former_origin = joining_.former_origin();
   // A store restored from another member's backup had the id of that member, which may be

@@ -527,7 +527,7 @@ void refused(const Status& status, Findings& findings) {
     const bool rejoins = peer.code == node::LinkRefusal::return_later;
     findings.push_back(
         {"refused", is_needed ? Level::failure : Level::warning,
-         "no link to " + name + peer.address + ": " + peer.reason,
+         "no link to " + name + peer.address + ": " + peer.reason + node::retry_text(peer.retry_in),
          rejoins
              ? "wait; if this lasts, run starling doctor on a member to see what blocks the purge"
              : "fix the cause given in this message"});

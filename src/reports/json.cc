@@ -139,7 +139,7 @@ std::vector<api::RefusedPeer> refused_peers_of(const node::Status& status) {
     peers.push_back(
         {.name = peer.name,
          .address = peer.address,
-         .reason = peer.reason,
+         .reason = peer.reason + node::retry_text(peer.retry_in),
          .heard_ago_ms = ms_of(peer.heard_ago),
          .reason_code = has_forgotten_us ? api::Reason::node_forgotten : api::Reason::other});
   }

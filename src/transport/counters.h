@@ -4,10 +4,21 @@
 #include <cstdint>
 
 #include "identity/secure_stream.h"
+#include "pacing/traffic.h"
 
 namespace starling::transport {
 
+// Counts the connections that belong to no link: refused handshakes, seed probes and joins.
+struct AttemptTraffic {
+  pacing::Traffic all;      // In IP packets.
+  pacing::Traffic distant;  // The part whose path a link would treat as metered.
+
+  // Call it just before the stream is closed.
+  void add(identity::SecureStream& stream);
+};
+
 struct LinkCounters : identity::StreamTraffic {
+  AttemptTraffic attempts;
   // Outgoing frames that were not sent.
   std::uint64_t dropped_no_link = 0;
   std::uint64_t dropped_queue_full = 0;

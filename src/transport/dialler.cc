@@ -24,7 +24,7 @@ void Dialler::set_metered_retries(std::optional<core::Duration> round_trip) {
 void Dialler::try_soon() {
   metered_tries_ = 0;
   if (direct_.is_active() || proxied_.is_active()) return;
-  timer_.arm(std::max(loop_.now().instant, may_try_at_));
+  timer_.arm(std::max({loop_.now().instant, may_try_at_, held_until_}));
 }
 
 void Dialler::try_later() {
@@ -32,12 +32,7 @@ void Dialler::try_later() {
   auto pause = backoff_.next();
   if (is_hurried_)
     pause = std::min(pause, metered_round_trip_ ? limits::metered_hurried_pause : options_.spacing);
-  timer_.arm(std::max(loop_.now().instant + pause, may_try_at_));
-}
-
-void Dialler::hold_off() {
-  hold_off_ = std::clamp<core::Duration>(2 * hold_off_, limits::hold_off_min, limits::hold_off_max);
-  may_try_at_ = loop_.now().instant + hold_off_;
+  timer_.arm(std::max({loop_.now().instant + pause, may_try_at_, held_until_}));
 }
 
 void Dialler::rest() {

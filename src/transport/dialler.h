@@ -69,15 +69,13 @@ class Dialler {
   // Saves traffic on a metered path with this round-trip time: most attempts send a single packet,
   // and hurried attempts are several seconds apart. Pass nullopt for an unmetered path.
   void set_metered_retries(std::optional<core::Duration> round_trip);
-  // The peer has asked this node to wait. Delays the next try, longer with each call.
-  void hold_off();
+  // The address has refused this node. Later calls of try_soon() and try_later() wait until `at`.
+  void hold_until(core::Instant at) { held_until_ = at; }
+  bool is_held() const { return loop_.now().instant < held_until_; }
   // Abandons a try in progress and waits for try_later().
   void rest();
   // The connection worked: the next failure starts with the shortest backoff.
-  void on_good() {
-    backoff_.reset();
-    hold_off_ = {};
-  }
+  void on_good() { backoff_.reset(); }
 
   const std::string& address() const { return address_; }
 
@@ -103,7 +101,7 @@ class Dialler {
   pacing::Backoff backoff_;
   DialHandlers handlers_;
   core::Instant may_try_at_{};
-  core::Duration hold_off_{};
+  core::Instant held_until_{};
   bool is_hurried_ = false;
   std::optional<core::Duration> metered_round_trip_;
   std::size_t metered_tries_ = 0;

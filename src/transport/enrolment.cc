@@ -38,7 +38,7 @@ struct Enrolment::Proof {
 Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
                      JoinCredential credential, wire::Hello self, const core::Prng& prng,
                      std::move_only_function<void(Outcome)> callback, core::Duration wait,
-                     ProxyOptions proxy)
+                     ProxyOptions proxy, EnrolmentHistory history)
     : loop_{loop},
       workers_{workers},
       tls_{tls},
@@ -49,6 +49,8 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
       callback_{std::move(callback)},
       waits_until_{loop.now().instant + wait},
       proxy_{proxy},
+      counters_{history.counters != nullptr ? *history.counters : own_counters_},
+      refusals_{history.refusals},
       timeout_{loop, [this] { on_unreachable("timed out waiting for a response"); }},
       next_try_{loop, [this] { try_address(); }},
       report_{loop, [this] {
@@ -74,7 +76,10 @@ void Enrolment::try_address() {
       DialHandlers{
           [this](std::unique_ptr<net::ByteStream> stream) { on_connected(std::move(stream)); },
           [this](const std::string& why) { on_unreachable(why); }});
-  timeout_.arm(loop_.now().instant + answer_timeout);
+  const auto now = loop_.now().instant;
+  if (refusals_ != nullptr && now < refusals_->retry_at(address))
+    return on_unreachable("not tried, because its recent handshakes have failed");
+  timeout_.arm(now + answer_timeout);
   dialler_->try_soon();
 }
 
@@ -200,11 +205,16 @@ void Enrolment::on_unreachable(const std::string& why) {
   if (outcome_) return;
   failure_ += (failure_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
   dialler_->rest();
-  if (stream_) stream_->close();
+  const bool was_connected = is_connected_;
+  close_stream();
   abandon_proof();
-  const bool was_connected = std::exchange(is_connected_, false);
   timeout_.disarm();
   const auto now = loop_.now().instant;
+  if (refusals_ != nullptr && was_connected && !is_incoming_) {
+    // Each attempt has a new TLS context, so its handshake is about three times a resumed one.
+    refusals_->on_refused(address(), {.cause = member_key_, .is_temporary = true, .shares = 3},
+                          now);
+  }
   if (!invitation()) {
     // A peer that has timed out instead must not hold this host up several times.
     const bool is_dropped = was_connected && now < connected_at_ + connect_timeout;
@@ -223,13 +233,19 @@ void Enrolment::on_unreachable(const std::string& why) {
   end(core::fail(core::Errc::unavailable, "the inviting member cannot be reached: " + failure_));
 }
 
+void Enrolment::close_stream() {
+  if (!std::exchange(is_connected_, false)) return;
+  counters_.attempts.add(*stream_);
+  stream_->close();
+}
+
 void Enrolment::end(Outcome outcome) {
   if (outcome_) return;
   outcome_ = std::move(outcome);
   abandon_proof();
   timeout_.disarm();
   dialler_->rest();
-  if (stream_) stream_->close();
+  close_stream();
   report_.arm(loop_.now().instant);
 }
 

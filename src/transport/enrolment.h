@@ -22,6 +22,7 @@
 #include "net/event_loop.h"
 #include "net/watches.h"
 #include "net/worker_pool.h"
+#include "pacing/refusal_backoff.h"
 #include "transport/counters.h"
 #include "transport/dialler.h"
 #include "transport/framing.h"
@@ -36,6 +37,13 @@ struct TokenAt {
 };
 using JoinCredential = std::variant<identity::Invitation, TokenAt>;
 
+// State that outlives a single enrolment. Each part may be null.
+struct EnrolmentHistory {
+  LinkCounters* counters = nullptr;
+  // For an invitation that is retried unattended: the addresses at which handshakes have failed.
+  pacing::RefusalBackoff* refusals = nullptr;
+};
+
 class Enrolment {
  public:
   // Errors are human-readable. The code is `unavailable` if the member is unreachable.
@@ -47,7 +55,7 @@ class Enrolment {
   Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
             JoinCredential credential, wire::Hello self, const core::Prng& prng,
             std::move_only_function<void(Outcome)> callback, core::Duration wait = {},
-            ProxyOptions proxy = {});
+            ProxyOptions proxy = {}, EnrolmentHistory history = {});
   ~Enrolment();
 
   // `work` runs on a worker before the pass is sent. Its error ends the enrolment.
@@ -81,6 +89,7 @@ class Enrolment {
   bool on_payload(core::BytesView payload);
   // The member cannot be reached at this address: tries the next one.
   void on_unreachable(const std::string& why);
+  void close_stream();
   void end(Outcome outcome);
 
   net::EventLoop& loop_;
@@ -104,7 +113,9 @@ class Enrolment {
   // Shared with the worker that makes it. Replaced with each connection.
   struct Proof;
   std::shared_ptr<Proof> proof_;
-  LinkCounters counters_;
+  LinkCounters own_counters_;  // Used if the history has none.
+  LinkCounters& counters_;
+  pacing::RefusalBackoff* const refusals_;
   bool has_greeted_ = false;  // The member has sent its hello.
   FrameReader reader_{core::limits::welcome_bytes_max};
   std::unique_ptr<Dialler> dialler_;

@@ -90,10 +90,12 @@ inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
 // Links recover quickly from a short outage. A long outage costs four attempts a minute.
 inline constexpr auto link_retry_least = 200ms;
 inline constexpr auto link_retry_most = 15s;
-// A host that must wait for a purge pays a handshake for each attempt. The purge usually takes a
-// minute, but can take a day, so the pause doubles.
-inline constexpr auto hold_off_min = 15s;
-inline constexpr auto hold_off_max = 240s;
+// A refused handshake takes about 5 kB, so this pause limits the cost to some 22 MB a month.
+inline constexpr auto refused_pause_most = 10min;
+// Within a cluster, the two ends also exchange vouchers, which multiplies the cost and the pause.
+inline constexpr std::size_t refused_voucher_factor = 3;
+// At most about this many members dial the same host. They share its budget for refusals.
+inline constexpr std::size_t refused_callers_max = 9;
 // Least time between two attempts to connect to one address.
 inline constexpr auto link_try_spacing = 1s;
 // A metered retry ends before the kernel repeats its first packet, which it does after a second.

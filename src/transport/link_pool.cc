@@ -13,6 +13,7 @@
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "net/listener.h"
+#include "pacing/refusal_backoff.h"
 #include "transport/admission.h"
 #include "transport/limits.h"
 #include "transport/message_codec.h"
@@ -78,6 +79,7 @@ struct LinkPool::Impl final : LinkOwner {
   pacing::TrafficByPeer traffic;
 
   std::map<membership::Address, Dialled> dialled;
+  pacing::RefusalBackoff refusals{limits::refused_pause_most};
   Links greeting;  // Connections in their handshake.
   std::uint64_t connections = 0;
   SilentConnections silent;
@@ -217,12 +219,10 @@ struct LinkPool::Impl final : LinkOwner {
 
   void on_refused(const PeerLink& link, node::LinkRefusal reason, bool is_by_peer) override {
     const auto peer = link.peer().node;
+    const auto pause = back_off(link, reason);
     const bool is_copied = reason == node::LinkRefusal::copied;
     if (is_copied && (is_by_peer || peer == terms.self.node)) return sink(node::CopyFound{});
     if (is_copied) close_other_links(link);
-    auto* const entry = dialled_by(link);
-    if (entry != nullptr && is_by_peer && reason == node::LinkRefusal::return_later)
-      entry->dialler->hold_off();
     auto where = address_dialled(link);
     // The port of an incoming connection says nothing about the peer.
     if (where.empty()) {
@@ -231,7 +231,42 @@ struct LinkPool::Impl final : LinkOwner {
     }
     const bool is_member = is_copied || is_by_peer;
     sink(node::PeerRefused{std::move(where), is_member ? peer : core::NodeId{}, reason, is_by_peer,
-                           is_copied ? link.keys() : std::vector<core::Bytes>{}});
+                           is_copied ? link.keys() : std::vector<core::Bytes>{}, pause});
+  }
+
+  // Returns the pause before the link's address is dialled again; zero if the peer has dialled.
+  core::Duration back_off(const PeerLink& link, node::LinkRefusal reason) {
+    const auto* const entry = dialled_by(link);
+    if (entry == nullptr) return {};
+    const auto& address = entry->dialler->address();
+    std::string cause{node::word_of(reason)};
+    if (reason != node::LinkRefusal::not_encrypted) cause += link.tls().peer_key();
+    const auto now = loop.now().instant;
+    const bool is_foreign =
+        reason == node::LinkRefusal::other_cluster || reason == node::LinkRefusal::not_encrypted;
+    const auto shares = likely_callers() * (is_foreign ? 1 : limits::refused_voucher_factor);
+    const auto pause = refusals.on_refused(
+        address, {.cause = cause, .is_temporary = is_temporary(reason), .shares = shares}, now);
+    entry->dialler->hold_until(now + pause);
+    return pause;
+  }
+
+  // The nodes that this one has links to probably dial the same address, and the host there pays
+  // for all of them. But a site that is cut off must find its way back soon.
+  std::size_t likely_callers() const {
+    const auto is_metered = [](const auto& one) { return one.second->is_metered(); };
+    if (std::ranges::none_of(up, is_metered)) return 1;
+    return std::min(up.size() + 1, limits::refused_callers_max);
+  }
+
+  // Call it when `refusals` may have ended the pause of this address.
+  void update_hold(const membership::Address& address) {
+    const auto found = dialled.find(address);
+    if (found == dialled.end()) return;
+    auto& entry = found->second;
+    const bool was_held = entry.dialler->is_held();
+    entry.dialler->hold_until(refusals.retry_at(address));
+    if (was_held && entry.link == nullptr && misses_peer(entry)) entry.dialler->try_soon();
   }
 
   // The other process of a copied store must learn of it from its next hello. Its last one may have
@@ -255,7 +290,10 @@ struct LinkPool::Impl final : LinkOwner {
       const auto found = std::ranges::find(greeting, number, &PeerLink::number);
       if (found == greeting.end()) return;
       // The host restarts as a member, and may have no way to this node.
-      if (auto* const entry = dialled_by(**found); entry && is_admitted) entry->dialler->on_good();
+      if (auto* const entry = dialled_by(**found); entry && is_admitted) {
+        entry->dialler->on_good();
+        forget_refusals_at(entry->dialler->address());
+      }
       (*found)->answer(welcome);
     };
     const auto& hello = link.peer();
@@ -268,6 +306,11 @@ struct LinkPool::Impl final : LinkOwner {
     terms.security.answer_token({hello.token_proof, link.tls().binding(), key, hello.node,
                                  hello.is_probe, hello.wants_signature, is_outdated},
                                 answer);
+  }
+
+  void forget_refusals_at(const membership::Address& address) {
+    refusals.on_accepted(address);
+    update_hold(address);
   }
 
   // Empty when the peer dialled.
@@ -331,6 +374,8 @@ struct LinkPool::Impl final : LinkOwner {
       entry->dialler->set_hurried(false);
       entry->dialler->set_metered_retries({});
     }
+    forget_refusals_at(link.peer().address);
+    forget_refusals_at(met_at(link));
     report_up(link, link.has_continued());
     note_resumption(link);
   }
@@ -684,7 +729,20 @@ void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
       in.note_resumption(*link);
     }
   }
+  // If the roster has a new member there, this node may have been the one to refuse.
+  if (peer) in.refusals.on_change(address, core::to_text(peer));
+  entry.dialler->hold_until(in.refusals.retry_at(address));
   if (entry.link == nullptr && in.misses_peer(entry)) entry.dialler->try_soon();
+}
+
+void LinkPool::retry_refused(const membership::Address& address) {
+  impl_->refusals.end_pause(address);
+  impl_->update_hold(address);
+}
+
+void LinkPool::retry_all_refused(core::Duration period) {
+  impl_->refusals.suspend(impl_->loop.now().instant + period);
+  for (const auto& [address, entry] : impl_->dialled) impl_->update_hold(address);
 }
 
 void LinkPool::test(const membership::Address& address) {
@@ -754,6 +812,7 @@ void LinkPool::renew(const std::string& reason) {
   while (!impl_->greeting.empty()) impl_->bury(impl_->take(*impl_->greeting.front()));
   while (!impl_->asleep.empty()) drop(impl_->asleep.begin()->first, reason);
   while (!impl_->up.empty()) drop(impl_->up.begin()->first, reason);
+  retry_all_refused();
 }
 
 void LinkPool::on_datagram(core::NodeId peer) {
@@ -781,6 +840,7 @@ void LinkPool::on_datagram(core::NodeId peer) {
 void LinkPool::move(const membership::Address& address) {
   auto& in = *impl_;
   in.terms.self.address = address;
+  retry_all_refused();  // In another network, the same address may be another host.
   std::vector<core::NodeId> cut_off;
   for (const auto& [peer, link] : in.up) {
     if (link->stream().is_cut_off()) cut_off.push_back(peer);

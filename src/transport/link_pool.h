@@ -14,6 +14,9 @@
 // If two nodes connect to each other concurrently, they keep the connection opened by the smaller
 // id. A new connection from an already linked peer replaces the link: a peer only sends its hello
 // when it has no link to this node, so the old link must be dead.
+//
+// An address at which the handshake ends in a refusal is dialled less and less often
+// (pacing/refusal_backoff.h), even if it is undialled and dialled again.
 
 #include <bitset>
 #include <functional>
@@ -89,6 +92,10 @@ class LinkPool {
 
   // See node::Dial. Dialling an address again makes the next try start soon.
   void dial(const membership::Address& address, core::NodeId peer = {});
+  // Dials an address that has refused this node once more, without waiting for its pause to end.
+  void retry_refused(const membership::Address& address);
+  // The same for all such addresses. For `period`, they are then dialled as if they did not answer.
+  void retry_all_refused(core::Duration period = {});
   // See node::Dial::is_test.
   void test(const membership::Address& address);
   // Stops connecting to `address`, unless another peer is expected there. An established link stays

@@ -30,10 +30,6 @@ constexpr core::Duration repetition_pause = std::chrono::seconds{1};
 constexpr core::Duration round_trip_most = std::chrono::milliseconds{1500};
 constexpr core::Duration sign_pause_max = std::chrono::seconds{5};
 
-bool is_temporary(LinkRefusal reason) {
-  return reason == LinkRefusal::absent || reason == LinkRefusal::return_later;
-}
-
 std::shared_ptr<identity::TlsSession> session_for(const LinkTerms& terms, Side side,
                                                   const net::ByteStream& stream) {
   const auto& security = terms.security;
@@ -166,7 +162,12 @@ void PeerLink::report_traffic() {
 }
 
 void PeerLink::close() {
-  report_traffic();
+  const bool is_refused = state_ == State::refusing || peer_.refusal != LinkRefusal::none;
+  if (state_ != State::closed && (is_refused || keys_.empty())) {
+    counters_.attempts.add(stream_);
+  } else {
+    report_traffic();
+  }
   state_ = State::closed;
   timer_.disarm();
   follow_up_.disarm();

@@ -132,6 +132,7 @@ class PeerLink {
   void note_waiting_client();
   // See node::SetMetered.
   void set_metered(bool is_metered);
+  bool is_metered() const { return is_metered_; }
 
   // Replies to an invitation and ends the connection.
   void answer(const wire::Welcome& welcome);

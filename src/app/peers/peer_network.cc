@@ -1,6 +1,15 @@
 #include "app/peers/peer_network.h"
 
 namespace starling::app {
+namespace {
+
+pacing::Traffic metered_part_of(const transport::AttemptTraffic& attempts,
+                                const config::PeerOptions& peers) {
+  if (!peers.metering) return attempts.distant;
+  return peers.metering == node::Metering::always ? attempts.all : pacing::Traffic{};
+}
+
+}
 
 transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers) {
   return {.server = peers.proxy ? &*peers.proxy : nullptr,
@@ -71,8 +80,12 @@ void PeerNetwork::count_traffic(const node::Status& status) {
 void PeerNetwork::measure(reports::Daemon& daemon) const {
   const auto counted = links_->counters();
   const auto sent = datagrams_->counters();
-  daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};
+  daemon.peer_bytes = {sent.bytes_in, sent.bytes_out};
   daemon.metered_bytes = link_costs_.metered();
+  for (const auto* const streams : {&counted, &parts_.secure_peers.enrolment_counters()}) {
+    daemon.peer_bytes += {streams->bytes_in, streams->bytes_out};
+    daemon.metered_bytes += metered_part_of(streams->attempts, parts_.settings);
+  }
   daemon.link_costs = link_costs_.by_peer();
   daemon.link_queue_bytes = links_->queued_bytes();
   for (const auto& [address, failure] : links_->proxy_failures())

@@ -159,9 +159,9 @@ void SecurePeers::ask_membership(identity::Invitation invitation, const wire::He
     done(std::unexpected(said));
   };
   attempt_ = std::make_unique<Attempt>(invitation, self, prng);
-  attempt_->enrolment =
-      std::make_unique<transport::Enrolment>(loop_, workers_, *tls_, invitation, self, prng,
-                                             std::move(on_answer), core::Duration{}, proxy_);
+  attempt_->enrolment = std::make_unique<transport::Enrolment>(
+      loop_, workers_, *tls_, invitation, self, prng, std::move(on_answer), core::Duration{},
+      proxy_, enrolment_history());
 }
 
 void SecurePeers::join(const transport::JoinCredential& credential, const wire::Hello& self,
@@ -186,11 +186,17 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
         attempt.enrolment = std::make_unique<transport::Enrolment>(
             loop_, workers_, *attempt.tls, attempt.credential, attempt.self, attempt.prng,
             [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait,
-            proxy_);
+            proxy_, enrolment_history());
         attempt.enrolment->before_pass(
             std::bind_front(bind_next_key, data_dir_, invitation_id_of(attempt.credential)));
       });
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
+}
+
+// An operator's join tries every address, whatever has happened before.
+transport::EnrolmentHistory SecurePeers::enrolment_history() {
+  return {.counters = &enrolment_counters_,
+          .refusals = accepts_only_inviter_ ? &refusals_ : nullptr};
 }
 
 Admission SecurePeers::admission_by(const wire::Welcome& welcome) const {

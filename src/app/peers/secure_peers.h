@@ -48,6 +48,9 @@ class SecurePeers {
   const transport::Security& security() const { return security_; }
   transport::SealedChannels& channels() { return channels_; }
 
+  // Of seed probes and joins.
+  const transport::LinkCounters& enrolment_counters() const { return enrolment_counters_; }
+
   // Valid after follow().
   Invitations& invitations() { return *invitations_; }
 
@@ -132,6 +135,7 @@ class SecurePeers {
                std::move_only_function<void(wire::Welcome)> answer);
   wire::Welcome welcome_with(core::Bytes voucher) const;
   bool is_joining() const;
+  transport::EnrolmentHistory enrolment_history();
   // Fails during a rotation, which would void a new voucher. Check it before and after signing.
   core::Result<void> check_key_stays() const;
   node::PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
@@ -162,6 +166,8 @@ class SecurePeers {
   transport::SealedChannels channels_;
   transport::Security security_;
   transport::ProxyOptions proxy_;
+  transport::LinkCounters enrolment_counters_;
+  pacing::RefusalBackoff refusals_{transport::limits::refused_pause_most};
   net::SocketAddress listen_{};
   const node::Node* node_ = nullptr;
   std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };

@@ -40,7 +40,7 @@ std::unique_ptr<transport::Enrolment> SecurePeers::probe(
   };
   auto enrolment = std::make_unique<transport::Enrolment>(
       loop_, workers_, *tls_, transport::TokenAt{*token_, address, listen_}, std::move(hello), prng,
-      std::move(on_answer), core::Duration{}, proxy_);
+      std::move(on_answer), core::Duration{}, proxy_, enrolment_history());
   *running = enrolment.get();
   return enrolment;
 }

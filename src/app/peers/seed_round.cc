@@ -116,6 +116,7 @@ void SeedRound::on_resolved(const std::string& seed, const net::NameLookup::Reso
 void SeedRound::on_answer(const std::string& address,
                           const core::Result<SecurePeers::Probed>& answer) {
   const auto report = answer ? decode_report(answer->report) : std::unexpected(answer.error());
+  if (report || report.error().code != core::Errc::unavailable) connected_.insert(address);
   if (!report) {
     answers_.push_back(answer_of_failure(address, report.error()));
   } else if (report->run != options_.self.run) {

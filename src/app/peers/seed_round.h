@@ -35,6 +35,8 @@ class SeedRound {
 
   // Whether DNS has answered, but a seed has not. The answer may then have come from a stale cache.
   bool suspects_stale_dns() const;
+  // Whether a host has accepted the connection, so that the probe has cost a handshake.
+  bool has_connected_to(const std::string& address) const { return connected_.contains(address); }
 
  private:
   void on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved);
@@ -51,6 +53,7 @@ class SeedRound {
   std::vector<std::string> unasked_;
   std::map<std::string, std::unique_ptr<transport::Enrolment>> probes_;
   Answers answers_;
+  std::set<std::string> connected_;
   bool has_dns_answer_ = false;
   net::Timer next_step_{loop_, [this] { advance(); }};
 };

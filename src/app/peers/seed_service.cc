@@ -150,6 +150,7 @@ void SeedService::watch_absentees(const node::Status& status) {
   own_hubs_.clear();
   if (need_ != Need::absentees || pause_ <= seed_pause_unanswered) return;
   pause_ = seed_pause_unanswered;
+  held_until_ = {};
   if (phase_ == Phase::resting) rest({});
 }
 
@@ -164,6 +165,14 @@ void SeedService::on_status(const node::Status& status) {
       (!has_asked_ || awaits_dns_ || parts_.joins.state() != JoinService::State::idle);
   if (may_find_members && status.readiness == node::Readiness::searching)
     parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
+  const auto token_id = parts_.peers.token().transform(&identity::JoinToken::id);
+  const bool has_new_token = std::exchange(token_id_, token_id) != token_id;
+  if (has_new_token || need == Need::none)
+    refusals_ = pacing::RefusalBackoff{limits::seed_refused_pause_most};
+  if (has_new_token && has_asked_) {
+    pause_ = seed_pause_min;
+    retry_now();
+  }
   if (std::exchange(need_, need) == need) return;
   problem_ = need == Need::cluster ? "it is contacting its seeds" : "";
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
@@ -171,7 +180,22 @@ void SeedService::on_status(const node::Status& status) {
   if (phase_ != Phase::resting) return;
   auto wait = may_be_dialled ? old_addresses_wait : 0s;
   if (need == Need::confirmation) wait = confirmation_pause(status);
-  next_round_.arm(parts_.loop.now().instant + wait);
+  ask_at(parts_.loop.now().instant + wait);
+}
+
+void SeedService::retry_now() {
+  held_until_ = {};
+  if (phase_ == Phase::resting) ask_at(parts_.loop.now().instant);
+}
+
+void SeedService::ask_at(core::Instant at) {
+  next_round_at_ = at;
+  next_round_.arm(at);
+}
+
+std::string SeedService::problem() const {
+  if (problem_.empty()) return {};
+  return problem_ + node::retry_text(next_round_at_ - parts_.loop.now().instant);
 }
 
 void SeedService::stop() {
@@ -216,6 +240,7 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   on_status(status);
   awaits_dns_ = status.readiness == node::Readiness::searching && status.uptime < stale_dns_wait &&
                 round_->suspects_stale_dns();
+  back_off(answers, status);
   round_.reset();
   const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.kind == SeedAnswer::Kind::reported || answer.kind == SeedAnswer::Kind::refused;
@@ -239,6 +264,34 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   }
   if (need_ == Need::absentees) return seek_absentees(answers, status);
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
+}
+
+// The whole round waits, because a decision needs the answers of all seeds. So the seed whose
+// answer has changed last sets the pace.
+void SeedService::back_off(const SeedRound::Answers& answers, const node::Status& status) {
+  const auto& settings = parts_.settings;
+  // Founders must notice each other soon, however late the last one starts.
+  const bool may_found = (need_ == Need::cluster || needs_source(status)) &&
+                         settings.peers.founders.contains(settings.name);
+  const bool has_link = std::ranges::any_of(
+      status.members, [](const auto& member) { return !member.is_self && member.is_linked; });
+  // Unless a report gets such a node in, it is as good as a refusal.
+  const bool is_outside = need_ == Need::readmission || (!has_link && !may_found);
+  const auto now = parts_.loop.now().instant;
+  std::optional<core::Instant> earliest;
+  for (const auto& [address, kind, report, error, is_signed] : answers) {
+    if (!round_->has_connected_to(address)) continue;
+    if (kind == SeedAnswer::Kind::reported && !is_outside) continue;
+    const bool is_final = kind == SeedAnswer::Kind::refused || need_ == Need::readmission;
+    const pacing::RefusalBackoff::Refusal refusal{
+        .cause = fmt::format("{} {} {} {}", std::to_underlying(need_), std::to_underlying(kind),
+                             report.run, std::to_underlying(report.stage)),
+        .is_temporary = !is_final,
+        // A node that has had a cluster also dials its members.
+        .shares = need_ == Need::cluster ? 1U : 2U};
+    core::keep_earlier(earliest, std::optional{now + refusals_.on_refused(address, refusal, now)});
+  }
+  held_until_ = earliest.value_or(now);
 }
 
 void SeedService::seek_cluster(const SeedRound::Answers& answers) {
@@ -375,6 +428,7 @@ void SeedService::rejoin(const SeedAnswer& member) {
 
 void SeedService::dial(const std::string& address, std::string problem) {
   if (phase_ == Phase::stopped) return;
+  parts_.retry_link(address);
   parts_.driver.deliver(node::LocalMeet{{{}, [](const node::LocalReply&) {}}, address});
   rest(std::move(problem));
 }
@@ -385,19 +439,22 @@ void SeedService::rest(std::string problem) {
   has_asked_ = true;
   if (need_ == Need::none) return;
   if (need_ == Need::absentees) problem.clear();  // As far as it knows, this node need not join.
-  if (!problem.empty() && problem != problem_) {
+  const auto now = parts_.loop.now().instant;
+  // Nodes that start together must not ask together.
+  const auto percent = 50 + static_cast<int>(prng_.below(50));
+  ask_at(std::max(now + pause_ * percent / 100, held_until_));
+  const auto retry = node::retry_text(held_until_ - now);
+  if (!problem.empty() && (problem != problem_ || !retry.empty())) {
     parts_.notice(need_ == Need::cluster
                       ? core::Notice{core::Severity::info, "seeds",
-                                     "this node is waiting for a cluster: " + problem}
+                                     "this node is waiting for a cluster: " + problem + retry}
                       : core::Notice{core::Severity::warning, "seeds",
                                      "this node cannot join automatically: " + problem +
                                          "; check its token and seeds, or run starling invite on a "
-                                         "member and starling join --keep-data INVITATION here"});
+                                         "member and starling join --keep-data INVITATION here" +
+                                         retry});
   }
   problem_ = std::move(problem);
-  // Nodes that start together must not ask together.
-  const auto percent = 50 + static_cast<int>(prng_.below(50));
-  next_round_.arm(parts_.loop.now().instant + pause_ * percent / 100);
 }
 
 }

@@ -12,8 +12,10 @@
 #include <set>
 #include <string>
 
+#include "app/limits.h"
 #include "app/peers/join_service.h"
 #include "app/peers/seed_round.h"
+#include "pacing/refusal_backoff.h"
 
 namespace starling::app {
 
@@ -33,17 +35,20 @@ class SeedService {
     const config::Settings& settings;
     std::function<wire::Hello()> hello;
     std::function<void(const core::Notice&)> notice;
+    std::function<void(const std::string& address)> retry_link;  // See LinkPool::retry_refused.
   };
 
   SeedService(Parts parts, core::Prng prng);
 
   // Call it about once a second, and before the node's token could be registered.
   void on_status(const node::Status& status);
+  // Ends the pause before the next round.
+  void retry_now();
   // The process is about to end: nothing new begins.
   void stop();
 
   // See node::Status::join_problem.
-  const std::string& problem() const { return problem_; }
+  std::string problem() const;
   // See node::Status::denying_seed.
   const std::string& denying_seed() const { return denying_seed_; }
 
@@ -63,8 +68,10 @@ class SeedService {
   bool needs_source(const node::Status& status) const;
   bool may_return_by_key(const membership::SeedReport& report);
   void watch_absentees(const node::Status& status);
+  void ask_at(core::Instant at);
   void ask();
   void on_round(const SeedRound::Answers& answers);
+  void back_off(const SeedRound::Answers& answers, const node::Status& status);
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
   void seek_absentees(SeedRound::Answers answers, const node::Status& status);
@@ -86,6 +93,10 @@ class SeedService {
   std::string problem_;
   std::string denying_seed_;
   core::Duration pause_{};
+  pacing::RefusalBackoff refusals_{limits::seed_refused_pause_most};
+  core::Instant held_until_{};  // By `refusals_`, whatever `pause_` is.
+  core::Instant next_round_at_{};
+  std::optional<std::uint64_t> token_id_;
   // On a spoke, the seeds that have responded as hubs of its own group since the last absence
   // began. A hub behind NAT announces a different address, and handshakes are expensive on a
   // metered link.

@@ -103,6 +103,7 @@ struct PeerRefused {
   bool is_by_peer = false;  // The peer, a member, has refused this node.
   // For a member whose data directory was copied: its proven keys, as in LinkUp.
   std::vector<core::Bytes> keys{};
+  core::Duration pause{};  // This node does not dial the address again sooner.
 };
 // Proven: another process uses a copy of this node's data directory.
 struct CopyFound {};

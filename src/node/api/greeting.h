@@ -49,6 +49,11 @@ enum class LinkRefusal : std::uint8_t {
   return_later,  // The same, but not before the members have purged.
 };
 
+// Whether the refusal ends without an operator.
+constexpr bool is_temporary(LinkRefusal reason) {
+  return reason == LinkRefusal::absent || reason == LinkRefusal::return_later;
+}
+
 // The word for a reason in a hello; empty for `none`.
 std::string_view word_of(LinkRefusal reason);
 // None if there is no such word.

@@ -33,6 +33,11 @@ std::string span_text(std::int64_t ms) {
   return std::to_string(hours) + " h " + std::to_string(minutes % 60) + " min";
 }
 
+std::string retry_text(core::Duration pause) {
+  if (pause < std::chrono::seconds{30}) return {};
+  return "; next attempt in " + span_text(core::ms_of(pause)) + ", or reload starlingd to try now";
+}
+
 std::string Status::first_sync_text() const {
   if (awaits_cluster()) return "waiting for a cluster: " + join_problem;
   const auto text = progress_text(first_sync.value());

@@ -80,7 +80,12 @@ struct RefusedPeer {
   bool was_dialled = true;               // This node dialled it. Otherwise it may be any host.
   LinkRefusal code = LinkRefusal::none;  // What `reason` explains.
   bool is_by_peer = false;               // The peer refused this node, not the reverse.
+  core::Duration retry_in{};             // This node does not dial it again sooner.
 };
+
+// A suffix that says when a refused node tries again, and how to make it try now. Empty if that is
+// soon.
+std::string retry_text(core::Duration pause);
 
 // The algorithms that protect a link; empty: there is no link.
 struct LinkProtection {

@@ -93,6 +93,14 @@ std::optional<Links::Address> Links::route_to(core::NodeId id) const {
   return found->second.route;
 }
 
+bool Links::is_dialled(const Address& address) const {
+  if (looked_at_.contains(address)) return true;
+  return std::ranges::any_of(contacts_, [&](const auto& one) {
+    const auto& [id, contact] = one;
+    return contact.is_kept && (contact.told == address || contact.met == address);
+  });
+}
+
 bool Links::is_up_at(const Address& address) const {
   return std::ranges::any_of(up(), [&](core::NodeId id) { return met_at(id) == address; });
 }

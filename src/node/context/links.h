@@ -52,6 +52,8 @@ class Links {
   // The address for datagrams to the node: the announced one or the one where it was met, whichever
   // is newer. None if neither is known.
   std::optional<Address> route_to(core::NodeId id) const;
+  // Whether this node wants a link at this address.
+  bool is_dialled(const Address& address) const;
   // Whether there is a link to a node that was met at this address.
   bool is_up_at(const Address& address) const;
 

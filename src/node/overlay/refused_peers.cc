@@ -14,9 +14,7 @@ using namespace std::chrono_literals;
 constexpr core::Duration log_again_after = 1h;
 // Anybody can dial this node, from many addresses. So the log is limited for all of them together.
 constexpr core::Duration log_pause = 1min;
-constexpr core::Duration remembered_for = 2min;  // Several times the pause between two dials.
-// A host that waits for a purge dials only every four minutes.
-constexpr core::Duration return_later_remembered_for = 5min;
+constexpr core::Duration remembered_for = 2min;  // After the next attempt was due.
 
 // Both sides print this, and both texts move the host that is alone.
 std::string advice_about_stranger(bool is_alone) {
@@ -90,16 +88,16 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused, is_alone);
   if (was_dialled && peer.shown.reason != reason) peer.logged_at.reset();
-  const bool must_wait = refused.reason == LinkRefusal::return_later;
   peer.shown = {name, refused.address, reason, {}, was_dialled, refused.reason, refused.is_by_peer};
   peer.heard_at = now;
-  peer.listed_until = now + (must_wait ? return_later_remembered_for : remembered_for);
+  peer.retry_at = now + refused.pause;
   const bool is_too_early = !was_dialled && now < next_log_at_;
   if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
   peer.logged_at = now;
   if (!was_dialled) next_log_at_ = now + log_pause;
   const auto whom = name.empty() ? refused.address : name + " at " + refused.address;
-  return core::Notice{core::Severity::warning, "link", "no link to " + whom + ": " + reason};
+  return core::Notice{core::Severity::warning, "link",
+                      "no link to " + whom + ": " + reason + retry_text(refused.pause)};
 }
 
 // Nodes that this one has dialled are named in its configuration or roster. Others do not displace
@@ -123,12 +121,16 @@ void RefusedPeers::on_accepted(const membership::Address& address) {
   peers_.erase(address.substr(0, address.rfind(':')));
 }
 
-std::vector<RefusedPeer> RefusedPeers::list(core::Instant now) const {
+std::vector<RefusedPeer> RefusedPeers::list(
+    core::Instant now, const std::function<bool(const membership::Address&)>& is_dialled) const {
   std::vector<RefusedPeer> listed;
   for (const auto& [address, peer] : peers_) {
-    if (now >= peer.listed_until) continue;
+    if (now >= peer.retry_at + remembered_for) continue;
+    const bool is_given_up = is_dialled && peer.retry_at > peer.heard_at && !is_dialled(address);
+    if (is_given_up && now >= peer.heard_at + remembered_for) continue;
     listed.push_back(peer.shown);
     listed.back().heard_ago = now - peer.heard_at;
+    if (!is_given_up) listed.back().retry_in = std::max(peer.retry_at, now) - now;
   }
   // Only some may be shown: those first that this node wants a link to.
   std::ranges::stable_partition(listed, &RefusedPeer::was_dialled);

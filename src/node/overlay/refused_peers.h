@@ -3,6 +3,7 @@
 // `starling members` display these explanations, and identify each node by its destination or
 // source address. Only members are shown by name.
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -28,14 +29,17 @@ class RefusedPeers {
                                          core::Instant now, bool is_alone = false);
   // A handshake with the node at this address has succeeded.
   void on_accepted(const membership::Address& address);
-  // Returns the nodes that were refused recently.
-  std::vector<RefusedPeer> list(core::Instant now) const;
+  // Returns the nodes that were refused recently, and those that this node is waiting to dial
+  // again.
+  std::vector<RefusedPeer> list(
+      core::Instant now,
+      const std::function<bool(const membership::Address&)>& is_dialled = {}) const;
 
  private:
   struct Entry {
     RefusedPeer shown;
     core::Instant heard_at;
-    core::Instant listed_until;
+    core::Instant retry_at;
     std::optional<core::Instant> logged_at{};
   };
   void ensure_capacity(bool is_dialled);

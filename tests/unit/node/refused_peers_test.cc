@@ -29,10 +29,15 @@ TEST_CASE("a refused peer is logged once an hour, and listed while it keeps tryi
   CHECK(peers.on_refused(edge_b, "edge-b", noon + 60min));
 }
 
-TEST_CASE("a host that waits for a purge keeps the explanation until its next attempt") {
+TEST_CASE("a refusal is listed until the next attempt, unless the address is no longer dialled") {
   RefusedPeers peers;
-  peers.on_refused({"10.0.0.2:7381", {2}, LinkRefusal::return_later, true}, "office", noon);
-  CHECK(peers.list(noon + 250s).size() == 1);
+  auto refused = edge_b;
+  refused.pause = 10min;
+  CHECK(peers.on_refused(refused, "edge-b", noon)->text.contains("next attempt in 10 min"));
+  REQUIRE(peers.list(noon + 9min).size() == 1);
+  CHECK(peers.list(noon + 9min)[0].retry_in == 1min);
+  CHECK(peers.list(noon + 9min, [](const auto&) { return false; }).empty());
+  CHECK(peers.list(noon + 12min).empty());
 }
 
 TEST_CASE("a peer that is linked is not listed any more, whichever side dialled") {

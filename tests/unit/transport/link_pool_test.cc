@@ -496,6 +496,19 @@ TEST_CASE("both nodes learn that they belong to different clusters, whichever di
   CHECK(b.refused[0].reason == a.refused[0].reason);
 }
 
+TEST_CASE("an address that refuses is dialled after growing pauses, and they count as traffic") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  auto other = options_for(2);
+  other.cluster = core::ClusterId{78};
+  Node b{loop, other};
+  a.pool.dial(b.text());
+  REQUIRE(run_until(loop, [&] { return a.refused.size() > 1 && a.refused.back().pause > 0ms; }));
+  CHECK(a.refused.front().pause == 0ms);
+  CHECK(a.pool.counters().attempts.all.in > 5000);
+  CHECK(a.pool.take_traffic().empty());
+}
+
 TEST_CASE("a malformed frame closes only its own link") {
   net::EventLoop loop;
   Node a{loop, 1};

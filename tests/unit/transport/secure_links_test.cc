@@ -659,6 +659,38 @@ TEST_CASE(
   CHECK(outcome->value().roster == host.key.hash());
 }
 
+TEST_CASE("an unattended invitation pauses at an address where another node responds") {
+  net::EventLoop loop;
+  Node stranger{loop, 0};
+  net::WorkerPool workers{loop, {.threads = 1, .jobs_max = 100}};
+  const auto tls = identity::Tls::make(key_of(1)).value();
+  const identity::Invitation invitation{.cluster = ours,
+                                        .key = key_of(2).hash(),
+                                        .pass = "the pass",
+                                        .addresses = {stranger.address, "127.0.0.1:1"}};
+  LinkCounters counters;
+  pacing::RefusalBackoff refusals{10min};
+  const auto bytes_of_attempt = [&] {
+    counters = {};
+    bool has_ended = false;
+    const Enrolment enrolment{loop,
+                              workers,
+                              *tls,
+                              invitation,
+                              {.node = key_of(1).id(), .name = "b", .address = "b:1"},
+                              core::Prng{1},
+                              [&](auto) { has_ended = true; },
+                              {},
+                              {},
+                              {&counters, &refusals}};
+    REQUIRE(run_until(loop, [&] { return has_ended; }));
+    return counters.attempts.all.total();
+  };
+  CHECK(bytes_of_attempt() > 5000);
+  refusals.on_refused(stranger.address, {.cause = stranger.key.hash()}, loop.now().instant + 10min);
+  CHECK(bytes_of_attempt() == 0);
+}
+
 TEST_CASE("datagrams of a replaced channel are accepted for a minute") {
   SealedChannels a;
   SealedChannels b;
