@@ -525,6 +525,7 @@ void Assembly::Impl::housekeep() {
   const auto& status = measured.node;
   seeds->on_status(status);
   network->count_traffic(status);
+  network->review_paths(status);
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, node_now());
   rules->publish_pops(settings.resp.allow_pops, status, node_now());

@@ -409,6 +409,12 @@ bool ByteStream::is_cut_off() const {
   return !is_on_this_host(local_address(impl_->socket.number()));
 }
 
+bool ByteStream::is_off_route() const {
+  const auto peer = remote_address(impl_->socket.number());
+  const auto source = peer ? source_address_for(*peer) : std::nullopt;
+  return source && source->ip() != local_address(impl_->socket.number()).ip();
+}
+
 std::uint64_t ByteStream::bytes_per_second() const {
   const auto kernel = impl_->ask_kernel();
   return kernel ? kernel->delivery_rate : 0;

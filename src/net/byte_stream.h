@@ -102,6 +102,9 @@ class ByteStream {
   pacing::Traffic take_traffic();
   // This host no longer has the address that the stream uses here, so nothing can arrive.
   bool is_cut_off() const;
+  // A new connection to the same peer would use another address of this host, as after a change of
+  // the default route.
+  bool is_off_route() const;
   // The recent delivery rate, as measured by the kernel. Zero: not known.
   std::uint64_t bytes_per_second() const;
   // Whether the network has lost packets of this connection.

@@ -71,16 +71,6 @@ bool is_bridge(const Descriptor& socket, const ifreq& one) {
          std::string_view{driver.driver} == "bridge";
 }
 
-// The address from which this host sends to others. Connecting a UDP socket sends nothing, but
-// chooses the route. `elsewhere` is reserved for documentation, so the default route counts.
-std::optional<SocketAddress> routed_address(std::string_view elsewhere, std::uint16_t port) {
-  const auto target = *SocketAddress::parse(elsewhere);
-  const auto socket = open_udp(family_of(target));
-  const auto native = to_native(target, family_of(target));
-  if (!socket || connect(socket.number(), native.get(), native.length) != 0) return std::nullopt;
-  return SocketAddress{local_address(socket.number()).ip(), port};
-}
-
 void add_ipv4(std::uint16_t port, std::vector<Found>& found) {
   const auto socket = open_udp(AF_INET);
   for (const auto& one : working_interfaces(socket)) {
@@ -127,6 +117,14 @@ bool is_on_this_host(const SocketAddress& address) {
          errno != EADDRNOTAVAIL;
 }
 
+// Connecting a UDP socket sends nothing, but chooses the route.
+std::optional<SocketAddress> source_address_for(const SocketAddress& target) {
+  const auto socket = open_udp(family_of(target));
+  const auto native = to_native(target, family_of(target));
+  if (!socket || connect(socket.number(), native.get(), native.length) != 0) return std::nullopt;
+  return SocketAddress{local_address(socket.number()).ip(), 0};
+}
+
 SocketAddress any_address(std::uint16_t port) {
   return {SocketAddress::parse(open_udp(AF_INET6) ? "[::]:1" : "0.0.0.0:1")->ip(), port};
 }
@@ -135,10 +133,11 @@ std::vector<HostAddress> addresses_of_this_host(std::uint16_t port, bool with_ip
   std::vector<Found> found;
   add_ipv4(port, found);
   if (with_ipv6) add_ipv6(port, found);
+  // These addresses are reserved for documentation, so the default route counts.
   for (const auto* const elsewhere : {"192.0.2.1:9", "[2001:db8::1]:9"}) {
-    const auto routed = routed_address(elsewhere, port);
+    const auto routed = source_address_for(*SocketAddress::parse(elsewhere));
     for (auto& one : found) {
-      if (one.address == routed) one.rank = Rank::routed;
+      if (routed && one.address.ip() == routed->ip()) one.rank = Rank::routed;
     }
   }
   std::ranges::stable_sort(found, {}, &Found::rank);

@@ -3,6 +3,7 @@
 // such as the packaged systemd unit.
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "net/address.h"
@@ -11,6 +12,10 @@ namespace starling::net {
 
 // Whether this host has the address now. Listeners and UDP sockets can be bound before it has.
 bool is_on_this_host(const SocketAddress& address);
+
+// The address from which this host would now send to `target`, with port zero. None if there is no
+// route. Sends nothing.
+std::optional<SocketAddress> source_address_for(const SocketAddress& target);
 
 // The address that takes both IPv6 and IPv4, or 0.0.0.0 if the kernel has no IPv6.
 SocketAddress any_address(std::uint16_t port);

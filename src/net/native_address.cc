@@ -53,4 +53,12 @@ SocketAddress local_address(int socket) {
   return from_native(*address).value_or(SocketAddress{});
 }
 
+std::optional<SocketAddress> remote_address(int socket) {
+  sockaddr_storage storage{};
+  socklen_t length = sizeof storage;
+  auto* const address = reinterpret_cast<sockaddr*>(&storage);
+  if (getpeername(socket, address, &length) != 0) return std::nullopt;
+  return from_native(*address);
+}
+
 }

@@ -28,5 +28,7 @@ inline int family_of(const SocketAddress& address) {
 
 // The address that the socket is bound to.
 SocketAddress local_address(int socket);
+// None if the socket is no longer connected.
+std::optional<SocketAddress> remote_address(int socket);
 
 }

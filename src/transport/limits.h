@@ -112,6 +112,15 @@ inline constexpr auto proxy_fallback_after = 2s;
 inline constexpr auto proxy_reply_timeout = 7s;
 // Each kind of proxy error is logged once in this time, however many addresses it affects.
 inline constexpr auto proxy_error_pause = 15min;
+// A link tries a preferred path after it has been on a fallback path for this long, so that it does
+// not follow every flap of a route. The pause then doubles.
+inline constexpr auto path_switch_pause_least = 10s;
+// The longest pause after an attempt without an answer, which takes about 150 bytes, and after one
+// with a handshake. Each adds a few percent to the traffic of an idle link.
+inline constexpr auto path_switch_pause_unanswered = 5min;
+inline constexpr auto path_switch_pause_most = 1h;
+// After this long on its preferred path, a link starts with the shortest pause again.
+inline constexpr auto path_stable_after = 30min;
 inline constexpr std::size_t names_resolved_max = core::limits::roster_members_max;
 inline constexpr auto name_fresh_for = 30s;
 

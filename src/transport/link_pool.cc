@@ -17,6 +17,7 @@
 #include "transport/admission.h"
 #include "transport/limits.h"
 #include "transport/message_codec.h"
+#include "transport/path_switch.h"
 
 namespace starling::transport {
 namespace {
@@ -65,6 +66,10 @@ struct LinkPool::Impl final : LinkOwner {
     PeerLink* link = nullptr;         // Made by this dialler; null once closed.
     core::NodeId peer{};              // Last seen at this address.
   };
+  struct Switching {
+    std::unique_ptr<PathSwitch> attempts;
+    PeerLink* link = nullptr;  // On the preferred path, during its handshake.
+  };
   struct Asleep {
     std::unique_ptr<PeerLink> link;
     core::Instant since;
@@ -80,6 +85,7 @@ struct LinkPool::Impl final : LinkOwner {
 
   std::map<membership::Address, Dialled> dialled;
   pacing::RefusalBackoff refusals{limits::refused_pause_most};
+  std::map<core::NodeId, Switching> switching;
   Links greeting;  // Connections in their handshake.
   std::uint64_t connections = 0;
   SilentConnections silent;
@@ -179,6 +185,10 @@ struct LinkPool::Impl final : LinkOwner {
   bool admits(const PeerLink& link) override {
     const auto peer = link.peer().node;
     const bool was_dialled = link.side() == PeerLink::Side::dialled;
+    if (const auto expected = switched_by(link)) {
+      if (peer != expected) return false;
+      if (up.contains(peer)) return true;
+    }
     if (const auto found = up.find(peer); found != up.end()) {
       // The old link may be that of a copy with an old key: both keys cannot be the newest.
       if (!link.has_key_of(*found->second)) return true;
@@ -202,7 +212,7 @@ struct LinkPool::Impl final : LinkOwner {
   }
 
   bool may_take_longer(const PeerLink& link) override {
-    if (link.side() == PeerLink::Side::dialled) return true;
+    if (link.side() == PeerLink::Side::dialled) return !switched_by(link);
     const auto since = loop.now().instant - terms.times.handshake_timeout;
     const auto slow = std::ranges::count_if(greeting, [&](const auto& other) {
       return other->side() == PeerLink::Side::accepted && other->began_at() < since;
@@ -221,6 +231,8 @@ struct LinkPool::Impl final : LinkOwner {
     const auto peer = link.peer().node;
     const auto pause = back_off(link, reason);
     const bool is_copied = reason == node::LinkRefusal::copied;
+    // The peer has a link. Its private address may belong to any host in this network.
+    if (switched_by(link) && !is_copied) return;
     if (is_copied && (is_by_peer || peer == terms.self.node)) return sink(node::CopyFound{});
     if (is_copied) close_other_links(link);
     auto where = address_dialled(link);
@@ -315,6 +327,7 @@ struct LinkPool::Impl final : LinkOwner {
 
   // Empty when the peer dialled.
   membership::Address address_dialled(const PeerLink& link) const {
+    if (const auto peer = switched_by(link)) return switching.at(peer).attempts->address();
     for (const auto& [address, entry] : dialled) {
       if (entry.link == &link) return address;
     }
@@ -377,6 +390,7 @@ struct LinkPool::Impl final : LinkOwner {
     forget_refusals_at(link.peer().address);
     forget_refusals_at(met_at(link));
     report_up(link, link.has_continued());
+    if (switched_by(link)) finish_switch(link);
     note_resumption(link);
   }
 
@@ -569,6 +583,43 @@ struct LinkPool::Impl final : LinkOwner {
     for (const auto peer : late) end(peer);
   }
 
+  // ---- links that change their path ------------------------------------------------------------
+  // The peer whose link this connection should take over; zero for any other connection.
+  core::NodeId switched_by(const PeerLink& link) const {
+    for (const auto& [peer, one] : switching) {
+      if (one.link == &link) return peer;
+    }
+    return {};
+  }
+
+  void review_path(core::NodeId peer, const DialledPath& path) {
+    const auto fallback = fallback_of(path, options.dial);
+    if (!fallback) return;
+    auto& [attempts, link] = switching[peer];
+    if (!attempts) {
+      attempts = std::make_unique<PathSwitch>(loop, options.dial, options.path_switch_pause,
+                                              core::Prng{prng.next()},
+                                              std::bind_front(&Impl::begin_switch, this, peer));
+    }
+    if (link == nullptr) attempts->on_fallback(*fallback, path);
+  }
+
+  void begin_switch(core::NodeId peer, std::unique_ptr<net::ByteStream> stream) {
+    if (!up.contains(peer)) return;  // The usual dials have taken over.
+    switching.at(peer).link = &greet(PeerLink::Side::dialled, std::move(stream));
+  }
+
+  // From now on, the connection counts as made by the dialler of its address.
+  void finish_switch(PeerLink& link) {
+    const auto found = dialled.find(address_dialled(link));
+    switching.at(link.peer().node).link = nullptr;
+    if (found == dialled.end() || found->second.link != nullptr) return;
+    auto& entry = found->second;
+    stop_trying(entry);
+    entry.link = &link;
+    entry.peer = link.peer().node;
+  }
+
   // ---- closing links ---------------------------------------------------------------------------
   void lose(core::NodeId peer, const std::string& reason) {
     close_up(peer);
@@ -589,6 +640,7 @@ struct LinkPool::Impl final : LinkOwner {
   // Dials the address of a dialled link again, unless the peer has another link.
   void bury(std::unique_ptr<PeerLink> link) {
     link->close();
+    if (const auto peer = switched_by(*link)) switching.at(peer).link = nullptr;
     if (auto* const entry = dialled_by(*link)) {
       entry->link = nullptr;
       misses_peer(*entry) ? entry->dialler->try_later() : entry->dialler->rest();
@@ -709,6 +761,7 @@ void LinkPool::close_connections() {
   while (!impl_->greeting.empty()) impl_->bury(impl_->take(*impl_->greeting.front()));
   for (auto& [peer, link] : std::exchange(impl_->up, {})) impl_->bury(std::move(link));
   impl_->dialled.clear();
+  impl_->switching.clear();
 }
 
 void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
@@ -860,6 +913,21 @@ void LinkPool::move(const membership::Address& address) {
     entry.dialler->on_good();
     entry.dialler->try_soon();
   }
+}
+
+void LinkPool::review_paths(const std::function<membership::Address(core::NodeId)>& announced_by) {
+  auto& in = *impl_;
+  for (const auto& [address, entry] : in.dialled) {
+    if (entry.link == nullptr || !in.is_up(*entry.link)) continue;
+    const auto peer = entry.link->peer().node;
+    in.review_path(peer, {.stream = entry.link->stream(),
+                          .dialled = address,
+                          .announced = announced_by(peer),
+                          .is_metered = entry.link->is_metered()});
+  }
+  std::erase_if(in.switching, [](const auto& one) {
+    return one.second.link == nullptr && one.second.attempts->is_settled();
+  });
 }
 
 pacing::TrafficByPeer LinkPool::take_traffic() {

@@ -13,7 +13,7 @@
 //
 // If two nodes connect to each other concurrently, they keep the connection opened by the smaller
 // id. A new connection from an already linked peer replaces the link: a peer only sends its hello
-// when it has no link to this node, so the old link must be dead.
+// when it has no link to this node, or wants to move the link to a better path.
 //
 // An address at which the handshake ends in a refusal is dialled less and less often
 // (pacing/refusal_backoff.h), even if it is undialled and dialled again.
@@ -52,6 +52,7 @@ struct LinkOptions {
   LinkTimes times;
   LinkQueueLimits queue;
   DialOptions dial;
+  core::Duration path_switch_pause = limits::path_switch_pause_least;
   std::size_t silent_connections_max = limits::silent_connections_max;
   bool compresses = true;  // Compressed messages from peers are accepted in either case.
   // A message with any record of these databases is not compressed.
@@ -120,6 +121,9 @@ class LinkPool {
   // Call when this host's addresses change. `address` is where peers can now reach this node. Drops
   // links whose local address no longer exists, and reconnects immediately.
   void move(const membership::Address& address);
+  // Call about once a second. Moves links from fallback paths to preferred ones (path_switch.h).
+  // `announced_by` returns the address that a peer announces now, or an empty one.
+  void review_paths(const std::function<membership::Address(core::NodeId)>& announced_by);
 
   // The bytes of IP packets since the last call, including those of closed connections.
   pacing::TrafficByPeer take_traffic();

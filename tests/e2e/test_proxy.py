@@ -115,7 +115,10 @@ def run(site):
             near.wrapper = ["env", *variables]
             near.start().wait_healthy().join(office)
             exchange(near, office)
+        with checks.case("its link leaves the proxy when the direct path works again"):
             office.iptables("-F INPUT")
+            wait_until(lambda: connections(near) == [f"{office.address}:7381"], 2 * TIMEOUT, "a direct link", 0.1)
+            exchange(near, office)
         for title, more, is_direct in [("a direct connection is preferred", [], True), ("use_proxy = always skips it", [always], False),
                                        ("no_proxy overrides that", [always, f"no_proxy={office.address}/24"], True)]:
             with checks.case(title):

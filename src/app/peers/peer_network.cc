@@ -1,5 +1,7 @@
 #include "app/peers/peer_network.h"
 
+#include <algorithm>
+
 namespace starling::app {
 namespace {
 
@@ -75,6 +77,13 @@ void PeerNetwork::count_traffic(const node::Status& status) {
   auto traffic = links_->take_traffic();
   for (const auto& [peer, bytes] : datagrams_->take_traffic()) traffic[peer] += bytes;
   link_costs_.add(traffic, status.members, parts_.loop.now().instant);
+}
+
+void PeerNetwork::review_paths(const node::Status& status) {
+  links_->review_paths([&status](core::NodeId peer) {
+    const auto member = std::ranges::find(status.members, peer, &node::MemberStatus::id);
+    return member == status.members.end() ? membership::Address{} : member->address;
+  });
 }
 
 void PeerNetwork::measure(reports::Daemon& daemon) const {

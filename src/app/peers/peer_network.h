@@ -38,6 +38,7 @@ class PeerNetwork {
   transport::LinkPool& links() { return *links_; }
   // About once a second.
   void count_traffic(const node::Status& status);
+  void review_paths(const node::Status& status);
   void measure(reports::Daemon& daemon) const;
 
  private:

@@ -904,6 +904,48 @@ TEST_CASE("a frame waits for the link to return, but not for another process of 
   CHECK(a.ended == 1);
 }
 
+TEST_CASE("a metered link moves to the peer's announced address only if the peer answers there") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.path_switch_pause = 1ms;
+  Node a{loop, options};
+  Node b{loop, 2};
+  Relay modem{loop, b.address};
+  a.pool.dial(modem.text(), {2});
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  a.pool.set_metered({2}, true);
+  std::string announced;
+  std::size_t sent = 0;
+  net::Timer tick{loop, [&] {
+                    a.pool.review_paths([&](core::NodeId) { return announced; });
+                    if (a.pool.send({2}, frame_of(100)) && b.pool.send({1}, frame_of(100))) ++sent;
+                    tick.arm(loop.now().instant + 2ms);
+                  }};
+  tick.arm(loop.now().instant);
+
+  auto foreign = options_for(4);
+  foreign.cluster = core::ClusterId{78};
+  Node member{loop, 3};
+  Node stranger{loop, foreign};
+  for (const auto* const other : {&member, &stranger}) {
+    announced = other->text();
+    REQUIRE(run_until(loop, [&] { return other->pool.counters().attempts.all.in > 0; }));
+  }
+  CHECK(a.story == "up 2 ");
+  CHECK(a.refused.empty());
+
+  announced = b.text();
+  a.pool.dial(announced, {2});
+  REQUIRE(run_until(loop, [&] { return a.met_at == announced; }));
+  tick.disarm();
+  REQUIRE(run_until(loop, [&] { return a.frames.size() == sent && b.frames.size() == sent; }));
+  CHECK(a.story == "up 2 down 2 on 2 ");
+  CHECK(b.story == "up 1 down 1 on 1 ");
+  modem.break_all();
+  a.pool.drop({2}, "a test");
+  REQUIRE(run_until(loop, [&] { return a.story.ends_with("down 2 up 2 "); }));
+}
+
 TEST_CASE("a port in use gives a readable error") {
   net::EventLoop loop;
   Node a{loop, 1};
