@@ -442,8 +442,9 @@ struct Hello {
   # The sender connected through an HTTP proxy, so the stream's source address is not its own.
   tokenProof @17 :Data;
   # If set, a join token's public key and its signature of this TLS session
-  # (src/identity/join_token.h). Sent only by the connecting node, which echoes the receiver's
-  # `cluster`. Answered by a Welcome, which ends the stream.
+  # (src/identity/join_token.h). A connecting node echoes the receiver's `cluster`. An accepting
+  # node sends the cluster 0, which release 0.4 refuses. Answered by a Welcome, which ends the
+  # stream.
   isProbe @18 :Bool;
   # With tokenProof, requests a report instead of membership.
   wantsSignature @19 :Bool;

@@ -8,6 +8,7 @@
 
 #include "core/limits.h"
 #include "identity/dial_token.h"
+#include "transport/security.h"
 
 namespace starling::transport {
 namespace {
@@ -25,6 +26,7 @@ constexpr std::uint64_t drop_pause_ms_max = 1000;
 
 std::vector<std::string> addresses_in(const JoinCredential& credential) {
   if (const auto* const at = std::get_if<TokenAt>(&credential)) return {at->address};
+  if (const auto* const caller = std::get_if<TokenForCaller>(&credential)) return {caller->address};
   return std::get<identity::Invitation>(credential).addresses;
 }
 
@@ -57,10 +59,19 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
                 auto callback_now = std::exchange(callback_, nullptr);
                 callback_now(*std::exchange(outcome_, std::nullopt));
               }} {
-  try_address();
+  caller() ? timeout_.arm(waits_until_) : try_address();
 }
 
 Enrolment::~Enrolment() { abandon_proof(); }
+
+const identity::JoinToken& Enrolment::token() const {
+  return caller() ? caller()->token : std::get<TokenAt>(credential_).token;
+}
+
+const core::Bytes* Enrolment::expected_key() const {
+  if (invitation()) return &invitation()->key;
+  return caller() && !caller()->key.empty() ? &caller()->key : nullptr;
+}
 
 void Enrolment::abandon_proof() {
   if (proof_) proof_->is_wanted = false;
@@ -84,11 +95,13 @@ void Enrolment::try_address() {
 }
 
 bool Enrolment::accept_incoming(std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
-  if (!invitation() || outcome_ || !callback_ || is_connected_) return false;
-  const auto token = identity::DialToken::find(first);
-  if (!token || !token->is_of_key(invitation()->key)) return false;
+  if (std::holds_alternative<TokenAt>(credential_)) return false;
+  if (outcome_ || !callback_ || is_connected_) return false;
+  const auto dial_token = identity::DialToken::find(first);
+  if (!dial_token) return false;
+  if (expected_key() && !dial_token->is_of_key(*expected_key())) return false;
   is_incoming_ = true;
-  dialler_->rest();
+  if (dialler_) dialler_->rest();
   next_try_.disarm();
   on_connected(std::move(stream));
   return true;
@@ -113,8 +126,9 @@ void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
 // Before anything secret is sent.
 void Enrolment::on_ready() {
   member_key_ = stream_->tls()->peer_key();
-  if (!invitation() || member_key_ == invitation()->key) {
-    if (is_incoming_) show_pass();  // The end that has accepted sends the first hello.
+  if (!expected_key() || member_key_ == *expected_key()) {
+    // The end that has accepted sends the first hello.
+    if (is_incoming_) invitation() ? show_pass() : prove_token(unknown_cluster);
     return;
   }
   // An address inside the member's host or network may exist here, too.
@@ -135,8 +149,8 @@ void Enrolment::show_pass() {
 }
 
 void Enrolment::prove_token(core::ClusterId cluster) {
-  greet(cluster, [token = std::get<TokenAt>(credential_).token,
-                  binding = stream_->tls()->binding()] { return token.prove(binding); });
+  greet(cluster,
+        [token = token(), binding = stream_->tls()->binding()] { return token.prove(binding); });
 }
 
 void Enrolment::greet(core::ClusterId cluster,
@@ -182,6 +196,7 @@ bool Enrolment::on_hello(core::BytesView payload) {
                                                     address(), theirs.error().detail)));
     return false;
   }
+  announced_address_ = theirs->address;
   if (!is_incoming_) invitation() ? show_pass() : prove_token(cluster);
   return !outcome_;
 }
@@ -189,13 +204,12 @@ bool Enrolment::on_hello(core::BytesView payload) {
 Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
   auto welcome = STARLING_TRY(wire::decode_welcome(payload));
   // This comparison need not take constant time: the right value is new in each session.
-  if (const auto* const at = std::get_if<TokenAt>(&credential_);
-      at && welcome.token_proof !=
-                identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
-    return core::fail(core::Errc::refused,
+  if (!invitation() && welcome.token_proof != identity::token_answer(token().answer_key(),
+                                                                     stream_->tls()->binding())) {
+    return core::fail(core::Errc::foreign,
                       fmt::format("the node at {} does not know the token {}; check starling "
                                   "cluster token list on that node",
-                                  address(), core::to_hex(at->token.id())));
+                                  address(), core::to_hex(token().id())));
   }
   if (!welcome.refusal.empty()) return core::fail(core::Errc::refused, welcome.refusal);
   return welcome;
@@ -203,13 +217,16 @@ Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
 
 void Enrolment::on_unreachable(const std::string& why) {
   if (outcome_) return;
-  failure_ += (failure_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
-  dialler_->rest();
+  if (dialler_) dialler_->rest();
   const bool was_connected = is_connected_;
   close_stream();
   abandon_proof();
   timeout_.disarm();
   const auto now = loop_.now().instant;
+  if (caller()) {
+    if (now < waits_until_) return timeout_.arm(waits_until_);  // It may call again.
+    return end(core::fail(core::Errc::unavailable, address() + ": " + why));
+  }
   if (refusals_ != nullptr && was_connected && !is_incoming_) {
     // Each attempt has a new TLS context, so its handshake is about three times a resumed one.
     refusals_->on_refused(address(), {.cause = member_key_, .is_temporary = true, .shares = 3},
@@ -224,6 +241,7 @@ void Enrolment::on_unreachable(const std::string& why) {
     return next_try_.arm(
         now + std::chrono::milliseconds{static_cast<std::int64_t>(prng_.below(drop_pause_ms_max))});
   }
+  failure_ += (failure_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
   tried_ = (tried_ + 1) % addresses_.size();
   if (tried_ != 0) return next_try_.arm(now);
   if (now < waits_until_) {
@@ -244,7 +262,7 @@ void Enrolment::end(Outcome outcome) {
   outcome_ = std::move(outcome);
   abandon_proof();
   timeout_.disarm();
-  dialler_->rest();
+  if (dialler_) dialler_->rest();
   close_stream();
   report_.arm(loop_.now().instant);
 }

@@ -4,7 +4,8 @@
 // the same exchange can also run over a connection that the member opened.
 //
 // With a join token, the member's key is not known in advance. The host proves that it has the
-// token without revealing it, and trusts the response only if that contains a proof too.
+// token without revealing it, and trusts the response only if that contains a proof too. This also
+// works in both directions.
 
 #include <functional>
 #include <memory>
@@ -35,7 +36,13 @@ struct TokenAt {
   std::string address;
   net::SocketAddress from{};  // See DialOptions.
 };
-using JoinCredential = std::variant<identity::Invitation, TokenAt>;
+// Nothing is dialled. The token is proved to a node that connects to this host (a caller).
+struct TokenForCaller {
+  identity::JoinToken token;
+  std::string address;  // For messages.
+  core::Bytes key{};    // The hash of the caller's key. Empty: any key.
+};
+using JoinCredential = std::variant<identity::Invitation, TokenAt, TokenForCaller>;
 
 // State that outlives a single enrolment. Each part may be null.
 struct EnrolmentHistory {
@@ -46,7 +53,8 @@ struct EnrolmentHistory {
 
 class Enrolment {
  public:
-  // Errors are human-readable. The code is `unavailable` if the member is unreachable.
+  // Errors are human-readable. The code is `unavailable` if the member is unreachable, and
+  // `foreign` if it does not know the token.
   using Outcome = core::Result<wire::Welcome>;
 
   // `tls` holds the key that this host will join with, and `self` its id. All references must
@@ -61,7 +69,7 @@ class Enrolment {
   // `work` runs on a worker before the pass is sent. Its error ends the enrolment.
   void before_pass(std::function<core::Result<void>()> work) { before_pass_ = std::move(work); }
 
-  // Takes an incoming connection if its `first` bytes have a dial token of the inviting member, and
+  // Takes an incoming connection if its `first` bytes have a dial token of the awaited member, and
   // no other connection is in use.
   bool accept_incoming(std::unique_ptr<net::ByteStream>& stream, core::BytesView first);
 
@@ -69,12 +77,20 @@ class Enrolment {
   const std::string& address() const { return addresses_[tried_]; }
   // The hash of the key of the member that has answered.
   const core::Bytes& member_key() const { return member_key_; }
+  // The address in that member's hello.
+  const std::string& announced_address() const { return announced_address_; }
 
  private:
   // Null with a token.
   const identity::Invitation* invitation() const {
     return std::get_if<identity::Invitation>(&credential_);
   }
+  // Null unless the credential is of this kind.
+  const TokenForCaller* caller() const { return std::get_if<TokenForCaller>(&credential_); }
+  // Requires a credential with a token.
+  const identity::JoinToken& token() const;
+  // Null if the member may have any key.
+  const core::Bytes* expected_key() const;
   void try_address();
   void on_connected(std::unique_ptr<net::ByteStream> stream);
   void on_ready();
@@ -110,6 +126,7 @@ class Enrolment {
   std::string failure_;
   std::size_t drops_ = 0;  // Connections that the peer has accepted, but not answered.
   core::Bytes member_key_;
+  std::string announced_address_;
   // Shared with the worker that makes it. Replaced with each connection.
   struct Proof;
   std::shared_ptr<Proof> proof_;
@@ -118,7 +135,7 @@ class Enrolment {
   pacing::RefusalBackoff* const refusals_;
   bool has_greeted_ = false;  // The member has sent its hello.
   FrameReader reader_{core::limits::welcome_bytes_max};
-  std::unique_ptr<Dialler> dialler_;
+  std::unique_ptr<Dialler> dialler_;  // Null for a caller.
   std::unique_ptr<identity::SecureStream> stream_;
   net::Timer timeout_;
   net::Timer next_try_;

@@ -65,6 +65,7 @@ struct LinkPool::Impl final : LinkOwner {
     std::set<core::NodeId> wanted{};  // Who is looked for; zero: whichever node is there.
     PeerLink* link = nullptr;         // Made by this dialler; null once closed.
     core::NodeId peer{};              // Last seen at this address.
+    bool has_called_back = false;     // See pace_after_token().
   };
   struct Switching {
     std::unique_ptr<PathSwitch> attempts;
@@ -139,6 +140,8 @@ struct LinkPool::Impl final : LinkOwner {
     } else if (up.size() >= core::limits::links_max ||
                !handshakes.begin(connections + 1, stream->peer(), is_member, loop.now().instant)) {
       ++counters.half_open_refused;
+    } else if (security.accept_caller && security.accept_caller(stream, first)) {
+      handshakes.end(connections + 1);
     } else {
       if (const auto number = handshakes.displaced()) displace(*number);
       greet(PeerLink::Side::accepted, std::move(stream));
@@ -301,12 +304,17 @@ struct LinkPool::Impl final : LinkOwner {
       if (!welcome.refusal.empty() && !is_question) ++counters.passes_refused;
       const auto found = std::ranges::find(greeting, number, &PeerLink::number);
       if (found == greeting.end()) return;
-      // The host restarts as a member, and may have no way to this node.
-      if (auto* const entry = dialled_by(**found); entry && is_admitted) {
-        entry->dialler->on_good();
-        forget_refusals_at(entry->dialler->address());
+      auto& asker = **found;
+      if (auto* const entry = dialled_by(asker)) {
+        if (asker.peer().pass.empty()) {
+          pace_after_token(*entry, asker, welcome);
+        } else if (is_admitted) {
+          // The host restarts as a member, and may have no way to this node.
+          entry->dialler->on_good();
+          forget_refusals_at(entry->dialler->address());
+        }
       }
-      (*found)->answer(welcome);
+      asker.answer(welcome);
     };
     const auto& hello = link.peer();
     const auto& key = link.tls().peer_key();
@@ -323,6 +331,17 @@ struct LinkPool::Impl final : LinkOwner {
   void forget_refusals_at(const membership::Address& address) {
     refusals.on_accepted(address);
     update_hold(address);
+  }
+
+  // A host that this node has dialled needs three connections: to probe, to join, and to link. If
+  // it probes again instead, or this node has not signed its report, it is not going to join.
+  void pace_after_token(Dialled& entry, const PeerLink& link, const wire::Welcome& answer) {
+    if (!answer.token_signature.empty()) {
+      if (!link.peer().is_probe) return entry.dialler->on_good();
+      if (!std::exchange(entry.has_called_back, true)) return entry.dialler->on_good();
+    }
+    entry.has_called_back = false;
+    on_refused(link, node::LinkRefusal::other_cluster, false);
   }
 
   // Empty when the peer dialled.
@@ -383,6 +402,7 @@ struct LinkPool::Impl final : LinkOwner {
     if (link.side() == PeerLink::Side::accepted && !link.peer().is_tunnelled)
       note_host_of_member(host_of(link.stream().peer()));
     if (auto* const entry = dialled_by(link)) {
+      entry->has_called_back = false;
       entry->dialler->on_good();
       entry->dialler->set_hurried(false);
       entry->dialler->set_metered_retries({});

@@ -30,6 +30,14 @@ constexpr core::Duration repetition_pause = std::chrono::seconds{1};
 constexpr core::Duration round_trip_most = std::chrono::milliseconds{1500};
 constexpr core::Duration sign_pause_max = std::chrono::seconds{5};
 
+core::Result<wire::Hello> decode_first_hello(core::BytesView payload, const LinkTerms& terms,
+                                             Side side) {
+  auto hello = wire::decode_hello(payload, terms.cluster, terms.self.versions);
+  if (hello || side == Side::accepted) return hello;
+  auto of_empty_host = wire::decode_hello(payload, unknown_cluster, terms.self.versions);
+  return of_empty_host && !of_empty_host->token_proof.empty() ? of_empty_host : hello;
+}
+
 std::shared_ptr<identity::TlsSession> session_for(const LinkTerms& terms, Side side,
                                                   const net::ByteStream& stream) {
   const auto& security = terms.security;
@@ -341,12 +349,12 @@ void PeerLink::confirm_frames() {
 }
 
 void PeerLink::on_hello(core::BytesView payload) {
-  auto hello = wire::decode_hello(payload, terms_.cluster, terms_.self.versions);
+  auto hello = decode_first_hello(payload, terms_, side_);
   if (!hello) return on_foreign_hello(hello.error());
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
   const bool has_dialled = side_ == Side::dialled;
-  if (!peer_.pass.empty() || (!has_dialled && !peer_.token_proof.empty())) {
+  if (!peer_.pass.empty() || !peer_.token_proof.empty()) {
     if (has_dialled) write(wire::encode_hello(terms_.self, terms_.cluster));
     state_ = State::refusing;  // One pass or proof for each connection.
     return owner_.on_pass(*this);

@@ -22,6 +22,10 @@ using OnWelcome = std::move_only_function<void(wire::Welcome)>;
 inline constexpr auto upgrade_first =
     "this cluster requires release 0.5 or later; upgrade starlingd on this host first";
 
+// The cluster in the hello of a host that proves a token to a member that has dialled it. The host
+// speaks first, so it cannot echo the member's cluster.
+inline constexpr core::ClusterId unknown_cluster{};
+
 // A stranger's claim to know a join token. Only `key` has been verified.
 struct TokenClaim {
   core::Bytes proof;
@@ -51,6 +55,10 @@ struct Security {
   // After true, the pool closes the connection unless it was taken.
   std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
       accept_inviter{};
+  // The same for a connection that may come from a member of the cluster that this node has yet to
+  // join. It is offered only connections that HandshakeLimiter has admitted.
+  std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
+      accept_caller{};
   // Answers once, now or later.
   std::function<void(const TokenClaim& claim, OnWelcome answer)> answer_token =
       [](const TokenClaim&, OnWelcome answer) { answer({.refusal = "unknown token"}); };

@@ -76,9 +76,10 @@ def scale_down(cluster):
     with checks.case("a removed host refuses another cluster with the same token, and then returns to its own"):
         wipe(d)
         d.start(peers__seeds=[d.peer_address], peers__founders=[d.name]).wait_ready()
+        d.redis("SET", "own", 1)  # An empty founder would join a member that calls it.
         cluster.partition("a", "c")
         start_refused(c, "another cluster", peers__seeds=[d.peer_address])
-        equal((c.status()["id"], d.status()["roster_members"], d.redis("DBSIZE")), (old[c], 1, 0))
+        equal((c.status()["id"], d.status()["roster_members"], d.redis("KEYS", "*")), (old[c], 1, [b"own"]))
         d.kill()
         c.redis("SET", "late", 1)
         c.stop()

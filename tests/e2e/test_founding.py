@@ -134,7 +134,7 @@ def life_of_a_cluster(cluster):
         c.kill()
         b.kill()
         wipe(a)
-        a.start(peers__founders=["edge-a"]).wait_ready()
+        a.start(peers__founders=["edge-a"]).wait_ready().redis("SET", "own", "1")  # An empty founder would join edge-c.
         wait_for_line(c.start(), f"the seed {a.peer_address} belongs to another cluster")
         contains(c.cli("doctor").stdout, "cannot join automatically")
         equal((c.status()["id"], a.redis("GET", "first")), (before, None))

@@ -68,7 +68,7 @@ def run(site):
     with checks.case("an empty server replaces the office"):
         old = destroy(office)
         other.redis("DEL", "outage")
-        follow(hosts, PAGE, "Replace the only office", OLD_ID=old)
+        follow(hosts, PAGE, "Replace the only office without a token", OLD_ID=old)
         expect(star, "kept")
         equal(office.status()["roster_members"], 3)
     with checks.case("so does one with the invitation in its settings"):

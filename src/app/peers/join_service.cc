@@ -70,6 +70,15 @@ void JoinService::join_by_token(const std::string& address, Purpose purpose,
                              [this](auto joined) { on_enrolled(std::move(joined)); });
 }
 
+void JoinService::join_through_caller(const SecurePeers::Responder& caller,
+                                      std::function<void(const std::string& why)> on_refused) {
+  STARLING_ASSERT(state_ == State::idle);
+  request_ = {on_refusal(std::move(on_refused)), Purpose::first_join, {}, {}};
+  move_to(State::enrolling);
+  parts_.peers.join_through_caller(caller, parts_.hello(), prng_, inviter_wait,
+                                   [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
 void JoinService::join_configured(const ConfiguredInvitation& configured,
                                   const std::function<void(const core::Error&)>& on_failed) {
   STARLING_ASSERT(state_ == State::idle);

@@ -68,6 +68,10 @@ class JoinService {
   void join_by_token(const std::string& address, Purpose purpose,
                      std::function<void(const std::string& why)> on_refused);
 
+  // The same for a first join, through a member that has called and is expected to call again.
+  void join_through_caller(const SecurePeers::Responder& caller,
+                           std::function<void(const std::string& why)> on_refused);
+
   // Makes one attempt. Requires `idle`, and a driver that has not been started. On success the
   // process restarts. The error `unavailable` means that the inviter was not reached, so another
   // attempt may succeed.

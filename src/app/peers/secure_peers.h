@@ -81,22 +81,40 @@ class SecurePeers {
   void use_token(const identity::JoinToken& token) { token_ = token; }
   const std::optional<identity::JoinToken>& token() const { return token_; }
   bool has_token() const { return token_.has_value(); }
+  // A node that has answered a probe.
+  struct Responder {
+    std::string address{};  // As it announces.
+    core::Bytes key{};      // The hash of its key.
+  };
   struct Probed {
     core::Bytes report;
     bool is_signed = false;  // With the token. Only if the probe has asked for it.
+    Responder responder{};
   };
+  using Probing = std::move_only_function<void(core::Result<Probed>)>;
   // Asks the node at `address` for its report, after both have shown that they know the token.
   // Changes nothing on either node. `unavailable`: nobody has answered. Destroying the result
   // cancels the probe. A node that has no cluster, or is unconfirmed, also asks for a signature.
-  std::unique_ptr<transport::Enrolment> probe(
-      const std::string& address, const wire::Hello& self, const core::Prng& prng,
-      std::move_only_function<void(core::Result<Probed>)> done);
+  std::unique_ptr<transport::Enrolment> probe(const std::string& address, const wire::Hello& self,
+                                              const core::Prng& prng, Probing done);
+  // The same for a node that has connected from `host`, always with a signature. Pass its
+  // connection to the result immediately.
+  std::unique_ptr<transport::Enrolment> probe_caller(const std::string& host,
+                                                     const wire::Hello& self,
+                                                     const core::Prng& prng, Probing done);
+  // See transport::Security::accept_caller.
+  void offer_callers_to(decltype(transport::Security::accept_caller) accept) {
+    security_.accept_caller = std::move(accept);
+  }
   void offer_report(std::function<core::Bytes(core::NodeId asker)> report) {
     report_ = std::move(report);
   }
   // As join(), through any member.
   void join_by_token(const std::string& address, const wire::Hello& self, const core::Prng& prng,
                      Joining done);
+  // As join(), through a member that has signed a probe, if it calls again within `wait`.
+  void join_through_caller(const Responder& caller, const wire::Hello& self, const core::Prng& prng,
+                           core::Duration wait, Joining done);
   // Whether the inviter is in this node's roster, or has signed with this node's token. Its answer
   // alone proves less: any host that has seen a roster with that token can make it.
   bool recognises_inviter(const Joined& joined) const;
@@ -131,6 +149,9 @@ class SecurePeers {
 
  private:
   struct Attempt;
+  std::unique_ptr<transport::Enrolment> start_probe(transport::JoinCredential credential,
+                                                    wire::Hello hello, const core::Prng& prng,
+                                                    Probing done);
   void welcome(core::Bytes pass, core::Bytes joiner_key,
                std::move_only_function<void(wire::Welcome)> answer);
   wire::Welcome welcome_with(core::Bytes voucher) const;

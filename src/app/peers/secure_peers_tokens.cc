@@ -21,26 +21,47 @@ membership::TokenEntry roster_entry_of(const identity::JoinToken& token) {
   return {token.id(), token.key_hash(), token.answer_key()};
 }
 
-std::unique_ptr<transport::Enrolment> SecurePeers::probe(
-    const std::string& address, const wire::Hello& self, const core::Prng& prng,
-    std::move_only_function<void(core::Result<Probed>)> done) {
+std::unique_ptr<transport::Enrolment> SecurePeers::probe(const std::string& address,
+                                                         const wire::Hello& self,
+                                                         const core::Prng& prng, Probing done) {
   STARLING_ASSERT(has_token());
   auto hello = self;
-  hello.is_probe = true;
   // It takes 5 kB, and a confirmed member has no use for it before it rejoins.
   hello.wants_signature = belonging_ == Belonging::waiting || !is_confirmed();
+  return start_probe(transport::TokenAt{*token_, address, listen_}, std::move(hello), prng,
+                     std::move(done));
+}
+
+std::unique_ptr<transport::Enrolment> SecurePeers::probe_caller(const std::string& host,
+                                                                const wire::Hello& self,
+                                                                const core::Prng& prng,
+                                                                Probing done) {
+  STARLING_ASSERT(has_token());
+  auto hello = self;
+  hello.wants_signature = true;
+  return start_probe(transport::TokenForCaller{*token_, host}, std::move(hello), prng,
+                     std::move(done));
+}
+
+std::unique_ptr<transport::Enrolment> SecurePeers::start_probe(transport::JoinCredential credential,
+                                                               wire::Hello hello,
+                                                               const core::Prng& prng,
+                                                               Probing done) {
+  hello.is_probe = true;
   // Set below, before any answer can arrive.
   const auto running = std::make_shared<const transport::Enrolment*>();
   auto on_answer = [this, token = token_->id(), running,
                     done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
     if (!answer) return done(std::unexpected(answer.error()));
     if (auto fine = check_not_revoked(token); !fine) return done(std::unexpected(fine.error()));
-    done(Probed{answer->report,
-                is_signed(*answer, (*running)->member_key(), credentials_.key.hash())});
+    const auto& key = (*running)->member_key();
+    done(Probed{.report = answer->report,
+                .is_signed = is_signed(*answer, key, credentials_.key.hash()),
+                .responder = {(*running)->announced_address(), key}});
   };
   auto enrolment = std::make_unique<transport::Enrolment>(
-      loop_, workers_, *tls_, transport::TokenAt{*token_, address, listen_}, std::move(hello), prng,
-      std::move(on_answer), core::Duration{}, proxy_, enrolment_history());
+      loop_, workers_, *tls_, std::move(credential), std::move(hello), prng, std::move(on_answer),
+      core::Duration{}, proxy_, enrolment_history());
   *running = enrolment.get();
   return enrolment;
 }
@@ -51,6 +72,15 @@ void SecurePeers::join_by_token(const std::string& address, const wire::Hello& s
   if (auto fine = check_not_revoked(token_->id()); !fine)
     return done(std::unexpected(fine.error()));
   join(transport::TokenAt{*token_, address, listen_}, self, prng, {}, std::move(done));
+}
+
+void SecurePeers::join_through_caller(const Responder& caller, const wire::Hello& self,
+                                      const core::Prng& prng, core::Duration wait, Joining done) {
+  STARLING_ASSERT(has_token());
+  // Without a key, the join would trust any caller.
+  STARLING_ASSERT(!caller.key.empty());
+  join(transport::TokenForCaller{*token_, caller.address, caller.key}, self, prng, wait,
+       std::move(done));
 }
 
 bool SecurePeers::recognises_inviter(const Joined& joined) const {

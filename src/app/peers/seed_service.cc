@@ -201,6 +201,7 @@ std::string SeedService::problem() const {
 void SeedService::stop() {
   phase_ = Phase::stopped;
   next_round_.disarm();
+  callers_.stop();
   round_.reset();
 }
 
@@ -257,6 +258,9 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (need_ != Need::cluster && !parts_.peers.is_confirmed()) seek_confirmation(answers, status);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
   if (need_ == Need::none || need_ == Need::confirmation || !can_act) return rest(problem_);
+  callers_.on_seed_round(answers);
+  // A member has called, so the cluster exists.
+  if (auto problem = callers_.problem(); !problem.empty()) return rest(std::move(problem));
   if (membership::takes_over_founding(report_for({}), answers)) {
     return found({core::Severity::warning, "founding",
                   "the first founder lost its disk before any other node was ready, so this node "

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "app/limits.h"
+#include "app/peers/caller_service.h"
 #include "app/peers/join_service.h"
 #include "app/peers/seed_round.h"
 #include "pacing/refusal_backoff.h"
@@ -84,6 +85,9 @@ class SeedService {
   Parts parts_;
   core::Prng prng_;
   membership::Founding founding_{parts_.settings.name, parts_.settings.peers.founders};
+  CallerService callers_{{parts_.loop, parts_.node, parts_.driver, parts_.peers, parts_.joins,
+                          parts_.settings, parts_.hello},
+                         prng_.fork("callers")};
   Phase phase_ = Phase::resting;
   Need need_ = Need::none;
   bool has_asked_ = false;   // A first cycle is complete.

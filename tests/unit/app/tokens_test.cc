@@ -8,6 +8,7 @@
 
 #include "app/peers/secure_peers.h"
 #include "app/runtime/driver.h"
+#include "identity/dial_token.h"
 #include "identity/voucher.h"
 #include "net/listener.h"
 #include "support/memory_store.h"
@@ -69,8 +70,10 @@ struct Host {
   Driver driver{loop, workers, store, node, no_outlets()};
   std::unique_ptr<SecurePeers> peers =
       SecurePeers::make(loop, credentials, folder.file("")).value();
-  transport::LinkPool links{loop, link_options_of(*peers), peers->security(), core::Prng{3},
-                            [](node::Event) {}};
+  std::size_t refusals = 0;
+  transport::LinkPool links{
+      loop, link_options_of(*peers), peers->security(), core::Prng{3},
+      [this](node::Event event) { refusals += std::holds_alternative<node::PeerRefused>(event); }};
   const std::string address = links.listen(any_port())->to_text();
 
   explicit Host(node::Persisted persisted = {}, std::size_t key = 0,
@@ -161,6 +164,36 @@ struct FalseSeed {
     REQUIRE(talker.stream->write(transport::make_frame(wire::encode_welcome(welcome))));
     REQUIRE(run_until(host.loop, [&] { return outcome.has_value(); }));
     return *outcome;
+  }
+};
+
+// A host without a cluster, at an address that `member` dials.
+struct Called {
+  Host& member;
+  Talker talker{member.loop, host_key, ""};
+  std::unique_ptr<net::Listener> listener =
+      net::Listener::on_tcp(member.loop, any_port(), {.queue_bytes_max = 1 << 20},
+                            [this](auto stream) {
+                              if (!talker.stream) talker.accept(std::move(stream));
+                            })
+          .value();
+
+  // Returns the session's binding.
+  core::Bytes await_call() {
+    member.links.dial(listener->address().to_text());
+    REQUIRE(run_until(member.loop, [&] { return talker.stream && talker.stream->is_ready(); }));
+    return talker.stream->tls()->binding();
+  }
+
+  void greet(const core::Bytes& proof) {
+    const wire::Hello hello{.node = key_of(host_key).id(), .token_proof = proof};
+    REQUIRE(talker.stream->write(
+        transport::make_frame(wire::encode_hello(hello, transport::unknown_cluster))));
+  }
+
+  wire::Welcome answer_to(const JoinToken& token) {
+    greet(token.prove(await_call()).value());
+    return wire::decode_welcome(member.frame(talker, 1)).value();
   }
 };
 
@@ -426,6 +459,73 @@ TEST_CASE("a seed that proves a token is believed only until the node knows of i
         identity::token_answer(host.token.answer_key(), seed.talker.stream->tls()->binding());
     CHECK(seed.answer({.token_proof = proof, .report = "join me"}).has_value() == !is_revoked);
   }
+}
+
+TEST_CASE("a member admits a host that it has dialled, but only with a valid token") {
+  Host member;
+  REQUIRE(member.change(Act::add));
+  Called host{member};
+  SUBCASE("a valid token") { CHECK(member.links_with(host.answer_to(member.token).voucher)); }
+  SUBCASE("a wrong token") {
+    CHECK(host.answer_to(*JoinToken::parse(token_text + "0")) == unknown);
+  }
+  SUBCASE("a revoked token") {
+    REQUIRE(member.change(Act::revoke));
+    CHECK(reveals_nothing(host.answer_to(member.token)));
+  }
+  SUBCASE("no token") {
+    host.await_call();
+    host.greet("");
+    CHECK(wire::decode_hello(member.frame(host.talker, 0), member.peers->cluster())->refusal ==
+          node::LinkRefusal::other_cluster);
+  }
+}
+
+TEST_CASE("a member calls back once after a signed report, and otherwise backs off") {
+  for (const auto admission : {Admission::confirmed, Admission::unconfirmed}) {
+    // It dials itself, and so plays both parts.
+    Host host{{}, 0, admission};
+    REQUIRE(host.change(Act::add));
+    std::vector<std::unique_ptr<transport::Enrolment>> probes;
+    std::vector<SecurePeers::Probed> answers;
+    host.peers->offer_callers_to([&](auto& stream, core::BytesView first) {
+      probes.push_back(host.peers->probe_caller("it", {host.credentials.id}, core::Prng{4},
+                                                [&](auto one) { answers.push_back(one.value()); }));
+      return probes.back()->accept_incoming(stream, first);
+    });
+    host.links.dial(host.address);
+    REQUIRE(
+        run_until(host.loop, [&] { return host.refusals > 0 && answers.size() == probes.size(); }));
+    const bool signs = admission == Admission::confirmed;
+    CHECK(answers.size() == (signs ? 2 : 1));
+    CHECK(answers[0].is_signed == signs);
+    CHECK(answers[0].responder.key == host.credentials.key.hash());
+  }
+}
+
+TEST_CASE(
+    "a host that awaits one caller proves its token to no other, despite a forged dial token") {
+  Host host;
+  const auto awaited = key_of(host_key).hash();
+  const auto tls = identity::Tls::make(host.credentials.key).value();
+  transport::Enrolment join{host.loop,
+                            host.workers,
+                            *tls,
+                            transport::TokenForCaller{host.token, "it", awaited},
+                            {host.credentials.id},
+                            core::Prng{4},
+                            [](auto) { FAIL_CHECK("the host has stopped waiting"); },
+                            std::chrono::hours{1}};
+  host.peers->offer_callers_to([&](auto& stream, core::BytesView) {
+    return join.accept_incoming(stream, identity::DialToken::make("any secret", awaited));
+  });
+  const Talker attacker{host.loop, attacker_key, host.address, ""};
+  REQUIRE(run_until(host.loop, [&] { return attacker.is_closed; }));
+  CHECK(attacker.heard.empty());
+
+  const Talker member{host.loop, host_key, host.address, ""};
+  CHECK_FALSE(
+      wire::decode_hello(host.frame(member, 0), transport::unknown_cluster)->token_proof.empty());
 }
 
 }
