@@ -80,8 +80,7 @@ bool MembershipHistory::is_unseen_successor(const core::Stamp& write,
 bool MembershipHistory::precedes_return(const core::Stamp& write, core::Hlc horizon) const {
   if (!contains(write.origin)) return false;
   const auto& interval = *find(write.origin);
-  const auto* const former = find(interval.former);
-  if (former == nullptr || !former->may_return()) return false;
+  if (find(interval.former) == nullptr) return false;
   return std::max(write.hlc, horizon) <= interval.since && core::holds(core::Guard::unseen_merges);
 }
 

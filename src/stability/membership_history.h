@@ -41,7 +41,7 @@ class MembershipHistory {
   // Whether a write of such a host is newer than `held`, the live record that the members have
   // under its key. If they had stored the write and deleted it, `held` would have gone, too.
   bool is_unseen_successor(const core::Stamp& write, const core::Stamp& held) const;
-  // Whether a host made this write under the new id with which it returned from an absence, but
+  // Whether a store that had an earlier id in this cluster made this write under its new one, but
   // before it was admitted, and is yet to catch up. Any delete of such a write by a member is later
   // than `since`, so it cannot have been purged. The write counts as unseen.
   bool precedes_return(const core::Stamp& write, core::Hlc horizon) const;

@@ -24,13 +24,15 @@ struct RepairTerms {
   const MembershipHistory* history = nullptr;
   bool are_all_upgraded = false;  // Every member runs 0.5 or later.
 
+  // Release 0.4 neither sends nor accepts such a write.
+  bool precedes_return(const core::Stamp& write) const {
+    return history != nullptr && are_all_upgraded && history->precedes_return(write, horizon);
+  }
   bool is_of_absent(const core::Stamp& write) const {
-    return history != nullptr &&
-           (history->is_of_absent(write) || history->precedes_return(write, horizon));
+    return history != nullptr && (history->is_of_absent(write) || precedes_return(write));
   }
   bool is_unseen(const core::Stamp& write) const {
-    return history != nullptr &&
-           (history->is_unseen(write) || history->precedes_return(write, horizon));
+    return history != nullptr && (history->is_unseen(write) || precedes_return(write));
   }
   bool is_unseen_successor(const core::Stamp& write, const core::Stamp& held) const {
     return history != nullptr && history->is_unseen_successor(write, held);

@@ -46,6 +46,8 @@ class Stability {
   // stay valid up to that of each removed member, and up to each `since` that is raised. If our own
   // interval now begins later, this node has become a joiner, and completeness is reset.
   void set_membership_history(MembershipHistory membership_history);
+  // Whether every member runs release 0.5 or later, which is assumed until this is called.
+  void set_all_upgraded(bool are_all_upgraded) { are_all_upgraded_ = are_all_upgraded; }
   // Reports that our root at this cut is durable.
   void on_own_cut(core::Cut cut);
   // Caps our own cut, to keep the horizon below a stamp that this node has issued but not yet
@@ -142,12 +144,8 @@ class Stability {
     return acknowledgement_ != core::Cut{} && core::holds(core::Guard::publish_before_purge);
   }
   // As in MembershipHistory, but these include the writes that precede a return.
-  bool is_of_absent(const core::Stamp& write) const {
-    return RepairTerms{.horizon = horizon_, .history = &membership_history_}.is_of_absent(write);
-  }
-  bool is_unseen(const core::Stamp& write) const {
-    return RepairTerms{.horizon = horizon_, .history = &membership_history_}.is_unseen(write);
-  }
+  bool is_of_absent(const core::Stamp& write) const { return terms().is_of_absent(write); }
+  bool is_unseen(const core::Stamp& write) const { return terms().is_unseen(write); }
   // Whether a current node could be missing this record below the horizon without having lost it:
   // either a joiner brought the record, or this node joined through a member that did not have it.
   bool may_arrive_late(const core::Stamp& made) const {
@@ -261,6 +259,11 @@ class Stability {
   core::Cut least_acknowledgement() const {
     return std::min(acknowledgement_, least_acknowledged_.cut);
   }
+  RepairTerms terms() const {
+    return {.horizon = horizon_,
+            .history = &membership_history_,
+            .are_all_upgraded = are_all_upgraded_};
+  }
 
   core::NodeId self_;
   std::uint64_t step_seconds_;
@@ -271,6 +274,7 @@ class Stability {
   core::Cut own_cut_;
   std::optional<core::Cut> own_cut_max_;
   bool is_waiting_for_others_ = false;
+  bool are_all_upgraded_ = true;
   MembershipHistory membership_history_;
   MembershipInterval own_interval_{};  // Cached for every turn. Zero if this node has none.
   std::uint64_t roster_hash_ = 0;

@@ -241,6 +241,27 @@ TEST_CASE("a removal keeps the acknowledgement of a member that is away") {
   CHECK(cluster.hosts()[0].stability.horizon() > core::Hlc{});
 }
 
+// Host 3 starts from an image of host 2, whose clock has stopped, and writes before it has a link.
+TEST_CASE("what a copy writes under its new id merges, even if the horizon has passed it") {
+  using enum Action::Kind;
+  Cluster cluster{4, 3};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) {
+      cluster.apply(action);
+      for (std::uint8_t host = 0; host < 4; ++host) cluster.apply({sync, host});
+    }
+  };
+  play({{tick_all}, {clone_checked, 2, 3}, {write, 3}, {forget, 0, 3}, {meet, 0, 1}});
+  for (int round = 0; round < 4; ++round)
+    play({{tick_all}, {heartbeat, 0, 1}, {heartbeat, 1, 0}, {move_horizon, 0}});
+  REQUIRE(cluster.hosts()[0].stability.horizon() > cluster.versions().at(0).head().stamp.hlc);
+  play({{meet, 0, 3}, {repair, 0, 3}});
+  CHECK(is_in(cluster.hosts()[0].held, 0));
+  CHECK((cluster.hosts()[3].rescued | cluster.hosts()[3].unmarked) == 0);
+  cluster.heal(true);
+  CHECK(cluster.broken() == nullptr);
+}
+
 TEST_CASE("no long history breaks a promise") {
   for (auto play : plays) {
     play.bounds.is_coarse = true;

@@ -105,7 +105,7 @@ inline const std::vector<Action> tills_share_an_unsent_value = [] {
                              {sync, 1},  {tick_all},     {move_horizon, 0}};
 }();
 
-inline const std::array<Play, 43> plays{{
+inline const std::array<Play, 44> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -184,6 +184,14 @@ inline const std::array<Play, 43> plays{{
       .forgets = 1,
       .removes_absent = true,
       .messages = 2,
+      .before = time_has_begun}},
+    {"hosts start from copies, and earlier ids are removed",
+     {.hosts = 4,
+      .cuts = 5,
+      .forgets = 2,
+      .removes_absent = true,
+      .checked_clones = 2,
+      .is_durable = true,
       .before = time_has_begun}},
     {"two absent members return",
      {.cuts = 5,

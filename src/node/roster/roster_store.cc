@@ -82,6 +82,7 @@ void RosterStore::set_committed(membership::Roster roster) {
   hash_of_keys_ = committed_.hash_of_keys();
   parts_ = committed_.parts();
   storage_.are_all_upgraded = committed_.is_upgraded();
+  storage_.stability.set_all_upgraded(committed_.is_upgraded());
   neighbours_.on_roster(committed_);
   for (const auto& [id, member] : committed_.contacts()) {
     if (id != options_.id && !former.contains(id)) neighbours_.on_address(id, member.address);
