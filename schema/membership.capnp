@@ -80,6 +80,15 @@ enum Question {
   ack @2;
 }
 
+enum ImageKind {
+  copied @0;
+  # The store may only have been moved or cloned. The key ends if an operator forgets its id.
+  ephemeral @1;
+  # The store is in RAM or on a new overlay.
+  reused @2;
+  # Its host has started from the same image before.
+}
+
 struct RosterEntry {
   # A member. A dead node stays a member until an operator removes it ("forget").
   id @0 :UInt64;
@@ -108,6 +117,14 @@ struct RosterEntry {
   tenure @10 :Tenure;
   former @11 :UInt64;
   # The previous id of the member's store in this cluster. 0: none.
+  image @12 :UInt64;
+  # The id that the member's store had when it was found to be a copy. 0: none. The fields of the
+  # image are taken only from the first roster that lists the member. Not hashed.
+  imageKey @13 :Data;
+  # SHA-256 of the public key of that id, 32 bytes. It may vouch for new ids after its removal.
+  host @14 :UInt64;
+  # A hash of the member's setting `host_id`. 0: not known. Not hashed.
+  imageKind @15 :ImageKind;
 
   enum Tenure {
     newcomer @0;
@@ -197,10 +214,15 @@ struct ReturnKey {
   key @1 :Data;
   # SHA-256 of the public key, 32 bytes. Empty: revoked, which wins in a merge.
   name @2 :Text;
-  # The display name that the member had. Not hashed, and empty if the key is revoked.
+  # The display name that the member had. Not hashed. Empty if the key is revoked, or if a member
+  # with an image has that name.
   replaced @3 :List(UInt64);
   # The first 8 bytes of the keys that the member had before, oldest first. Only the last 4 keys.
   # A roster that still lists one of them does not revoke `key`. Not hashed.
+  image @4 :UInt64;
+  imageKey @5 :Data;
+  imageKind @6 :ImageKind;
+  # As in RosterEntry, and only if `replaced` is empty. A merge drops them unless both sides agree.
 }
 
 struct Introduction {

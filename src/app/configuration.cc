@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/little_endian.h"
 #include "identity/voucher.h"
 #include "net/host_addresses.h"
 #include "net/listener.h"
@@ -29,6 +30,8 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
   const auto& [id, key, secret, vouchers, invitation, restored_from, admission] = credentials;
   options.id = id;
   options.invitation = invitation;
+  if (!settings_.host_id.empty())
+    options.host = core::little_endian_at(identity::sha256(settings_.host_id), 0) | 1U;
   options.key = key.hash();
   if (const auto voucher = identity::first_voucher(vouchers, key.hash())) {
     options.inviter = voucher->inviter();

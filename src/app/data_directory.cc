@@ -83,7 +83,7 @@ core::Result<void> DataDirectory::prepare_identity() {
   }
   const auto is_waiting =
       STARLING_TRY(settings_.peers.has_token() ? await_join_if_unused(*store_) : false);
-  return check_host(settings_.data_dir, settings_.host_id, [&](const auto& evidence) {
+  return check_host(settings_.data_dir, settings_.host_id, [&](const Move& move) {
     // Each copy of a waiting store gets its own id when it joins.
     if (is_waiting) return core::Result<void>{};
     const auto stored = read_identity(*store_);
@@ -94,10 +94,11 @@ core::Result<void> DataDirectory::prepare_identity() {
       notice({core::Severity::warning, "identity",
               fmt::format("{}, so this node is taking a new id. If the original node is no longer "
                           "running, run: starling cluster forget {}",
-                          evidence, core::to_text(stored->id)),
+                          move.evidence, core::to_text(stored->id)),
               core::Notice::Kind::other, stored->id});
     }
-    return renew_identity(*store_);
+    using enum membership::Image::Kind;
+    return renew_identity_of_copy(*store_, move.is_ephemeral ? ephemeral : copied);
   });
 }
 

@@ -9,6 +9,7 @@
 
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "membership/images.h"
 #include "membership/limits.h"
 
 namespace starling::membership {
@@ -34,7 +35,7 @@ ReturnKey return_key_of(const Contact& member) {
   keys.pop_back();
   if (keys.size() > limits::replaced_keys_max)
     keys.erase(keys.begin(), keys.end() - std::ptrdiff_t{limits::replaced_keys_max});
-  return {member.id, member.key, member.name, std::move(keys)};
+  return {member.id, member.key, member.name, std::move(keys), image_of(member)};
 }
 
 bool has_replaced(const ReturnKey& entry, core::BytesView key) {

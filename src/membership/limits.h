@@ -31,6 +31,8 @@ inline constexpr std::chrono::days absence_if_member_waits{1};
 inline constexpr std::chrono::hours absence_if_disk_low{1};
 // After this node has started, a member that is running has dialled it several times by then.
 inline constexpr std::chrono::seconds absence_observed_min{90};
+// An id that still seems alive this long after a copy of its store has joined is a running clone.
+inline constexpr std::chrono::minutes clone_overlap_min{3};
 // Purging less than this fraction of the budget (1 MiB by default) is not worth a removal.
 inline constexpr std::uint64_t budget_per_useful_purge = 16;
 // By then compaction and ordinary purges have freed what they can.

@@ -123,6 +123,21 @@ struct KeyChange {
   friend bool operator==(const KeyChange&, const KeyChange&) = default;
 };
 
+// The identity that a store had when it was found to be a copy. See images.h.
+struct Image {
+  // What is known about the copy. The numbers are stored.
+  enum class Kind : std::uint8_t {
+    copied,     // The store may only have been moved or cloned.
+    ephemeral,  // It is in RAM or on a new overlay, so its host will start from the image again.
+    reused,     // Its host has started from the image before, and may not always notice that.
+  };
+
+  core::NodeId id{};  // Zero: none.
+  core::Bytes key{};  // SHA-256 of the public key.
+  Kind kind = Kind::copied;
+  friend bool operator==(const Image&, const Image&) = default;
+};
+
 // How to find a member. Used for display and for connecting; not covered by the roster hash.
 struct Contact {
   core::NodeId id;
@@ -133,6 +148,8 @@ struct Contact {
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;  // The id of its token, or of its host's last invitation; 0: none.
   VoterStanding standing{};
+  Image image{};
+  std::uint64_t host = 0;  // A hash of its setting `host_id`; 0: not known.
   friend bool operator==(const Contact&, const Contact&) = default;
 };
 
@@ -145,6 +162,8 @@ struct RosterEntry {
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;
   VoterStanding standing{};
+  Image image{};
+  std::uint64_t host = 0;
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 
@@ -170,8 +189,9 @@ struct Expulsion {
 struct ReturnKey {
   core::NodeId id;
   core::Bytes key{};                      // SHA-256 of the public key. Empty: revoked.
-  std::string name{};                     // For display. Empty if the key is revoked.
+  std::string name{};                     // For display. Empty if it is revoked or superseded.
   std::vector<std::uint64_t> replaced{};  // Its last keys before that one, as in KeyChange::key.
+  Image image{};                          // Only if `replaced` is empty.
 
   void revoke() { *this = {id}; }
   friend bool operator==(const ReturnKey&, const ReturnKey&) = default;

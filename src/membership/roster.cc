@@ -27,12 +27,17 @@ static_assert(core::limits::address_bytes_max <= 0xFFFF);
 static_assert(core::limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
 static_assert(core::limits::key_changes_max <= 0xFF);
+constexpr std::size_t image_bytes_max = 2 + core::limits::key_hash_bytes + number_bytes;
+// A return key has one or the other.
+constexpr std::size_t replaced_or_image_bytes_max =
+    std::max(limits::replaced_keys_max * number_bytes + 1, image_bytes_max);
 constexpr std::size_t entry_bytes_max =
-    6 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
-    core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
+    7 * number_bytes + 10 + image_bytes_max + core::limits::node_name_bytes_max +
+    core::limits::address_bytes_max + core::limits::key_hash_bytes +
+    core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
                   forgotten_held_max *
-                      ((10 + limits::replaced_keys_max) * number_bytes + 4 +
+                      (10 * number_bytes + 4 + replaced_or_image_bytes_max +
                        core::limits::key_hash_bytes + core::limits::node_name_bytes_max) +
                   limits::roster_removals_max * 2 * number_bytes +
                   limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 2) +
@@ -46,6 +51,21 @@ void append(core::Bytes& bytes, std::initializer_list<std::uint64_t> numbers) {
 void append_length_prefixed(core::Bytes& bytes, core::BytesView field, std::size_t width) {
   core::append_little_endian(bytes, field.size(), width);
   bytes += field;
+}
+
+void append_image(core::Bytes& bytes, const Image& image) {
+  append_length_prefixed(bytes, image.key, 1);
+  if (image.key.empty()) return;
+  append(bytes, {image.id.value});
+  core::append_little_endian(bytes, std::to_underlying(image.kind), 1);
+}
+
+Image read_image(core::ByteReader& in) {
+  Image image{.key = core::Bytes{in.length_prefixed(1)}};
+  if (image.key.empty()) return image;
+  image.id = in.node_id();
+  image.kind = static_cast<Image::Kind>(in.number(1));
+  return image;
 }
 
 RosterEntry read_entry(core::ByteReader& in) {
@@ -99,6 +119,12 @@ core::Result<void> check_entry(const RosterEntry& entry) {
   if (!entry.key.empty() && entry.key.size() != core::limits::key_hash_bytes) {
     return core::fail(core::Errc::malformed, "key hash has the wrong length");
   }
+  if (entry.image.key.size() != (entry.image.id ? core::limits::key_hash_bytes : 0)) {
+    return core::fail(core::Errc::malformed, "the key hash of an image has the wrong length");
+  }
+  if (entry.image.kind > Image::Kind::reused) {
+    return core::fail(core::Errc::malformed, "unknown kind of image");
+  }
   if (entry.standing.tenure > VoterStanding::Tenure::expired) {
     return core::fail(core::Errc::malformed, "unknown tenure");
   }
@@ -118,7 +144,8 @@ std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
 }
 
 std::uint64_t hash_of_return_key(const ReturnKey& entry) {
-  return core::mix(core::mix(entry.id.value) ^ core::from_little_endian(entry.key));
+  return core::mix(core::mix(entry.id.value) ^ core::from_little_endian(entry.key)) +
+         entry.image.id.value;
 }
 
 bool has_missed_revocation(const TokenTable& tokens, const TokenTable& other) {
@@ -147,12 +174,17 @@ void append_returns(core::Bytes& bytes, const RosterContents& contents) {
     append(bytes, {one.received.value, one.newest.value, one.newest_at_removal.value,
                    one.returns_after.value});
   core::append_little_endian(bytes, contents.return_keys.size(), 2);
-  for (const auto& [id, key, name, replaced] : contents.return_keys) {
+  for (const auto& [id, key, name, replaced, image] : contents.return_keys) {
     append(bytes, {id.value});
     append_length_prefixed(bytes, key, 1);
     append_length_prefixed(bytes, name, 1);
     core::append_little_endian(bytes, replaced.size(), 1);
     for (const auto earlier : replaced) append(bytes, {earlier});
+    append_image(bytes, image);
+  }
+  for (const auto& entry : contents.entries) {
+    append(bytes, {entry.host});
+    append_image(bytes, entry.image);
   }
 }
 
@@ -171,6 +203,11 @@ void read_returns(core::ByteReader& in, RosterContents& contents) {
     entry.name = in.length_prefixed(1);
     entry.replaced.resize(in.number(1));
     for (auto& earlier : entry.replaced) earlier = in.number();
+    entry.image = read_image(in);
+  }
+  for (auto& entry : contents.entries) {
+    entry.host = in.number();
+    entry.image = read_image(in);
   }
 }
 
@@ -262,6 +299,7 @@ void Roster::Shared::merge_return_key(const ReturnKey& other) {
   // Any other reason means that an operator has removed the host.
   if (history.removal_reason(other.id) != stability::RemovalReason::absent) return;
   auto& known = return_keys.try_emplace(other.id, other).first->second;
+  if (known.image != other.image) known.image = {};
   if (known.key.empty() || known.key == other.key) return;
   if (other.key.empty()) return known.revoke();
   const bool is_older = has_replaced(known, other.key);
@@ -281,6 +319,21 @@ void Roster::Shared::revoke_keys_with_successors() {
   for (const auto& interval : history.intervals()) {
     const auto former = return_keys.find(interval.former);
     if (former != return_keys.end()) former->second.revoke();
+  }
+}
+
+// Only the newest id of a host keeps its image valid. Otherwise the host would return after an
+// operator has forgotten that id.
+void Roster::Shared::drop_superseded_images() {
+  if (return_keys.empty()) return;
+  std::set<std::string_view> names;
+  for (const auto& [id, member] : contacts) {
+    if (member.image.id) names.insert(member.name);
+  }
+  for (auto& [id, entry] : return_keys) {
+    if (!names.contains(entry.name)) continue;
+    entry.name.clear();
+    entry.image = {};
   }
 }
 
@@ -320,6 +373,7 @@ void Roster::add_return_key(const Contact& removed) {
   if (!is_upgraded() || removed.key.empty()) return;
   to_change().merge_return_key(return_key_of(removed));
   shared_->revoke_keys_with_successors();
+  shared_->drop_superseded_images();
 }
 
 void Roster::revoke_return_key(core::NodeId id) {
@@ -366,10 +420,11 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   }
   STARLING_TRY(check_size(membership_history));
   contacts.reserve(members.size());
-  for (auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
-       contents.entries) {
-    contacts.emplace(interval.id, {interval.id, std::move(name), std::move(address), std::move(key),
-                                   inviter, std::move(key_changes), invitation, standing});
+  for (auto& [interval, name, address, key, inviter, key_changes, invitation, standing, image,
+              host] : contents.entries) {
+    contacts.emplace(interval.id,
+                     {interval.id, std::move(name), std::move(address), std::move(key), inviter,
+                      std::move(key_changes), invitation, standing, std::move(image), host});
   }
   std::map<core::NodeId, core::NodeId> removals;
   for (const auto& [id, by] : contents.removals | std::views::take(limits::roster_removals_max))
@@ -378,8 +433,9 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   roster.shared_->tokens = STARLING_TRY(TokenTable::from(contents.tokens));
   roster.shared_->add_expulsions({contents.expulsions.begin(), contents.expulsions.end()});
   for (const auto& entry : contents.return_keys) {
-    STARLING_TRY(check_entry({.interval = {}, .name = entry.name, .key = entry.key}));
-    if (entry.replaced.size() > limits::replaced_keys_max)
+    STARLING_TRY(
+        check_entry({.interval = {}, .name = entry.name, .key = entry.key, .image = entry.image}));
+    if (entry.replaced.size() > (entry.image.id ? 0 : limits::replaced_keys_max))
       return core::fail(core::Errc::over_limit, "too many replaced keys");
     roster.shared_->merge_return_key(entry);
   }
@@ -473,7 +529,7 @@ RosterContents Roster::contents(PartSet parts) const {
     if (!is_in(parts, id)) continue;
     contents.entries.push_back({*membership_history().find(id), contact.name, contact.address,
                                 contact.key, contact.inviter, contact.key_changes,
-                                contact.invitation, contact.standing});
+                                contact.invitation, contact.standing, contact.image, contact.host});
   }
   for (const auto& [id, by] : shared_->removals) {
     if (is_in(parts, id)) contents.removals.push_back({id, by});
@@ -496,6 +552,7 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   const auto members = membership_history.members();
   core::IdMap<Contact> followed;
   followed.reserve(members.size());
+  const bool is_unaware = has_missed_expulsion(*this, theirs);
   for (const auto id : members) {
     const auto* there = theirs.find(id);
     const auto* here = find(id);
@@ -504,6 +561,10 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
     if (there == nullptr) continue;
     if (contact.address.empty()) contact.address = there->address;
     if (contact.invitation == 0) contact.invitation = there->invitation;
+    if (contact.host == 0) contact.host = there->host;
+    // No roster can add an image to a known member, because that would plant a key. An expelled
+    // host may have been the first to tell us of the member, though.
+    if (is_unaware && contact.image != there->image) contact.image = {};
     contact.standing = merge(contact.standing, there->standing);
     combine_keys(contact, *there);
   }
@@ -512,12 +573,13 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   next.add_removals(theirs.shared_->removals);
   next.tokens = merged_tokens(*this, theirs, next.history);
   if (has_missed_expulsion(theirs, *this)) next.tokens.revoke_all(tokens());
-  if (has_missed_expulsion(*this, theirs)) next.tokens.revoke_all(theirs.tokens());
+  if (is_unaware) next.tokens.revoke_all(theirs.tokens());
   next.expulsions = expulsions();
   next.add_expulsions(theirs.expulsions());
   pass_return_keys(theirs, next);
   theirs.pass_return_keys(*this, next);
   next.revoke_keys_with_successors();
+  next.drop_superseded_images();
   next.is_upgraded = is_upgraded() || theirs.is_upgraded();
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
@@ -531,14 +593,21 @@ bool Roster::set_contact(const Contact& present) {
   const auto& key = known->key.empty() ? present.key : known->key;
   const auto inviter = present.inviter ? present.inviter : known->inviter;
   const auto invitation = known->invitation == 0 ? present.invitation : known->invitation;
-  if (std::tie(name, address, key, inviter, invitation) ==
-      std::tie(known->name, known->address, known->key, known->inviter, known->invitation)) {
+  const auto& image = known->image.id ? known->image : present.image;
+  const auto host = known->host == 0 ? present.host : known->host;
+  if (std::tie(name, address, key, inviter, invitation, image, host) ==
+      std::tie(known->name, known->address, known->key, known->inviter, known->invitation,
+               known->image, known->host)) {
     return false;
   }
-  Contact changed{present.id,         name,       address,        key, inviter,
-                  known->key_changes, invitation, known->standing};
+  Contact changed{present.id,         name,       address,         key,   inviter,
+                  known->key_changes, invitation, known->standing, image, host};
   to_change().contacts.at(present.id) = std::move(changed);
   return true;
+}
+
+void Roster::set_image(core::NodeId id, Image image) {
+  if (contains(id)) to_change().contacts.at(id).image = std::move(image);
 }
 
 bool Roster::set_keys(const Contact& member) {
@@ -577,8 +646,8 @@ core::Bytes Roster::encode() const {
   const bool is_old_format = fits_release_0_4(all);
   core::Bytes bytes{is_old_format ? format_of_release_0_4 : format};
   core::append_little_endian(bytes, entries.size(), 2);
-  for (const auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
-       entries) {
+  for (const auto& [interval, name, address, key, inviter, key_changes, invitation, standing, image,
+                    host] : entries) {
     append(bytes,
            {interval.id.value, interval.since.value, interval.lost.value, interval.former.value});
     append_length_prefixed(bytes, name, 1);

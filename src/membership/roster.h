@@ -89,9 +89,10 @@ class Roster {
   // roster has every expulsion and still lists them as valid.
   core::Result<void> follow(stability::MembershipHistory membership_history,
                             const Roster& theirs = {});
-  // Updates a member's name and address, ignoring empty values. The key is set only if none is
-  // known. Returns true if anything changed.
+  // Updates a member's name and address, ignoring empty values. The key, image and host are set
+  // only if none is known. Returns true if anything changed.
   bool set_contact(const Contact& present);
+  void set_image(core::NodeId id, Image image);
   // Replaces a member's keys. Returns true if they changed.
   bool set_keys(const Contact& member);
   // Merges `standing` into the member's standing. Returns true if it changed.
@@ -139,8 +140,11 @@ class Roster {
   //
   // Format 8 continues with is_upgraded() (1), and received, newest, newest_at_removal and
   // returns_after (8 each) of each forgotten id. Then the number of return keys (2), and for each
-  // its id (8) and the lengths (1 each) and bytes of its key and name. A roster that needs none of
-  // this has format 7, so that a host of release 0.4 can join during an upgrade.
+  // its id (8), the lengths (1 each) and bytes of its key and name, the number of replaced keys
+  // (1), each of them (8), and its image. Last, the host (8) and image of each member. An image is
+  // the length (1) and bytes of its key, and unless that is empty, its id (8) and kind (1). A
+  // roster that is not upgraded has format 7 if it can, so that a host of release 0.4 can join
+  // during an upgrade.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -161,6 +165,7 @@ class Roster {
     void merge_return_key(const ReturnKey& other);
     void revoke_return_keys();
     void revoke_keys_with_successors();
+    void drop_superseded_images();
     void add_expulsions(const std::set<Expulsion>& more);
     void add_removals(const std::map<core::NodeId, core::NodeId>& more);
     friend bool operator==(const Shared&, const Shared&) = default;

@@ -296,6 +296,9 @@ void Node::add_members(Status& status) {
     if (row.is_in_roster || row.is_linked) status.members.push_back(std::move(row));
   }
   status.returnable = roster.valid_return_keys();
+  std::erase_if(status.returnable, [](const auto& host) { return host.name.empty(); });
+  status.earlier_ids = joining_.count_earlier_ids();
+  status.has_host_id = shared_.options.host != 0;
   status.awaited_upgrades = joining_.awaited_upgrades();
   status.removes_automatically = roll_calls_.is_automatic();
   status.overdue_without_hub = roll_calls_.overdue_without_hub();

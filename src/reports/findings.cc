@@ -871,6 +871,20 @@ Finding identity(const Measurements& from) {
     return {"identity", Level::failure, "another node has written data using this node's id",
             "if data_dir was copied, delete the copy, then run starling join on that host"};
   }
+  // A host that was moved or restored once or twice has fewer.
+  constexpr std::size_t earlier_ids_of_pattern = 3;
+  if (status.earlier_ids >= earlier_ids_of_pattern) {
+    return {"identity", Level::warning,
+            fmt::format("the data directory seems to be reset or copied at each boot: this host "
+                        "has left {} ids behind, and the cluster can forget only {}",
+                        status.earlier_ids,
+                        membership::forgotten_max_for(stability::RemovalReason::absent)),
+            fmt::format("move data_dir to a partition that keeps its contents across reboots{}",
+                        status.has_host_id
+                            ? ""
+                            : "; if there is none, set host_id to the serial number of this "
+                              "machine, so that the members remove its old ids immediately")};
+  }
   if (status.former_origin) {
     const auto former = core::to_text(status.former_origin);
     if (status.is_joiner) {

@@ -509,14 +509,14 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   const auto facts_of = [&security = terms_.security](const identity::Voucher& voucher) {
     const auto signer = security.trust_of(voucher.signer, voucher.signer_key);
-    const auto return_key = security.readmission_of(voucher.signer).key;
+    const auto readmission = security.readmission_of(voucher.signer);
     return identity::VoucherFacts{.is_signer_member = signer == PeerTrust::member,
                                   .expulsions = security.expulsions(),
                                   .is_token_revoked = security.is_revoked(voucher.token),
                                   .is_signer_listed = signer != PeerTrust::stranger,
                                   .is_signer_removed = signer == PeerTrust::forgotten,
-                                  .has_return_key = !return_key.empty(),
-                                  .is_return_key = return_key == voucher.signer_key};
+                                  .has_return_key = readmission.has_key(),
+                                  .is_return_key = readmission.accepts(voucher.signer_key)};
   };
   const identity::Bearer bearer{.id = peer_.node, .is_listed = trust != PeerTrust::stranger};
   auto proved = identity::follow_vouchers(peer_.voucher, key, bearer, facts_of);

@@ -54,6 +54,12 @@ void fields(auto& pass, Is<membership::Ping> auto& ping) {
 
 void fields(auto& pass, Is<membership::Ack> auto& ack) { pass(FIELD(Sequence), ack.sequence); }
 
+void image_fields(auto& pass, auto& image) {
+  pass(FIELD(Image), image.id, or_none);
+  pass.optional(FIELD(ImageKey), image.key, Blob{core::limits::key_hash_bytes, "key"});
+  pass(FIELD(ImageKind), image.kind, UpTo{membership::Image::Kind::reused});
+}
+
 void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass(FIELD(Id), entry.interval.id);
   pass(FIELD(Name), entry.name, node_name);
@@ -68,6 +74,8 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass(FIELD(Steps), entry.standing.steps);
   pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::VoterStanding::Tenure::expired});
   pass(FIELD(Former), entry.interval.former, or_none);
+  image_fields(pass, entry.image);
+  pass(FIELD(Host), entry.host);
 }
 
 void fields(auto& pass, Is<membership::Removal> auto& removal) {
@@ -112,6 +120,7 @@ void fields(auto& pass, Is<membership::ReturnKey> auto& entry) {
   pass.optional(FIELD(Name), entry.name, node_name);
   pass.optional(FIELD(Replaced), entry.replaced,
                 AtMost{membership::limits::replaced_keys_max, "replaced keys"});
+  image_fields(pass, entry.image);
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {

@@ -207,6 +207,13 @@ inline std::vector<NamedFrame> frames() {
                                                          .newest_at_removal = {118},
                                                          .returns_after = {121}}},
                                           .return_keys = {{{2}, "key", "edge-b", {122}}}}});
+  add("membership/introduction_with_images",
+      membership::Introduction{
+          .self = update(),
+          .roster = {.entries = {{.interval = {{3}},
+                                  .image = {{2}, "key", membership::Image::Kind::reused},
+                                  .host = 123}},
+                     .return_keys = {{.id = {4}, .image = {{5}, "other key"}}}}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},

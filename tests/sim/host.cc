@@ -134,7 +134,8 @@ void Host::start() {
   auto identity = app::recall_identity(store).value();
   id_ = identity.id;
   node_options.id = id_;
-  node_options.name = "n" + std::to_string(options_.index);
+  node_options.name = options_.name.empty() ? "n" + std::to_string(options_.index) : options_.name;
+  node_options.host = options_.host_id;
   node_options.run_seed = prng_.fork("runs" + std::to_string(lives_)).next();
   node_options.mark_seed = prng_.fork("marks" + std::to_string(lives_)).next();
   node_options.address = address();
@@ -201,10 +202,10 @@ void Host::renew() {
   keys_.replace_files({});
 }
 
-void Host::fail_host_check() {
+void Host::fail_host_check(membership::Image::Kind kind) {
   STARLING_ASSERT(!is_up());
   store::MemoryStore store{disk_};
-  app::renew_identity(store).value();
+  app::renew_identity_of_copy(store, kind).value();
 }
 
 bool Host::is_blank() { return !app::read_identity(store::MemoryStore{disk_}).value().id; }
@@ -308,15 +309,15 @@ identity::ProvedKeys Host::accepted_keys(core::NodeId peer, const core::Bytes& k
   if (trust == node::PeerTrust::forgotten) return {};
   const auto facts_of = [&](const identity::Voucher& voucher) {
     const auto signer = node.trust_of(voucher.signer, voucher.signer_key);
-    const auto return_key = node.readmission_of(voucher.signer).key;
+    const auto readmission = node.readmission_of(voucher.signer);
     return identity::VoucherFacts{.is_signer_member = signer == node::PeerTrust::member,
                                   .expulsions = app::expulsions_in(node.newest_roster()),
                                   .is_token_revoked = node.roster().tokens().is(
                                       voucher.token, membership::TokenState::revoked),
                                   .is_signer_listed = signer != node::PeerTrust::stranger,
                                   .is_signer_removed = signer == node::PeerTrust::forgotten,
-                                  .has_return_key = !return_key.empty(),
-                                  .is_return_key = return_key == voucher.signer_key};
+                                  .has_return_key = readmission.has_key(),
+                                  .is_return_key = readmission.accepts(voucher.signer_key)};
   };
   const identity::Bearer bearer{.id = peer, .is_listed = trust != node::PeerTrust::stranger};
   return identity::follow_vouchers(vouchers, key, bearer, facts_of);

@@ -70,6 +70,8 @@ struct HostOptions {
   bool is_behind_nat = false;
   std::string site{};
   membership::Role role = membership::Role::unknown;  // The setting.
+  std::string name{};                 // Empty: it follows from the index.
+  std::uint64_t host_id = index + 1;  // Zero: none.
 };
 
 class Host {
@@ -102,7 +104,12 @@ class Host {
   // and its next start takes a new id. The host must be down.
   void renew();
   // Does what the daemon does if its store comes from another host. The host must be down.
-  void fail_host_check();
+  void fail_host_check(membership::Image::Kind kind = {});
+  // For the next start.
+  void configure(std::string name, std::uint64_t host_id) {
+    options_.name = std::move(name);
+    options_.host_id = host_id;
+  }
   // True until the first start with this data directory.
   bool is_blank();
   // Gives a blank host its id, in the cluster of `first`. With a roster it starts as a member,

@@ -99,7 +99,7 @@ core::Bytes extended_chain(const core::Bytes& voucher, const core::Bytes& chain)
 // Gives the store the id of a new key, for which `old` vouches. Only a store that never had a
 // roster founds a cluster; any other enters its own roster.
 core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
-                                 const node::StoredIdentity& stored,
+                                 node::StoredIdentity stored,
                                  const std::optional<identity::NodeKey>& old,
                                  const KeyMaker& make_key) {
   const auto roster = STARLING_TRY(read_roster(store));
@@ -112,6 +112,8 @@ core::Result<void> assign_new_id(ports::Store& store, const fs::path& folder,
   node::Entry entry{.id = fresh.id(), .key = fresh.hash()};
   // Without free space there, the node starts alone and needs an invitation.
   if (roster.size() < core::limits::roster_members_max) entry.roster = roster;
+  // A restored backup, or a store whose key was replaced, must not keep an older key valid.
+  if (!old) stored.image = {};
   // Without the old key, the new one signs. That admits nobody, but it names the former id, so that
   // members can tell this node if they have forgotten that id.
   if (stored.id) {

@@ -179,6 +179,15 @@ core::Result<void> renew_identity(ports::Store& store) {
   return write_identity(store, identity);
 }
 
+core::Result<void> renew_identity_of_copy(ports::Store& store, membership::Image::Kind kind) {
+  auto identity = STARLING_TRY(read_identity(store));
+  if (identity.phase == node::StoredIdentity::Phase::fresh) return {};
+  const auto roster = STARLING_TRY(read_roster(store));
+  identity.remember_image(kind, roster);
+  identity.phase = node::StoredIdentity::Phase::retired;
+  return write_identity(store, identity);
+}
+
 core::Result<bool> forget_id_if_alone(ports::Store& store) {
   auto roster = STARLING_TRY(read_roster(store));
   if (roster.size() > 1) return false;

@@ -28,6 +28,8 @@ core::Result<membership::Roster> read_roster(const ports::Store& store);
 
 // Blocks. Retires the store's id, if it has one. recall_credentials() then assigns a new one.
 core::Result<void> renew_identity(ports::Store& store);
+// The same, for a store that the host check has found to be a copy.
+core::Result<void> renew_identity_of_copy(ports::Store& store, membership::Image::Kind kind);
 // Blocks. If the retired id is the only member, forgets it and returns true. Call it only if no
 // other process can meet this store under that id.
 core::Result<bool> forget_id_if_alone(ports::Store& store);

@@ -35,6 +35,9 @@ constexpr core::Duration seed_pause_stale_dns = 2s;
 constexpr core::Duration join_news_wait = 20s;
 // Enough for a handshake on a slow link.
 constexpr core::Duration key_return_timeout = 10s;
+// A host that starts from an image tries for longer. If it rejoined by token, the members would
+// never list its present id, and what it has written under the image's date would be set aside.
+constexpr core::Duration image_return_timeout = 2min;
 
 SeedReport::WayBack way_back_of(const node::Readmission& readmission) {
   if (readmission.must_wait) return SeedReport::WayBack::later;
@@ -379,7 +382,9 @@ bool SeedService::may_return_by_key(const SeedReport& report) {
   if (!is_offered && !is_renewed) return false;
   // The two nodes may be unable to prove their keys to each other. The token can do that.
   const auto now = parts_.loop.now().instant;
-  if (!key_return_ends_at_) key_return_ends_at_ = now + key_return_timeout;
+  const bool has_image = roster.find(self)->image.kind == membership::Image::Kind::ephemeral;
+  if (!key_return_ends_at_)
+    key_return_ends_at_ = now + (has_image ? image_return_timeout : key_return_timeout);
   return now < *key_return_ends_at_;
 }
 

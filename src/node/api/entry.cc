@@ -7,6 +7,13 @@
 
 namespace starling::node {
 
+void StoredIdentity::remember_image(membership::Image::Kind kind,
+                                    const membership::Roster& roster) {
+  // Release 0.4 must be able to open the store, unless that will not outlast this boot.
+  if (!roster.is_upgraded() && kind != membership::Image::Kind::ephemeral) return;
+  if (!key.empty()) image = {id, key, kind};
+}
+
 MetaFact StoredIdentity::fact() const {
   std::vector fields{core::little_endian(std::to_underlying(phase)),
                      core::little_endian(id.value),
@@ -14,25 +21,34 @@ MetaFact StoredIdentity::fact() const {
                      key,
                      voucher,
                      invitation};
-  // Release 0.4 cannot read this field, but only an upgraded cluster sets it.
-  if (removed_id) fields.push_back(core::little_endian(removed_id.value));
+  // Release 0.4 cannot read these fields, but only an upgraded cluster needs them to last.
+  if (removed_id || image.id) {
+    fields.insert(fields.end(),
+                  {core::little_endian(removed_id.value), core::little_endian(image.id.value),
+                   image.key, core::little_endian(std::to_underlying(image.kind))});
+  }
   return {ports::Meta::identity, encode_meta_list(fields)};
 }
 
 core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
   if (bytes.empty()) return StoredIdentity{};
   auto fields = decode_meta_list(bytes);
-  if (fields.size() == 6) fields.push_back(core::little_endian(0));
-  if (fields.size() != 7 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
+  const auto zero = core::little_endian(0);
+  if (fields.size() == 6) fields.insert(fields.end(), {zero, zero, core::Bytes{}, zero});
+  if (fields.size() != 10 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
     return core::fail(core::Errc::malformed, "the identity in the store is unreadable");
   }
-  return StoredIdentity{.phase = static_cast<Phase>(decode_meta_number(fields[0])),
-                        .id = {decode_meta_number(fields[1])},
-                        .former_id = {decode_meta_number(fields[2])},
-                        .key = fields[3],
-                        .voucher = fields[4],
-                        .invitation = fields[5],
-                        .removed_id = {decode_meta_number(fields[6])}};
+  return StoredIdentity{
+      .phase = static_cast<Phase>(decode_meta_number(fields[0])),
+      .id = {decode_meta_number(fields[1])},
+      .former_id = {decode_meta_number(fields[2])},
+      .key = fields[3],
+      .voucher = fields[4],
+      .invitation = fields[5],
+      .removed_id = {decode_meta_number(fields[6])},
+      .image = {{decode_meta_number(fields[7])},
+                fields[8],
+                static_cast<membership::Image::Kind>(decode_meta_number(fields[9]))}};
 }
 
 // The reasons for each fact: "One way in" in stability/README.md.
@@ -57,6 +73,7 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   identity.id = entry.id;
   identity.key = std::move(entry.key);
   identity.voucher = std::move(entry.voucher);
+  if (!entry.inviter_key.empty()) identity.image = {};
   std::vector<MetaFact> facts{identity.fact(), {ports::Meta::roster, roster.encode()}};
   const auto zero = core::little_endian(0);
   if (core::holds(Guard::entry_horizon)) facts.emplace_back(ports::Meta::horizon, zero);

@@ -37,6 +37,11 @@ struct StoredIdentity {
   core::Bytes invitation{};  // The hash of the setting `peers.join` that was used.
   // The last id of this store that a member has reported as removed while absent; zero: none.
   core::NodeId removed_id{};
+  // What it was when it was last found to be a copy. A join or a key rotation ends that.
+  membership::Image image{};
+
+  // The store is a copy, from which its host may start again. `roster` is that of the store.
+  void remember_image(membership::Image::Kind kind, const membership::Roster& roster);
 
   MetaFact fact() const;
   // Empty bytes are those of a fresh store.

@@ -31,6 +31,13 @@ enum class PeerTrust : std::uint8_t {
 struct Readmission {
   core::Bytes key{};       // The hash of the key that may vouch for its next id; empty: none.
   bool must_wait = false;  // The members have yet to purge what it held back.
+  // The same, for the copies of its store that have taken a new id already (membership/images.h).
+  core::Bytes image_key{};
+
+  bool has_key() const { return !key.empty() || !image_key.empty(); }
+  bool accepts(core::BytesView signer_key) const {
+    return signer_key == key || signer_key == image_key;
+  }
 };
 
 // The reason for refusing a link. It is sent as one word (word_of), so a node never displays text

@@ -32,6 +32,7 @@ struct NodeOptions : replica::Options {
   core::Bytes key;               // The hash of its key.
   core::NodeId inviter;          // The member that vouched for this node; zero: none.
   std::uint64_t invitation = 0;  // See membership::Contact.
+  std::uint64_t host = 0;        // The same.
   std::uint64_t repair_bytes_per_second = limits::repair_rate_start;
   bool is_repair_rate_auto = false;  // The repair rate adapts to LoadMeasured.
   std::uint16_t outline_records = reconcile::limits::outline_records;

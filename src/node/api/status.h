@@ -335,6 +335,9 @@ struct Status {
   // Those in force, with the ids under which preferred hosts have returned. May be null.
   std::shared_ptr<const core::ConflictRules> conflict_rules{};
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
+  // If this process has started under a new id: membership::count_earlier_ids. Otherwise zero.
+  std::size_t earlier_ids = 0;
+  bool has_host_id = false;
   HistoryStatus history{};
   PairStatus pairs{};
   std::vector<RefusedPeer> refused_peers;

@@ -4,9 +4,11 @@
 #include <bit>
 #include <chrono>
 #include <ranges>
+#include <set>
 #include <utility>
 
 #include "core/prng.h"
+#include "membership/images.h"
 #include "node/roster/removal_texts.h"
 
 namespace starling::node {
@@ -72,9 +74,11 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   const auto elapsed = instant() - ticked_at_.value_or(instant());
   if (ticked_at_ && elapsed < tick() * 3 / 4) return;
   ticked_at_ = instant();
-  log_removals();
+  watch_roster();
   measure_absences(std::min(elapsed, tick() + roll_tick_delay_max));
-  if (readiness != Readiness::ready || is_calling_ || !is_call_due()) return;
+  if (readiness != Readiness::ready || is_calling_) return;
+  remove_superseded();
+  if (!is_call_due()) return;
   // Absences and the time of a return are in node time.
   if (!shared_.clock.is_trusted()) return;
   is_calling_ = true;
@@ -162,10 +166,19 @@ void RollCalls::measure_absences(core::Duration elapsed) {
   shared_.replica.storage.records.write_meta(ports::Meta::absences, absences_.save());
 }
 
-// The roster says only that a member was absent. Each node adds what it has measured itself.
-void RollCalls::log_removals() {
+void RollCalls::watch_roster() {
   const auto before = std::exchange(watched_, joining_.roster());
-  if (before.hash() == watched_.hash() || !is_automatic()) return;
+  if (before.hash() == watched_.hash()) return;
+  log_removals(before);
+  if (before.size() == 0) return;  // This is the first tick.
+  for (const auto& [id, member] : watched_.contacts()) {
+    if (member.image.id && !before.contains(id)) joined_at_.emplace(id, instant());
+  }
+}
+
+// The roster says only that a member was absent. Each node adds what it has measured itself.
+void RollCalls::log_removals(const membership::Roster& before) {
+  if (!is_automatic()) return;
   // A returning node learns of the removals during its own absence, and has measured nothing.
   if (!shared_.replica.storage.stability.is_current()) return;
   const auto known = facts();
@@ -174,6 +187,7 @@ void RollCalls::log_removals() {
     if (history.removal_reason(id) != stability::RemovalReason::absent) continue;
     if (history.find(id)->returns_after != core::Hlc{}) continue;
     if (id == history.find(self_)->former) continue;
+    if (membership::is_superseded(watched_, member)) continue;
     const auto absence = absence_of(id);
     // No rule removes a member this early, so this node has not witnessed its absence.
     if (absence.node_time < std::chrono::hours{1}) continue;
@@ -216,6 +230,7 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
       entry.presence = Presence::overdue;
     }
   }
+  excuse_superseded(roll);
   return roll;
 }
 
@@ -243,6 +258,68 @@ std::vector<core::NodeId> RollCalls::overdue_without_hub() const {
     if (is_overdue(id, known) && !could_dial_us(id)) overdue.push_back(id);
   }
   return overdue;
+}
+
+// ---- ids that a host has left behind ------------------------------------------------------------
+
+// Two machines can report the same `host_id`, but one machine cannot run both ids at once.
+bool RollCalls::has_run_since(core::NodeId id, core::Instant time) const {
+  if (seems_present(id) && instant() > time + membership::limits::clone_overlap_min) return true;
+  const auto* const member = members_.members().find(id);
+  return member != nullptr && member->heard_at > time;
+}
+
+// If one of them is a clone after all, it rejoins like any host that was removed as absent.
+void RollCalls::remove_superseded() {
+  const auto& storage = shared_.replica.storage;
+  if (!is_on() || !storage.are_all_upgraded || joining_.is_committing()) return;
+  const auto& roster = joining_.roster();
+  std::set<core::NodeId> superseded;
+  std::erase_if(joined_at_, [&](const auto& joined) {
+    const auto* const member = roster.find(joined.first);
+    if (member == nullptr) return true;
+    // Until it has been compared, it may hold writes of an earlier id that merge only while that
+    // id is a member.
+    if (!storage.stability.is_current() || !shared_.links.is_up(member->id) ||
+        storage.stability.compared_of(member->id) == core::Cut{})
+      return false;
+    bool is_settled = true;
+    for (const auto& [id, earlier] : roster.contacts()) {
+      if (membership::succession(roster, earlier, *member) != membership::Succession::certain)
+        continue;
+      if (id == self_ || has_run_since(id, joined.second)) continue;
+      if (seems_present(id)) {
+        is_settled = false;  // The failure detector has yet to notice its end.
+      } else {
+        superseded.insert(id);
+      }
+    }
+    return is_settled;
+  });
+  if (superseded.empty()) return;
+  // This fails only if the list of forgotten ids is full, which `doctor` reports.
+  static_cast<void>(joining_.remove_members(std::vector(superseded.begin(), superseded.end()),
+                                            stability::RemovalReason::absent));
+}
+
+// Such an id cannot vote on the other side of a partition, so it counts as handed over.
+void RollCalls::excuse_superseded(std::span<membership::RollEntry> roll) const {
+  const auto& roster = joining_.roster();
+  std::multimap<std::string_view, const membership::Contact*> copies;  // Those present, by name.
+  for (const auto& [id, member] : roster.contacts()) {
+    if (member.image.id && seems_present(id)) copies.emplace(member.name, &member);
+  }
+  if (copies.empty()) return;
+  for (auto& entry : roll) {
+    if (entry.presence == Presence::present) continue;
+    const auto& earlier = *roster.find(entry.id);
+    const auto [first, last] = copies.equal_range(earlier.name);
+    const bool is_superseded = std::any_of(first, last, [&](const auto& copy) {
+      return membership::succession(roster, earlier, *copy.second) != membership::Succession::none;
+    });
+    if (is_superseded)
+      entry.standing = entry.standing.in(membership::VoterStanding::Phase::handed_over);
+  }
 }
 
 // ---- roll calls ---------------------------------------------------------------------------------

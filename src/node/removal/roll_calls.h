@@ -10,12 +10,17 @@
 // A removed host rejoins by connecting to a member, so a node expires only members that would be
 // able to connect to it.
 //
+// The ids that a host leaves behind by starting from an image (membership/images.h) can never
+// answer. They count against no majority, and need no roll call if `host_id` identifies the host.
+//
 // If the setting is off, the node vetoes all removals and runs roll calls only to promote
 // candidates.
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "membership/absences.h"
@@ -82,7 +87,11 @@ class RollCalls {
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
   void measure_absences(core::Duration elapsed);
-  void log_removals();
+  void watch_roster();
+  void log_removals(const membership::Roster& before);
+  bool has_run_since(core::NodeId id, core::Instant time) const;
+  void excuse_superseded(std::span<membership::RollEntry> roll) const;
+  void remove_superseded();
   // How often to ask whether distant members are still alive; none: never.
   std::optional<core::Duration> check_interval() const;
   bool is_call_due();
@@ -113,6 +122,8 @@ class RollCalls {
   std::vector<core::NodeId> silent_;  // Seemed present, but did not answer the last roll call.
   std::optional<Farewell> farewell_;
   membership::Roster watched_;  // The roster at the last tick.
+  // New members with an image, until the earlier ids of their hosts have been dealt with.
+  std::map<core::NodeId, core::Instant> joined_at_;
 };
 
 }

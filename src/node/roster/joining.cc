@@ -8,6 +8,7 @@
 
 #include "core/assert.h"
 #include "core/guards.h"
+#include "membership/images.h"
 #include "membership/key_line.h"
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
@@ -28,6 +29,9 @@ constexpr core::Duration loss_pause = 10s;  // Each loss resets the frontiers of
 constexpr core::Duration save_addresses_after = 5s;
 // A joiner first tries its neighbours, or a thousand new hosts would all link to their inviter.
 constexpr core::Duration dial_inviter_after = 2s;
+
+// Why a node takes a new id if the horizon has passed what its store has acknowledged.
+constexpr auto copy_has_acknowledged = "another process is using a copy of its data directory";
 
 // Whether a merge with `theirs` would give the member another key.
 bool replaces_key_of(const membership::Contact& member, const membership::Roster& theirs) {
@@ -241,9 +245,21 @@ std::string Joining::name_of(core::NodeId id) const {
 Readmission Joining::readmission_of(core::NodeId id) const {
   const auto& roster = rosters_.newest();
   const auto& history = roster.membership_history();
-  if (history.removal_reason(id) != stability::RemovalReason::absent) return {};
-  return {.key = core::Bytes{roster.return_key(id)},
-          .must_wait = storage_.stability.horizon() < history.find(id)->returns_after};
+  const auto image = membership::valid_image(roster, id);
+  const bool is_absent = history.removal_reason(id) == stability::RemovalReason::absent;
+  Readmission readmission{.key = core::Bytes{roster.return_key(id)}, .image_key = image.key};
+  readmission.must_wait =
+      is_absent && storage_.stability.horizon() < history.find(id)->returns_after;
+  // A host that has not noticed that it has started from its image still uses this id. But so does
+  // the host from which the image was made, and an operator may have forgotten that on purpose.
+  if (readmission.key.empty() && (is_absent || image.kind == membership::Image::Kind::reused))
+    readmission.key = image.key;
+  return readmission;
+}
+
+std::size_t Joining::count_earlier_ids() const {
+  if (!has_started_as_joiner_) return 0;
+  return membership::count_earlier_ids(roster(), *roster().find(options_.id));
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
@@ -351,6 +367,8 @@ core::Result<std::optional<membership::Roster>> Joining::roster_of(core::NodeId 
   if (theirs.parts.empty()) parts_of_peers_.insert_or_assign(peer, roster.parts());
   roster.set_keys(with_keys(peer, links_.keys_of(peer)));
   roster.set_contact({.id = peer, .inviter = links_.inviter_of(peer)});
+  if (roster.contains(peer) && !rosters_.newest().contains(peer))
+    roster.set_image(peer, membership::image_on_admission(rosters_.newest(), *roster.find(peer)));
   return roster;
 }
 
@@ -361,8 +379,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   }
   // A host that returns on its old key has its own former id as its inviter.
   const auto inviter = links_.inviter_of(peer);
-  const bool is_returning = !rosters_.newest().return_key(inviter).empty();
-  if (!rosters_.newest().contains(peer) && is_forgotten(inviter) && !is_returning) {
+  if (!rosters_.newest().contains(peer) && is_forgotten(inviter) &&
+      !readmission_of(inviter).has_key()) {
     return core::fail(core::Errc::refused, "the member that admitted it was forgotten");
   }
   if (!has_all_parts(peer, theirs)) return {};
@@ -405,7 +423,7 @@ core::Result<void> Joining::check_and_merge(const Introduction& theirs,
   if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
   if (storage_.is_renewing()) return {};
   if (has_gone_back_in_time(theirs.seen)) {
-    renew(
+    renew_as_copy(
         "its store is an older copy (peers hold writes from this node that the store is missing)");
     return {};
   }
@@ -523,6 +541,8 @@ void Joining::log_separate(core::NodeId peer) {
 void Joining::log_namesakes() {
   for (const auto& [id, member] : rosters_.newest().contacts()) {
     if (id == options_.id || member.name != options_.name) continue;
+    const auto relation = membership::succession(rosters_.newest(), member, rosters_.self());
+    if (relation == membership::Succession::certain) continue;  // The members will remove it.
     out_.notice(core::Severity::warning, "roster",
                 fmt::format("this node is joining as {}, but {} is already a member. If no host "
                             "uses that id any more, run: starling cluster forget {}",
@@ -540,6 +560,9 @@ void Joining::log_vouched_for(const membership::Roster& next) {
     const bool is_by_us = is_present || member.inviter == identity_.former_id;
     const bool is_new = !rosters_.newest().contains(id);
     if (!member.inviter || !is_by_us || !is_new || id == options_.id) continue;
+    // It was this host at an earlier boot.
+    if (membership::succession(next, member, rosters_.self()) != membership::Succession::none)
+      continue;
     if (is_present && next.tokens().find(member.invitation) != nullptr) {
       out_.notice(core::Severity::info, "roster",
                   membership::called(member) + " joined through this node with the token " +
@@ -563,6 +586,7 @@ void Joining::log_second_successors(const membership::Roster& next) {
     if (rosters_.newest().contains(id)) continue;
     const auto former = history.find(id)->former;
     if (history.removal_reason(former) != stability::RemovalReason::absent) continue;
+    if (member.image.id == former) continue;
     if (membership::successors_of(former, next).size() < 2) continue;
     out_.notice(
         core::Severity::alarm, "roster",
@@ -609,7 +633,7 @@ core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership
 void Joining::unite(const stability::MergedHistory& met, std::optional<membership::Roster> next) {
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
-  if (tracker_.shows_copy(met.horizon, since)) return on_copy_found();
+  if (tracker_.shows_copy(met.horizon, since)) return renew_as_copy(copy_has_acknowledged);
   if (!next && met.horizon == tracker_.horizon_to_be()) return;
   // A horizon is persisted with the roster under which it has moved. A forgotten member must not
   // get its key back by a restart.
@@ -690,7 +714,7 @@ void Joining::on_committed() {
 }
 
 void Joining::end_turn() {
-  if (tracker_.has_found_copy()) on_copy_found();
+  if (tracker_.has_found_copy()) renew_as_copy(copy_has_acknowledged);
   if (storage_.is_renewing()) return;
   if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
   if (replica_.has_begun() && upgrades_.check(rosters_.newest())) {

@@ -127,6 +127,9 @@ class Joining {
                                                               : core::NodeId{};
   }
 
+  // See Status::earlier_ids.
+  std::size_t count_earlier_ids() const;
+
   // For tests: checks the roster, and aborts if this node waits for something that cannot happen.
   void check_invariants() const;
 
@@ -204,6 +207,8 @@ class Joining {
 
   // Retires this node's id, and requests a restart when that is durable.
   void renew(const std::string& why);
+  // The same, for a store that is older than what the members know of its id.
+  void renew_as_copy(const std::string& why);
   // The same, for a node that the members have removed as absent, and will admit on its key.
   void renew_after_removal();
   // Returns false if the id was retired already.
@@ -226,6 +231,7 @@ class Joining {
   Neighbours& neighbours_;
   ReadinessTracker& readiness_;
   StoredIdentity identity_;
+  const bool has_started_as_joiner_ = identity_.phase == Phase::entered;
   RosterStore rosters_;
   UpgradeTracker upgrades_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.

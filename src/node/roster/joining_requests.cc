@@ -83,6 +83,12 @@ void Joining::renew_after_removal() {
       core::Severity::info});
 }
 
+void Joining::renew_as_copy(const std::string& why) {
+  if (storage_.is_renewing()) return;
+  identity_.remember_image(membership::Image::Kind::copied, rosters_.newest());
+  renew(why);
+}
+
 void Joining::renew(const std::string& why) {
   if (!retire_id()) return;
   const auto old = options_.id;
@@ -199,7 +205,7 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
       "{} was already forgotten and is now expelled{}. Its invitation is revoked as soon as its "
       "inviter learns of this. Hosts that this node lists remain members, and any that it has not "
       "heard of are forgotten; check with starling members{}",
-      core::to_text(id), successors, revoked);
+      core::to_text(id), successors, revoked + images_text(rosters_.newest()));
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
 }
@@ -226,6 +232,8 @@ void Joining::on_forget(const LocalForget& request) {
         return refuse(request.member + " was already forgotten");
       const auto fine = remove_members(std::array{core::NodeId{*id}}, RemovalReason::forgotten);
       if (!fine) return refuse(fine.error().detail);
+      if (const auto text = image_key_text({*id}, rosters_.newest()); !text.empty())
+        return reply(request.reply_to, true, request.member + " is forgotten" + text);
       return reply(
           request.reply_to, true,
           request.member +
@@ -263,6 +271,7 @@ void Joining::on_forget(const LocalForget& request) {
       " is forgotten. As members learn of this, they disconnect from it and stop waiting for it. "
       "To let it rejoin, run starling invite here, then starling join --keep-data INVITATION there";
   if (!request.is_expulsion) text += ". Writes that it has not handed over exist only on its disk";
+  text += image_key_text(id, rosters_.newest());
   const auto invitees =
       std::ranges::count_if(rosters_.newest().contacts(), [&](const auto& member) {
         return member.second.inviter == id && member.first != options_.id;
@@ -274,7 +283,7 @@ void Joining::on_forget(const LocalForget& request) {
   }
   if (request.is_expulsion) {
     text += ". Any host that has joined without this node hearing of it is forgotten, too" +
-            invitation_text(contact, rosters_.newest()) + revoked;
+            invitation_text(contact, rosters_.newest()) + revoked + images_text(rosters_.newest());
     if (rosters_.newest().expulsions().size() == membership::limits::expulsions_max) {
       text +=
           ". Warning: the roster's list of expulsions is full, probably of forged ones, so the "
@@ -421,6 +430,11 @@ core::Result<void> Joining::may_rotate_key() const {
   if (storage_.is_renewing() || !replica_.has_begun()) {
     return core::fail(core::Errc::refused, "this node is starting, try again");
   }
+  if (has_started_as_joiner_ && identity_.image.kind == membership::Image::Kind::ephemeral) {
+    return core::fail(core::Errc::refused,
+                      "the data directory is in RAM or on a new overlay, so the next boot would "
+                      "lose the new key, and the members would refuse the old one");
+  }
   const auto* const us = rosters_.newest().find(options_.id);
   if (us->key != rosters_.own_key()) {
     return core::fail(core::Errc::refused,
@@ -450,6 +464,7 @@ void Joining::on_key_rotated(KeyRotated&& event) {
   rosters_.set_own_key(event.key);
   identity_.key = std::move(event.key);
   identity_.voucher = std::move(event.voucher);
+  identity_.image = {};
   save_identity();
   out_.after_synced(KeyInForce{});
   commit();

@@ -6,6 +6,8 @@
 #include <ranges>
 #include <utility>
 
+#include "membership/images.h"
+
 namespace starling::node {
 namespace {
 
@@ -51,6 +53,8 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
             "itself after the purge",
             who, whom);
       }
+      if (membership::is_superseded(roster, member))
+        return fmt::format("{} has forgotten {}, whose host now has another id", who, whom);
       return fmt::format(
           "{} has forgotten {}, which had been offline for too long (see forget_after)", who, whom);
     case left:
@@ -134,6 +138,28 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
          "cluster forget ID on the inviting member for each lost host. Add --expel there only if "
          "the host was stolen, because that also removes all hosts that the member does not "
          "know. ";
+}
+
+std::string image_key_text(core::NodeId id, const membership::Roster& roster) {
+  if (!membership::valid_image(roster, id).id) return {};
+  return ". A host starts from a copy of its data directory at each boot, so its key still admits "
+         "such copies. To end that, and shut that host out, repeat this command with --expel";
+}
+
+std::string images_text(const membership::Roster& roster) {
+  const auto expelled = membership::ids_of_expelled_hosts(roster);
+  std::string members;
+  std::size_t count = 0;
+  for (const auto& [id, member] : roster.contacts()) {
+    const auto image = membership::image_of(member).id;
+    if (!roster.membership_history().is_forgotten(image) || expelled.contains(image)) continue;
+    if (++count <= named_max) members += (members.empty() ? "" : ", ") + membership::called(member);
+  }
+  if (members.empty()) return {};
+  if (count > named_max) members += fmt::format(" and {} more", count - named_max);
+  return ". These members started from a copy of a data directory, whose key can still admit new "
+         "ids: " +
+         members;
 }
 
 std::string revocations_text(const membership::Roster& before) {

@@ -12,7 +12,8 @@ RosterStore::RosterStore(Shared& shared, HorizonTracker& tracker, membership::Me
       tracker_{tracker},
       members_{members},
       neighbours_{neighbours},
-      on_committed_{std::move(on_committed)} {
+      on_committed_{std::move(on_committed)},
+      image_{persisted.identity.image} {
   if (!persisted.roster) return;
   auto decoded = membership::Roster::decode(*persisted.roster);
   if (!decoded) {
@@ -32,9 +33,14 @@ RosterStore::RosterStore(Shared& shared, HorizonTracker& tracker, membership::Me
 
 membership::Contact RosterStore::self() const {
   const auto& address = members_.self().address;
-  return {options_.id,        options_.name,    membership::has_host(address) ? address : "",
-          own_key_,           options_.inviter, {},
-          options_.invitation};
+  return {.id = options_.id,
+          .name = options_.name,
+          .address = membership::has_host(address) ? address : "",
+          .key = own_key_,
+          .inviter = options_.inviter,
+          .invitation = options_.invitation,
+          .image = image_,
+          .host = options_.host};
 }
 
 void RosterStore::commit() {

@@ -75,6 +75,7 @@ class RosterStore {
   const membership::Membership& members_;
   Neighbours& neighbours_;
   OnCommitted on_committed_;
+  const membership::Image image_;
   core::Bytes own_key_ = options_.key;
   membership::Roster committed_{self()};
   membership::Roster newest_ = committed_;

@@ -140,6 +140,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.daemon.files_in_quarantine = 1; }) == "integrity");
   CHECK(changed_by([](M& m) { m.node.counters.same_stamp_conflicts = 1; }) == "identity");
   CHECK(changed_by([](M& m) { m.node.former_origin = {9}; }) == "identity");
+  CHECK(changed_by([](M& m) { m.node.earlier_ids = 3; }) == "identity");
   CHECK(changed_by([](M& m) { m.node.members[2].name = "edge-b"; }) == "identity");
 }
 

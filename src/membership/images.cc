@@ -1,0 +1,105 @@
+#include "membership/images.h"
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+
+namespace starling::membership {
+namespace {
+
+core::NodeId former_of(const Roster& roster, core::NodeId id) {
+  const auto* const interval = roster.membership_history().find(id);
+  return interval == nullptr ? core::NodeId{} : interval->former;
+}
+
+// The ids that the store had before `id`.
+std::set<core::NodeId> ancestors_of(const Roster& roster, core::NodeId id) {
+  std::set<core::NodeId> ancestors;
+  // Each id is visited once, so a forged cycle ends.
+  do {
+    id = former_of(roster, id);
+  } while (id && ancestors.insert(id).second);
+  return ancestors;
+}
+
+// Of several holders, the one that knows most about the image counts.
+Image find_image(const Roster& roster, core::NodeId id) {
+  Image found;
+  const auto consider = [&](const Image& image) {
+    if (image.id == id && (!found.id || image.kind > found.kind)) found = image;
+  };
+  for (const auto& member : std::views::values(roster.contacts())) {
+    if (member.key_changes.empty()) consider(member.image);
+  }
+  for (const auto& absent : roster.valid_return_keys()) consider(absent.image);
+  return found;
+}
+
+bool may_share_host(const Contact& one, const Contact& other) {
+  return one.name == other.name && (one.host == other.host || one.host == 0 || other.host == 0);
+}
+
+}
+
+Image image_of(const Contact& member) {
+  return member.key_changes.empty() ? member.image : Image{};
+}
+
+Image valid_image(const Roster& roster, core::NodeId id) {
+  const auto reason = roster.membership_history().removal_reason(id);
+  if (!reason) return {};
+  auto image = find_image(roster, id);
+  if (!image.id) return {};
+  // The operator wants to retire the disk or the template from which the copy was made.
+  if (image.kind == Image::Kind::copied && reason != stability::RemovalReason::absent) return {};
+  // Whoever has stolen a host also has its image.
+  if (ids_of_expelled_hosts(roster).contains(id)) return {};
+  return image;
+}
+
+Image image_on_admission(const Roster& roster, const Contact& newcomer) {
+  // A host that was told to take a new id does not know that it has started from an image.
+  auto image = newcomer.image.id ? newcomer.image : valid_image(roster, newcomer.inviter);
+  if (!image.id || image.kind != Image::Kind::copied) return image;
+  const auto is_earlier_boot = [&](const Contact& member) {
+    return member.image.id == image.id && may_share_host(member, newcomer) &&
+           member.id != newcomer.inviter;
+  };
+  if (find_image(roster, image.id).kind == Image::Kind::reused ||
+      std::ranges::any_of(std::views::values(roster.contacts()), is_earlier_boot))
+    image.kind = Image::Kind::reused;
+  return image;
+}
+
+Succession succession(const Roster& roster, const Contact& earlier, const Contact& member) {
+  if (!member.image.id || earlier.id == member.id) return Succession::none;
+  if (!may_share_host(earlier, member)) return Succession::none;
+  const auto ancestors = ancestors_of(roster, member.id);
+  const bool has_same_store = ancestors.contains(earlier.id) ||
+                              ancestors.contains(former_of(roster, earlier.id)) ||
+                              ancestors.contains(earlier.image.id);
+  if (!has_same_store) return Succession::none;
+  return earlier.host != 0 && member.host != 0 ? Succession::certain : Succession::probable;
+}
+
+bool is_superseded(const Roster& roster, const Contact& earlier) {
+  return std::ranges::any_of(std::views::values(roster.contacts()), [&](const Contact& member) {
+    return succession(roster, earlier, member) != Succession::none;
+  });
+}
+
+std::size_t count_earlier_ids(const Roster& roster, const Contact& member) {
+  const auto former = former_of(roster, member.id);
+  if (!former) return 0;
+  // A host that copies its directory to RAM and back leaves a chain of ids.
+  std::size_t count = member.image.id == former ? ancestors_of(roster, member.id).size() : 1;
+  // One that discards its changes leaves siblings.
+  for (const auto& interval : roster.membership_history().intervals()) {
+    if (interval.former != former || interval.id == member.id) continue;
+    const auto* const sibling = roster.find(interval.id);
+    if (sibling == nullptr || sibling->name == member.name) ++count;
+  }
+  return count;
+}
+
+}

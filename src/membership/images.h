@@ -1,0 +1,40 @@
+#pragma once
+// Hosts that start from the same copy of a data directory, their image, at each boot. Each boot
+// takes a new id, for which the key in the image vouches, and leaves the id of the last one behind.
+//
+//   id in the image ──┬──▶ first boot      removed
+//                     ├──▶ second boot     removed
+//                     └──▶ present boot    a member, which keeps the image's key valid
+//
+// See "Hosts that start from an image" in README.md.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "membership/roster.h"
+
+namespace starling::membership {
+
+// The image whose key this member keeps valid. A key rotation ends that.
+Image image_of(const Contact& member);
+
+// The image of the removed id `id`, if its key may still vouch for new ids. Otherwise empty.
+Image valid_image(const Roster& roster, core::NodeId id);
+
+// The image with which `roster` lists a host that it is about to admit.
+Image image_on_admission(const Roster& roster, const Contact& newcomer);
+
+enum class Succession : std::uint8_t {
+  none,
+  probable,  // One of the two has no `host_id`, so they may be clones with the same name.
+  certain,
+};
+// Whether `member` runs on the host of `earlier`, and on a copy of the same store.
+Succession succession(const Roster& roster, const Contact& earlier, const Contact& member);
+// Whether that may be true of any member.
+bool is_superseded(const Roster& roster, const Contact& earlier);
+
+// How many ids the host of this member has left behind by starting from copies.
+std::size_t count_earlier_ids(const Roster& roster, const Contact& member);
+
+}

@@ -1,0 +1,231 @@
+// A kiosk that starts from the same image of its data directory at each boot.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "core/key.h"
+#include "sim/fleet.h"
+
+namespace starling::sim::images_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t office = 0;
+constexpr std::size_t kiosk = 1;
+constexpr std::size_t twin = 2;
+constexpr std::uint64_t serial = 77;
+
+struct Kiosk {
+  void set_up(std::uint64_t host_id, core::Duration forget_after = {}) {
+    fleet.emplace(FleetOptions{.hosts = 3, .offices = 1, .forget_after = forget_after});
+    fleet->host(kiosk).configure("kiosk", host_id);
+    fleet->found(1);
+    fleet->run_for(5s);
+    fleet->invite(kiosk);
+    set(office, "price");
+    wait_until([&] { return has(kiosk, "price") && members() == 2; });
+    fleet->run_for(30s);
+    fleet->kill(kiosk);
+    image = fleet->host(kiosk).image();
+    image_id = fleet->host(kiosk).id();
+    imaged_at = fleet->now();
+    fleet->run_for(10s);
+  }
+
+  void wait_until(const std::function<bool()>& holds) { REQUIRE(fleet->run_until(holds, 10min)); }
+  void call(std::size_t host, const std::string& name,
+            std::function<void(node::RecordAccess&, const core::Bytes&)> body) {
+    const auto key = core::encode_key(name);
+    bool has_run = false;
+    fleet->call(host, key, [&](node::RecordAccess& records) {
+      body(records, key);
+      has_run = !records.has_cache_misses();
+    });
+    wait_until([&] { return has_run; });
+  }
+  void set(std::size_t host, const std::string& name) {
+    call(host, name, [](auto& records, const auto& key) { records.put(key, "value", 0); });
+  }
+  bool has(std::size_t host, const std::string& name) {
+    return std::ranges::any_of(fleet->host(host).everything().records, [&](const auto& one) {
+      return one.key == core::encode_key(name) && !one.record.head.tombstone;
+    });
+  }
+  const membership::Roster& roster() { return fleet->host(office).node().roster(); }
+  std::size_t members() { return roster().size(); }
+
+  // Deletes the key, and waits until the horizon has passed the delete.
+  void purge(const std::string& name) {
+    call(office, name, [](auto& records, const auto& key) { records.erase(key); });
+    const auto deleted = fleet->host(office).node_time();
+    wait_until([&] { return fleet->host(office).status()->horizon > deleted; });
+    fleet->run_for(60s);
+  }
+  void forget(core::NodeId id, bool is_expulsion = false) {
+    wait_until([&] {
+      fleet->deliver(office,
+                     node::LocalForget{fleet->reply_to(office), core::to_text(id), is_expulsion});
+      fleet->run_for(1s);
+      return !roster().contains(id);
+    });
+  }
+
+  // The host starts with the date of the image, and writes before it has a network.
+  void boot_and_write(std::size_t host, const std::string& name) {
+    const auto lag_ms = (fleet->now() - imaged_at) / 1ms;
+    fleet->network().block(host, office);
+    fleet->host(host).put_image(&image);
+    fleet->host(host).fail_host_check(kind);
+    fleet->host(host).step_clock(-lag_ms);
+    fleet->start(host);
+    fleet->run_for(2s);
+    set(host, name);
+    fleet->host(host).step_clock(lag_ms);
+    fleet->network().unblock(host, office);
+  }
+  void work_a_day(const std::string& name) {
+    boot_and_write(kiosk, name);
+    wait_until([&] { return has(office, name); });
+  }
+  void switch_off(std::size_t host = kiosk) {
+    fleet->lose_power(host);
+    fleet->run_for(10s);
+  }
+  void check_is_locked_out() {
+    boot_and_write(kiosk, "intruder");
+    fleet->run_for(2min);
+    CHECK_FALSE(has(office, "intruder"));
+    CHECK(members() == 1);
+  }
+
+  std::optional<Fleet> fleet;
+  Host::Image image;
+  membership::Image::Kind kind = membership::Image::Kind::ephemeral;
+  core::NodeId image_id;
+  core::Instant imaged_at;
+};
+
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that forgets its disk loses no write, and stays one member") {
+  set_up(serial);
+  for (int day = 1; day <= 4; ++day) {
+    work_a_day("visit " + std::to_string(day));
+    wait_until([&] { return members() == 2; });
+    if (day == 1) purge("price");
+    if (day == 2) purge("visit 1");
+    wait_until([&] { return fleet->is_equal(); });
+    CHECK_FALSE(has(office, "price"));
+    CHECK_FALSE(has(kiosk, "price"));
+    CHECK(fleet->host(kiosk).status()->rescued_records == 0);
+    CHECK(fleet->host(kiosk).status()->earlier_ids == day);
+    switch_off();
+  }
+  CHECK_FALSE(has(office, "visit 1"));
+  CHECK(fleet->host(office).status()->counters.lost_below_horizon == 0);
+  CHECK(fleet->host(office).status()->returnable.empty());
+}
+
+TEST_CASE_FIXTURE(Kiosk, "forgetting the dead ids of a kiosk does not lock it out") {
+  set_up(0);
+  auto dead = image_id;
+  for (int day = 1; day <= 3; ++day) {
+    work_a_day("visit " + std::to_string(day));
+    forget(dead);
+    dead = fleet->host(kiosk).id();
+    switch_off();
+  }
+  SUBCASE("but forgetting its last id does") { forget(dead); }
+  SUBCASE("but expelling it does") { forget(dead, true); }
+  check_is_locked_out();
+}
+
+TEST_CASE_FIXTURE(Kiosk,
+                  "dead ids without a host_id go after forget_after, although they are many") {
+  set_up(0, 5min);
+  for (int day = 1; day <= 3; ++day) {
+    if (day > 1) switch_off();
+    work_a_day("visit " + std::to_string(day));
+  }
+  CHECK(members() == 5);
+  wait_until([&] { return members() == 2; });
+  purge("price");
+  switch_off();
+  work_a_day("visit 4");
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a kiosk returns after forget_after has removed all its ids") {
+  set_up(serial, 2min);
+  fleet->invite(twin);  // For a majority.
+  work_a_day("visit 1");
+  wait_until([&] { return members() == 3 && !roster().contains(image_id); });
+  fleet->run_for(30s);
+  switch_off();
+  wait_until([&] { return members() == 2; });
+  purge("price");
+  work_a_day("visit 2");
+  CHECK_FALSE(has(office, "price"));
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset of its disk is not locked out") {
+  set_up(serial);
+  kind = membership::Image::Kind::copied;
+  work_a_day("visit");
+  for (int day = 1; day <= 3; ++day) {
+    wait_until([&] { return members() == 2 && roster().contains(fleet->host(kiosk).id()); });
+    if (day == 2) {
+      fleet->deliver(office, node::LocalForget{fleet->reply_to(office), core::to_text(image_id)});
+    }
+    switch_off();
+    fleet->host(kiosk).put_image(&image);
+    fleet->start(kiosk);
+  }
+  wait_until([&] { return members() == 2 && roster().contains(fleet->host(kiosk).id()); });
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that saves its RAM disk at shutdown survives a power cut") {
+  set_up(serial);
+  for (int day = 1; day <= 4; ++day) {
+    work_a_day("visit " + std::to_string(day));
+    wait_until([&] { return members() == 2; });
+    switch_off();
+    if (day != 2) image = fleet->host(kiosk).image();
+  }
+}
+
+TEST_CASE_FIXTURE(Kiosk, "the disk of a host that was only moved stays out once it is forgotten") {
+  set_up(0);
+  kind = membership::Image::Kind::copied;
+  work_a_day("visit");
+  forget(image_id);
+  boot_and_write(twin, "intruder");
+  fleet->run_for(2min);
+  CHECK_FALSE(has(office, "intruder"));
+}
+
+TEST_CASE_FIXTURE(Kiosk, "two running clones of one image do not remove each other") {
+  set_up(serial);
+  work_a_day("first");
+  const auto first = fleet->host(kiosk).id();
+  SUBCASE("on another machine, while the first is cut off") {
+    fleet->host(twin).configure("kiosk", serial + 1);
+    fleet->network().block(kiosk, office);
+  }
+  SUBCASE("with the same host_id") { fleet->host(twin).configure("kiosk", serial); }
+  boot_and_write(twin, "second");
+  wait_until([&] { return has(office, "second"); });
+  fleet->run_for(30s);
+
+  fleet->network().block(kiosk, office);
+  fleet->run_for(3min);
+  CHECK(roster().contains(first));
+  CHECK(roster().contains(fleet->host(twin).id()));
+}
+
+}
