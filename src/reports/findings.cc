@@ -173,9 +173,9 @@ bool may_be_cut_off(const Status& status) {
   return std::ranges::none_of(status.members, [&](const MemberStatus& member) {
     if (!is_spoke) return member.is_linked;
     // A distant member is shown as alive only while a neighbour, such as a gateway, leads to a hub.
-    return member.is_distant ? member.state == MemberState::alive
-                             : member.is_linked && membership::acting_role(member.role) ==
-                                                       membership::Role::hub;
+    return member.is_distant
+               ? member.state == MemberState::alive
+               : member.is_linked && membership::acting_role(member.role) == membership::Role::hub;
   });
 }
 

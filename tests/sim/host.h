@@ -70,8 +70,8 @@ struct HostOptions {
   bool is_behind_nat = false;
   std::string site{};
   membership::Role role = membership::Role::unknown;  // The setting.
-  std::string name{};                 // Empty: it follows from the index.
-  std::uint64_t host_id = index + 1;  // Zero: none.
+  std::string name{};                                 // Empty: it follows from the index.
+  std::uint64_t host_id = index + 1;                  // Zero: none.
 };
 
 class Host {
