@@ -107,6 +107,10 @@ TEST_CASE("--skip-offline skips a member only if nothing suggests that it is run
     open.role = api::MemberRole::hub;
     CHECK(is_skipped());
   }
+  SUBCASE("this node only stands in for a hub") {
+    me.role = api::MemberRole::temporary_hub;
+    CHECK_FALSE(is_skipped());
+  }
   SUBCASE("a running member differs") {
     open.equal_at = cut - 1;
     CHECK(judge(roster, cut, Scope::not_offline).doubts.at(0).name == "open");

@@ -49,7 +49,9 @@ std::string next_step_for(const Member& member) {
 }
 
 bool is_spoke(const Roster& roster) {
-  return roster.self() != nullptr && roster.self()->role == api::MemberRole::spoke;
+  using enum api::MemberRole;
+  const auto* const self = roster.self();
+  return self != nullptr && (self->role == spoke || self->role == temporary_hub);
 }
 
 // Members at a spoke's own site do not show that the site's line works. An office, on the other

@@ -163,7 +163,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
                (verdict.members == 1 && seeks_cluster(status))) {
       verdict.doubts.push_back({"the cluster", "this node must rejoin it", "starling doctor"});
       ++verdict.members;
-    } else if (verdict.members == 1) {
+    } else if (verdict.members == 1 && !command.skips_offline) {
       // Skipping every other member would confirm nothing.
       verdict = judge(roster, cut, Scope::all);
     }
