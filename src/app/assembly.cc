@@ -459,6 +459,7 @@ core::Result<void> Assembly::Impl::reload_users() {
 
 void Assembly::Impl::retry_refused(core::Duration period) {
   network->links().retry_all_refused(period);
+  secure_peers->retry_refused();
   seeds->retry_now();
 }
 

@@ -18,6 +18,8 @@ inline constexpr std::size_t vouchers_max = 4;
 
 // A refused probe takes about 11 kB, so this pause limits the cost to some 16 MB a month.
 inline constexpr auto seed_refused_pause_most = std::chrono::minutes{30};
+// Meanwhile a seed that is down is still dialled this often, which costs some 10 MB a month.
+inline constexpr auto seed_down_pause_most = std::chrono::minutes{1};
 // After `starling invite`, a node dials the addresses that refuse it without long pauses for this
 // long. If it is behind NAT, the invited host has to wait for such a connection.
 inline constexpr auto invited_host_dialled_for = std::chrono::hours{1};

@@ -52,6 +52,9 @@ def run(hosts):
     office.start().wait_healthy()
     give_new_token(spare, office)
     spare.start(peers__token_file=spare.folder / "token", peers__seeds=[office.peer_address]).wait_running()
+    depot, van = hosts.add("depot", 14), hosts.add("van", 15)
+    give_new_token(van, office)
+    van.start(peers__token_file=van.folder / "token", peers__seeds=[office.peer_address, depot.peer_address]).wait_running()
 
     with checks.case("a host with a wrong token and a member that dials a stranger back off, and say so"):
         fast.sleep(hosts, 270)
@@ -70,6 +73,10 @@ def run(hosts):
         expect_attempt(spare, lambda: give_new_token(spare, office))
         office.wait_ready().cli("cluster", "token", "add", spare.folder / "token", check=True)
         equal(spare.wait_ready(SOON).status()["refused_peers"], [])
+    with checks.case("a seed that has long refused a host does not delay its join through another one"):
+        fast.sleep(hosts, 600)
+        depot.start(peers__token_file=van.folder / "token", peers__seeds=[depot.peer_address], peers__founders=["depot"]).wait_ready()
+        fast.wait_until(hosts, lambda: van.status()["ready"], 120, "the join of van")
 
 
 with Cluster(count=0, backend=Namespaces()) as cluster:

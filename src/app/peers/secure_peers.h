@@ -130,6 +130,8 @@ class SecurePeers {
     forgotten,  // It may still invite, because an operator may decide that its side counts.
     waiting,    // For its first cluster. It only answers probes.
   };
+  // Lets a configured invitation be shown again immediately.
+  void retry_refused() { refusals_.suspend(loop_.now().instant); }
   void set_belonging(Belonging belonging) { belonging_ = belonging; }
   // Fails if this node has no cluster to which an invitation or a token could lead.
   core::Result<void> check_in_cluster() const;

@@ -54,10 +54,13 @@ bool has_no_cluster(const node::Status& status, const membership::Roster& roster
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
 }
 
+bool is_spoke(const node::MemberStatus& member) {
+  return member.role == membership::Role::spoke || member.role == membership::Role::temporary_hub;
+}
+
 bool acts_as_spoke(const node::Status& status) {
-  return std::ranges::any_of(status.members, [](const auto& member) {
-    return member.is_self && member.role == membership::Role::spoke;
-  });
+  return std::ranges::any_of(status.members,
+                             [](const auto& member) { return member.is_self && is_spoke(member); });
 }
 
 std::set<std::string> with_linked(std::set<std::string> addresses, const node::Status& status) {
@@ -94,7 +97,7 @@ bool is_in_contact(const node::Status& status) {
 std::ptrdiff_t count_absentees(const node::Status& status) {
   return std::ranges::count_if(status.members, [](const auto& member) {
     return member.is_in_roster && member.state != membership::MemberState::alive &&
-           member.role != membership::Role::spoke;
+           !is_spoke(member);
   });
 }
 
@@ -177,6 +180,7 @@ void SeedService::on_status(const node::Status& status) {
     retry_now();
   }
   if (std::exchange(need_, need) == need) return;
+  standing_refusals_.clear();
   problem_ = need == Need::cluster ? "it is contacting its seeds" : "";
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
   pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
@@ -187,6 +191,7 @@ void SeedService::on_status(const node::Status& status) {
 }
 
 void SeedService::retry_now() {
+  standing_refusals_.clear();
   held_until_ = {};
   if (phase_ == Phase::resting) ask_at(parts_.loop.now().instant);
 }
@@ -228,18 +233,23 @@ void SeedService::ask() {
       !parts_.peers.is_confirmed() && status.uptime >= confirmation_due_;
   if (seeks_confirmation) confirmation_due_ = status.uptime + confirmation_pause(status);
   const bool skips_own_group = need_ == Need::absentees && !seeks_confirmation;
+  auto skipped = skips_own_group ? with_linked(own_hubs_, status) : std::set<std::string>{};
+  std::erase_if(standing_refusals_, [this](const SeedAnswer& answer) {
+    return parts_.loop.now().instant >= refusals_.retry_at(answer.address);
+  });
+  for (const auto& answer : standing_refusals_) skipped.insert(answer.address);
   phase_ = Phase::asking;
   round_ = std::make_unique<SeedRound>(
       parts_.loop, parts_.peers,
-      SeedRound::Options{
-          std::move(seeds), asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
-          parts_.hello(), peers.proxy ? &*peers.proxy : nullptr,
-          skips_own_group ? with_linked(own_hubs_, status) : std::set<std::string>{}},
+      SeedRound::Options{std::move(seeds),
+                         asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
+                         parts_.hello(), peers.proxy ? &*peers.proxy : nullptr, std::move(skipped)},
       core::Prng{prng_.next()}, [this](const auto& answers) { on_round(answers); });
 }
 
-void SeedService::on_round(const SeedRound::Answers& answers) {
+void SeedService::on_round(SeedRound::Answers answers) {
   phase_ = Phase::acting;
+  std::ranges::copy(std::exchange(standing_refusals_, {}), std::back_inserter(answers));
   const auto status = parts_.node.status(parts_.loop.now());
   on_status(status);
   awaits_dns_ = status.readiness == node::Readiness::searching && status.uptime < stale_dns_wait &&
@@ -273,8 +283,9 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
 }
 
-// The whole round waits, because a decision needs the answers of all seeds. So the seed whose
-// answer has changed last sets the pace.
+// A decision needs the answers of all seeds, so the seed whose answer has changed last sets the
+// pace of the rounds. But a seed that is down may be the right one, and must not wait for one that
+// refuses.
 void SeedService::back_off(const SeedRound::Answers& answers, const node::Status& status) {
   const auto& settings = parts_.settings;
   // Founders must notice each other soon, however late the last one starts.
@@ -286,9 +297,22 @@ void SeedService::back_off(const SeedRound::Answers& answers, const node::Status
   const bool is_outside = need_ == Need::readmission || (!has_link && !may_found);
   const auto now = parts_.loop.now().instant;
   std::optional<core::Instant> earliest;
-  for (const auto& [address, kind, report, error, is_signed] : answers) {
-    if (!round_->has_connected_to(address)) continue;
+  bool has_report = false;
+  bool is_one_down = false;
+  for (const auto& answer : answers) {
+    const auto& [address, kind, report, error, is_signed] = answer;
+    has_report |= kind == SeedAnswer::Kind::reported;
+    if (!round_->has_connected_to(address)) {
+      const bool was_skipped =
+          now < refusals_.retry_at(address) && kind != SeedAnswer::Kind::unreachable;
+      is_one_down |= !was_skipped;
+      if (!was_skipped) continue;
+      core::keep_earlier(earliest, std::optional{refusals_.retry_at(address)});
+      standing_refusals_.push_back(answer);
+      continue;
+    }
     if (kind == SeedAnswer::Kind::reported && !is_outside) continue;
+    if (kind != SeedAnswer::Kind::reported) standing_refusals_.push_back(answer);
     const bool is_final = kind == SeedAnswer::Kind::refused || need_ == Need::readmission;
     const pacing::RefusalBackoff::Refusal refusal{
         .cause = fmt::format("{} {} {} {}", std::to_underlying(need_), std::to_underlying(kind),
@@ -299,6 +323,8 @@ void SeedService::back_off(const SeedRound::Answers& answers, const node::Status
     core::keep_earlier(earliest, std::optional{now + refusals_.on_refused(address, refusal, now)});
   }
   held_until_ = earliest.value_or(now);
+  if (is_one_down && !has_report)
+    held_until_ = std::min(held_until_, now + limits::seed_down_pause_most);
 }
 
 void SeedService::seek_cluster(const SeedRound::Answers& answers) {
@@ -390,14 +416,14 @@ bool SeedService::may_return_by_key(const SeedReport& report) {
 
 // A member that seems alive belongs to this node's group, so another link to it would not help.
 void SeedService::seek_absentees(SeedRound::Answers answers, const node::Status& status) {
-  const bool is_spoke = acts_as_spoke(status);
-  if (!is_spoke || own_hubs_.size() >= limits::seed_addresses_max) own_hubs_.clear();
+  const bool has_hubs = acts_as_spoke(status);
+  if (!has_hubs || own_hubs_.size() >= limits::seed_addresses_max) own_hubs_.clear();
   std::erase_if(answers, [&](const SeedAnswer& answer) {
     const auto member =
         std::ranges::find(status.members, answer.report.id, &node::MemberStatus::id);
     const bool is_of_group = answer.report.counts_asker && member != status.members.end() &&
                              member->state == membership::MemberState::alive;
-    if (is_of_group && is_spoke && member->role == membership::Role::hub)
+    if (is_of_group && has_hubs && member->role == membership::Role::hub)
       own_hubs_.insert(answer.address);
     return is_of_group;
   });

@@ -71,7 +71,7 @@ class SeedService {
   void watch_absentees(const node::Status& status);
   void ask_at(core::Instant at);
   void ask();
-  void on_round(const SeedRound::Answers& answers);
+  void on_round(SeedRound::Answers answers);
   void back_off(const SeedRound::Answers& answers, const node::Status& status);
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
@@ -98,7 +98,8 @@ class SeedService {
   std::string denying_seed_;
   core::Duration pause_{};
   pacing::RefusalBackoff refusals_{limits::seed_refused_pause_most};
-  core::Instant held_until_{};  // By `refusals_`, whatever `pause_` is.
+  SeedRound::Answers standing_refusals_;  // These count until their seeds may be asked again.
+  core::Instant held_until_{};            // By `refusals_`, whatever `pause_` is.
   core::Instant next_round_at_{};
   std::optional<std::uint64_t> token_id_;
   // On a spoke, the seeds that have responded as hubs of its own group since the last absence
