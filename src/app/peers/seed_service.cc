@@ -297,11 +297,14 @@ void SeedService::back_off(const SeedRound::Answers& answers, const node::Status
   const bool is_outside = need_ == Need::readmission || (!has_link && !may_found);
   const auto now = parts_.loop.now().instant;
   std::optional<core::Instant> earliest;
-  bool has_report = false;
+  bool has_member = false;
   bool is_one_down = false;
   for (const auto& answer : answers) {
     const auto& [address, kind, report, error, is_signed] = answer;
-    has_report |= kind == SeedAnswer::Kind::reported;
+    // Acting on a member's report costs another handshake, so it must not be repeated.
+    const bool is_of_member =
+        kind == SeedAnswer::Kind::reported && report.stage >= SeedReport::Stage::unready;
+    has_member |= is_of_member;
     if (!round_->has_connected_to(address)) {
       const bool was_skipped =
           now < refusals_.retry_at(address) && kind != SeedAnswer::Kind::unreachable;
@@ -312,7 +315,7 @@ void SeedService::back_off(const SeedRound::Answers& answers, const node::Status
       continue;
     }
     if (kind == SeedAnswer::Kind::reported && !is_outside) continue;
-    if (kind != SeedAnswer::Kind::reported) standing_refusals_.push_back(answer);
+    if (!is_of_member) standing_refusals_.push_back(answer);
     const bool is_final = kind == SeedAnswer::Kind::refused || need_ == Need::readmission;
     const pacing::RefusalBackoff::Refusal refusal{
         .cause = fmt::format("{} {} {} {}", std::to_underlying(need_), std::to_underlying(kind),
@@ -323,7 +326,7 @@ void SeedService::back_off(const SeedRound::Answers& answers, const node::Status
     core::keep_earlier(earliest, std::optional{now + refusals_.on_refused(address, refusal, now)});
   }
   held_until_ = earliest.value_or(now);
-  if (is_one_down && !has_report)
+  if (is_one_down && !has_member)
     held_until_ = std::min(held_until_, now + limits::seed_down_pause_most);
 }
 
