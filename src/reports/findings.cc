@@ -264,7 +264,8 @@ void members(const Status& status, Findings& findings) {
     // No suspicion lasts this long, unless this node is cut off from the member's neighbours.
     const bool is_unknown = member.is_distant && member.heard_ago > std::chrono::minutes{1};
     const auto* const advice =
-        is_unknown ? "this node only hears about it through other members; restore a link to them"
+        is_unknown ? "this node only hears about it through other members, and may be cut off from "
+                     "them; check this host's network first"
                    : "wait a few seconds; it may just be slow";
     findings.push_back({"member", is_dead ? Level::failure : Level::warning,
                         fmt::format("{} at {} has not responded {}", called(member, status),

@@ -263,10 +263,11 @@ std::size_t Joining::count_earlier_ids() const {
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
-// alive, too. The link to a distant member leads through others.
+// alive, too. The link to a distant member leads through others, but not through those at a site
+// that is cut off.
 bool Joining::is_linked_to(core::BytesView key) const {
   return std::ranges::any_of(rosters_.committed().ids(), [&](core::NodeId peer) {
-    const bool is_behind_others = neighbours_.is_distant(peer) && !neighbours_.linked().empty();
+    const bool is_behind_others = neighbours_.is_distant(peer) && !neighbours_.isolated_since();
     if ((!is_behind_others && !links_.is_up(peer)) || apart_.contains(peer)) return false;
     const auto* const contact = rosters_.committed().find(peer);
     const auto* const member = members_.members().find(peer);
