@@ -39,6 +39,9 @@ inline constexpr auto behind_after = 500ms;
 // How long a link coalesces before it tries sending every version again. Doubles on each failure.
 inline constexpr auto coalescing_min = 2s;
 inline constexpr auto coalescing_max = 64s;
+// A full link counts as saturated only after it has delivered for this long without making the
+// roots equal. Cuts are kept about as long.
+inline constexpr auto saturated_after = 7s;
 // A saturated link works in rounds of this many cuts, which adds as much lag. A pause for a repair
 // skips one round, and the manual promises at most 10 s.
 inline constexpr std::uint64_t round_cuts = 5;
@@ -53,6 +56,9 @@ constexpr std::chrono::seconds left_to_repair_for(std::uint64_t last_repair_cuts
 }
 // A repair longer than this restarts that timer, because the link is full even without rumours.
 inline constexpr std::uint64_t slow_repair_cuts = 15;
+// So does a repair of frequently written keys that is longer than this. It compares a cut that is
+// two or three seconds old, and has then taken longer than a round.
+inline constexpr std::uint64_t hot_repair_cuts = round_cuts + 3;
 // A saturated link carries one heartbeat per this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.

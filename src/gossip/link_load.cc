@@ -1,6 +1,7 @@
 #include "gossip/link_load.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "gossip/limits.h"
 
@@ -26,9 +27,18 @@ void LinkLoad::on(const Event& event, core::Instant now) {
   const auto load = state(now);
   const Transitions transition{
       [&](Coalescing coalescing) { coalesces_until_ = coalescing.until; },
-      [&](PeerCoalesced) { peer_coalesces_until_ = now + limits::round_trip_measured_every; },
+      [&](PeerCoalesced) {
+        peer_coalesces_until_ = now + limits::round_trip_measured_every;
+        note_delivery(now);
+      },
+      [&](Delivered) { note_delivery(now); },
       [&](RootsOverdue) {
-        if (load >= Load::full) saturated_until_ = now + limits::coalescing_max;
+        // A partition also fills the window and keeps roots apart, but says nothing about the
+        // speed of the link. Only cuts in which it has delivered count.
+        const bool is_slow = now < delivered_at_ + limits::round_trip_max &&
+                             now >= delivering_since_ + limits::saturated_after;
+        if (load == Load::light || (load == Load::full && !is_slow)) return;
+        saturated_until_ = now + limits::coalescing_max;
       },
       [&](RepairTraffic repair) {
         if (load != Load::draining) return;
@@ -36,17 +46,8 @@ void LinkLoad::on(const Event& event, core::Instant now) {
         // Beside the backlog, that repair could take minutes.
         if (repair.will_be_partial) leave_to_repair(0, now);
       },
-      [&](PartialRepair repair) {
-        if (load == Load::left_to_repair) {
-          // Only trying shows whether rumours fit again, and trying during a slow repair would
-          // double its duration. So a slow repair extends the pause, and fast ones let it run out.
-          if (repair.cuts > limits::slow_repair_cuts) leave_to_repair(repair.cuts, now);
-        } else if (load >= Load::saturated && now < coalesces_until_) {
-          // The side that lags stops its rumours. Otherwise two thirds of the bandwidth would go to
-          // records that a repair has already delivered.
-          leave_to_repair(repair.cuts, now);
-        }
-      },
+      [&](Sent sent) { sent_since_repair_ += sent.bytes; },
+      [&](const RepairEnded& repair) { on_repair_ended(repair, now); },
       [&](RumoursWanted) { left_to_repair_until_.reset(); },
       // The pause says nothing about the speed of the link.
       [&](Resumed) { drain_ = {}; },
@@ -56,6 +57,36 @@ void LinkLoad::on(const Event& event, core::Instant now) {
         if (left_to_repair_until_ && now >= *left_to_repair_until_) left_to_repair_until_.reset();
       }};
   std::visit(transition, event);
+}
+
+void LinkLoad::note_delivery(core::Instant now) {
+  const bool has_stalled = now >= delivered_at_ + limits::round_trip_max;
+  if (has_stalled) delivering_since_ = now;
+  delivered_at_ = now;
+}
+
+void LinkLoad::on_repair_ended(const RepairEnded& repair, core::Instant now) {
+  // The peer holds what was written since the previous repair. If that took far fewer bytes than
+  // the writes had, most of them were overwritten before they could leave.
+  const auto sent = std::exchange(sent_since_repair_, 0);
+  const auto before = std::exchange(written_at_repair_, repair.written_bytes);
+  const bool has_hot_keys = before && repair.written_bytes - *before > 2 * sent;
+
+  const auto load = state(now);
+  if (load < Load::saturated) return;
+  const bool is_slow = repair.cuts > limits::slow_repair_cuts;
+  if (load == Load::left_to_repair) {
+    // Only trying shows whether rumours fit again, and trying during a slow repair would double its
+    // duration. So a slow repair extends the pause, and fast ones let it run out.
+    if (repair.is_partial && is_slow) leave_to_repair(repair.cuts, now);
+    // These keys alone take longer than a round, so rumours cannot fit.
+    if (has_hot_keys && repair.cuts > limits::hot_repair_cuts) leave_to_repair(repair.cuts, now);
+    return;
+  }
+  // The side that lags stops its rumours. Otherwise two thirds of the bandwidth would go to records
+  // that a repair has already delivered.
+  if (now >= coalesces_until_) return;
+  if (repair.is_partial || (has_hot_keys && is_slow)) leave_to_repair(repair.cuts, now);
 }
 
 void LinkLoad::leave_to_repair(std::uint64_t last_repair_cuts, core::Instant now) {

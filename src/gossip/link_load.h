@@ -6,14 +6,15 @@
 // that cannot keep up gives up more and more:
 //
 //   light ──a side coalesces──▶ full ──no root matches──▶ saturated ──a long backlog──▶ draining
-//     ▲                         │  ▲      for 8 cuts       │ │ ▲  ▲                       │ │
-//     └─────neither side does───┘  └────after a minute─────┘ │ │  └──it is gone, or stays─┘ │
-//                                                            │ │                            │
-//                                           a partial repair ▼ │ equal roots, or a minute   │
-//                                                      left to repair ◀──a partial repair───┘
+//     ▲                         │  ▲  for 8 cuts, although │ │ ▲  ▲                       │ │
+//     │                         │  │  the link delivers    │ │ │  └──it is gone, or stays─┘ │
+//     └─────neither side does───┘  └────after a minute─────┘ │ │                            │
+//                                            a costly repair ▼ │ equal roots, or a minute   │
+//                                                      left to repair ◀──a costly repair────┘
 //
 // A repair is *partial* if concurrent deletes or conflicts keep it from proving that the nodes are
-// in sync, so that it needs another one (stability/coverage.h).
+// in sync, so that it needs another one (stability/coverage.h). It is *costly* if it is partial, or
+// if it is slow and resends the frequently written keys that rumours are sending, too.
 //
 // The state affects only when messages are sent. What counts as a proof is the same on any link:
 // equal roots, or a repair after which each node holds all that the other held at its cut.
@@ -52,15 +53,23 @@ class LinkLoad {
   };
   // A coalesced message has arrived. Only its sender can see that this direction is full.
   struct PeerCoalesced {};
+  // An echo has been answered, or a part of a large message has crossed the link.
+  struct Delivered {};
   // The oldest root that late rumours could still have made equal can no longer be compared.
   struct RootsOverdue {};
   // A message of a running repair has arrived.
   struct RepairTraffic {
     bool will_be_partial = false;
   };
-  // A partial repair has ended after this many cuts.
-  struct PartialRepair {
+  // This node has sent records, as rumours or in a repair.
+  struct Sent {
+    std::uint64_t bytes = 0;
+  };
+  // A repair has moved all that differed, after this many cuts.
+  struct RepairEnded {
     std::uint64_t cuts = 0;
+    bool is_partial = false;
+    std::uint64_t written_bytes = 0;  // All that this node has ever logged for its peers.
   };
   // Roots are equal, no repair can run, or this node waits for its rumours to arrive.
   struct RumoursWanted {};
@@ -70,20 +79,26 @@ class LinkLoad {
   struct Tick {
     BacklogDrain::Backlog backlog{};
   };
-  using Event = std::variant<Coalescing, PeerCoalesced, RootsOverdue, RepairTraffic, PartialRepair,
-                             RumoursWanted, Resumed, Tick>;
+  using Event = std::variant<Coalescing, PeerCoalesced, Delivered, RootsOverdue, RepairTraffic,
+                             Sent, RepairEnded, RumoursWanted, Resumed, Tick>;
 
   Load state(core::Instant now) const;
   void on(const Event& event, core::Instant now);
 
  private:
+  void note_delivery(core::Instant now);
+  void on_repair_ended(const RepairEnded& repair, core::Instant now);
   void leave_to_repair(std::uint64_t last_repair_cuts, core::Instant now);
 
   core::Instant coalesces_until_{};
   core::Instant peer_coalesces_until_{};
-  core::Instant saturated_until_{};  // Counts only while the link is full.
+  core::Instant delivered_at_{};
+  core::Instant delivering_since_{};  // Without a stall.
+  core::Instant saturated_until_{};   // Counts only while the link is full.
   std::optional<core::Instant> left_to_repair_until_;
   BacklogDrain drain_;
+  std::optional<std::uint64_t> written_at_repair_;  // RepairEnded::written_bytes of the last one.
+  std::uint64_t sent_since_repair_ = 0;
 };
 
 // The last cut up to `latest` at which a round ends, or `latest` if the link needs no rounds.

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "sim/fleet.h"
@@ -53,6 +54,63 @@ TEST_CASE("a narrow hub keeps its promises while two spokes change collections")
   const auto outcome = World{plan, false}.run();
   INFO(plan.text(), outcome.text());
   CHECK(outcome.violations.empty());
+}
+
+TEST_CASE("a partition does not make a fast link work in rounds") {
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    CAPTURE(seed);
+    Fleet fleet{{.hosts = 2, .seed = seed}};
+    fleet.found(fleet.size());
+    fleet.run_for(10s);
+    // Only in rounds do these two hosts send each other full heartbeats that want no answer.
+    std::size_t round_roots = 0;
+    fleet.alter_frame = [&](std::size_t, node::Frame& frame) {
+      const auto* const full = std::get_if<gossip::FullHeartbeat>(&frame.body);
+      if (full != nullptr && !full->wants_answer && full->heartbeat.cut.second % 5 == 0)
+        ++round_roots;
+    };
+    const auto write_for = [&](core::Duration time) {
+      for (std::size_t turn = 0; time > 0s; time -= 20ms, ++turn) {
+        fleet.write_large(turn % fleet.size(), turn % 40, 500);
+        fleet.run_for(20ms);
+      }
+    };
+    write_for(5s + seed * 1s);
+    fleet.network().block(0, 1);
+    write_for(14s);
+    fleet.network().unblock(0, 1);
+    write_for(15s);
+    CHECK(round_roots <= 2);
+  }
+}
+
+TEST_CASE("keys that take 17 s to send and are always overwritten delay no purge") {
+  Fleet fleet{{.hosts = 2, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  fleet.write(1, 1'000);
+  fleet.network().narrow(1);
+  std::size_t turn = 0;
+  const auto write_for = [&](core::Duration time) {
+    for (; time > 0s; time -= 20ms, ++turn) {
+      fleet.write_large(1, turn % 200, 1'000);
+      fleet.run_for(20ms);
+    }
+  };
+  write_for(3min);
+  fleet.erase(1, 1'000);
+  std::uint64_t oldest_ms = 0;
+  for (auto left = 150s; left > 0s; --left) {
+    write_for(1s);
+    const auto now_ms = fleet.host(0).status()->hlc.ms();
+    for (const auto& one : fleet.host(0).everything().records) {
+      if (one.record.value.size() != 1'000) continue;
+      oldest_ms = std::max(oldest_ms, now_ms - one.record.head.stamp.hlc.ms());
+    }
+  }
+  // Each key is written every 4 s. The promised lag is 10 s plus twice the time to send them.
+  CHECK(oldest_ms <= 4'000 + 10'000 + 2 * 17'000);
+  CHECK(fleet.count([](Host& host) { return host.status()->tombstones > 0; }) == 0);
 }
 
 TEST_CASE("a shop that restarts gets its backlog once") {

@@ -9,6 +9,8 @@ void LinkLoads::on_link(core::NodeId peer, LinkChange change) {
   } else if (change == LinkChange::resumed) {
     loads_[peer].on(gossip::LinkLoad::Resumed{}, shared_.clock.instant());
     on_sign_of_delay();
+  } else if (change == LinkChange::moved) {
+    on(peer, gossip::LinkLoad::Delivered{});
   } else if (change == LinkChange::ended) {
     loads_.erase(peer);
   }

@@ -83,6 +83,7 @@ void RumourSender::on_echo(core::NodeId peer, const gossip::RumourEcho& echo) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;
   link->second.window.on_answer(echo, clock_.instant());
+  loads_.on(peer, gossip::LinkLoad::Delivered{});
   may_push_ = true;
 }
 
@@ -210,6 +211,7 @@ void RumourSender::push_to(core::NodeId peer, Link& link) {
     link.batch_sent_at = now;
     const auto bytes = gossip::size_of(rumours->records) + limits::rumour_frame_bytes;
     link.batch_begin = std::min(link.batch_begin + bytes, added_bytes());
+    loads_.on(peer, gossip::LinkLoad::Sent{bytes});
     link.own_lead +=
         static_cast<std::int64_t>(bytes) * (rumours->route == gossip::Route::own ? 1 : -1);
     out_.immediately(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});

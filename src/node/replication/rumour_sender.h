@@ -57,6 +57,8 @@ class RumourSender {
 
   // When the next segment or batch is due.
   std::optional<core::Instant> next_deadline() const { return next_push_at_; }
+  // The size of all own and forwarded rumours that were ever logged.
+  std::uint64_t added_bytes() const { return log_.added_bytes() + forwarding_.log().added_bytes(); }
   // The own and forwarded rumours that wait for this link.
   gossip::BacklogDrain::Backlog backlog_of(core::NodeId peer) const;
 
@@ -82,7 +84,6 @@ class RumourSender {
   void push();
   // When the rumours for this link must leave. None: they need not wait.
   std::optional<core::Instant> delayed_until(core::NodeId peer, const Link& link) const;
-  std::uint64_t added_bytes() const { return log_.added_bytes() + forwarding_.log().added_bytes(); }
   void push_to(core::NodeId peer, Link& link);
   // The next message for this link, if one may be sent now.
   std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);

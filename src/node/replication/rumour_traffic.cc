@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "gossip/coalescing.h"
 
 namespace starling::node {
 
@@ -71,15 +72,22 @@ void RumourTraffic::on_differs(core::NodeId peer) {
 void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
   if (loads_.of(peer) >= gossip::Load::saturated)
     forwarding_.on_complete(peer, core::end_of(word.cut));
-  if (!word.is_partial || !may_leave_to_repair()) return;
+  if (!may_leave_to_repair()) return;
   const auto cuts = word.ended.second - std::min(word.ended, word.cut).second;
-  loads_.on(peer, gossip::LinkLoad::PartialRepair{cuts});
+  loads_.on(peer, gossip::LinkLoad::RepairEnded{cuts, word.is_partial, sender_.added_bytes()});
 }
 
 void RumourTraffic::on_repair_traffic(core::NodeId peer) {
   // Recent removals will make this repair partial.
   const bool has_removed = storage_.index.has_removed_since(storage_.index.oldest_cut());
   loads_.on(peer, gossip::LinkLoad::RepairTraffic{has_removed && may_leave_to_repair()});
+}
+
+void RumourTraffic::on_repair_sent(core::NodeId peer,
+                                   const std::vector<ports::KeyedRecord>& records) {
+  gossip::LinkLoad::Sent sent;
+  for (const auto& record : records) sent.bytes += gossip::size_of(record);
+  loads_.on(peer, sent);
 }
 
 void RumourTraffic::update_load(core::NodeId peer, const gossip::LinkLoad::Event& event) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "gossip/heartbeats.h"
 #include "node/context/shared.h"
@@ -66,6 +67,8 @@ class RumourTraffic {
   void on_differs(core::NodeId peer);
   // A message of a running repair has come from this peer.
   void on_repair_traffic(core::NodeId peer);
+  // A repair has sent the peer records.
+  void on_repair_sent(core::NodeId peer, const std::vector<ports::KeyedRecord>& records);
   // A repair with this peer has moved all that differed.
   void on_covered(core::NodeId peer, const gossip::Covered& word);
   // Sends rumours again if the link was left to repair.

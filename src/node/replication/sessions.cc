@@ -474,6 +474,8 @@ void Sessions::perform(reconcile::Effects effects) {
 
 void Sessions::perform(reconcile::Send&& send) {
   charge(send.peer, send.message);
+  if (const auto* const records = records_in(send.message))
+    rumours_.on_repair_sent(send.peer, *records);
   const auto* const pull = std::get_if<reconcile::Pull>(&send.message);
   // A session asks for deletes only if the other records would not fit on the disk.
   if (pull != nullptr && pull->deletes_only) note_space_shortage(send.peer);
