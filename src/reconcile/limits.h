@@ -40,6 +40,9 @@ inline constexpr std::size_t held_replacements_max = 10'000;
 inline constexpr std::size_t held_replacement_bytes_max = 2 * 1024 * 1024;
 
 inline constexpr std::size_t sessions_out_max = 3;
+// Beside those, on links that carry no rumours (Reconcile::replace_rumours). They share one full
+// line, so each holds little memory.
+inline constexpr std::size_t replacing_sessions_max = 12;
 // A node admits this many large repairs of peers at a time, and as many small ones. A repair that
 // has run for `session_slow_after` waits for its link, holds little memory, and frees its slot.
 inline constexpr std::size_t sessions_in_max = 3;
@@ -47,7 +50,8 @@ inline constexpr auto session_slow_after = 10s;
 // The total including slow repairs. Above this or `bulks_max`, repairs rotate every `session_turn`.
 inline constexpr std::size_t sessions_in_total_max = 12;
 inline constexpr auto session_turn = 2min;
-// Bulk repairs that bring one node records at a time, from peers with different data.
+// Bulk repairs that bring one node records at a time, from peers with different data. Remote
+// spokes may have more: see Reconcile::bulk_slots.
 inline constexpr std::size_t bulks_max = 4;
 // A bulk repair that moves this much does not count as waiting for its link. A second one from the
 // same mesh would mostly bring the same records.
@@ -62,6 +66,8 @@ inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // On a link that rumours fill, a session has one batch in flight, and one more for each such part
 // of the round-trip time. A batch takes this long to transmit, so more would delay the rumours.
 inline constexpr auto round_trip_per_credit = 1s;
+// A longer wait for the answer to a probe is taken for a queue or an outage, and not for distance.
+inline constexpr auto probed_round_trip_max = 2s;
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
 // core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;

@@ -29,13 +29,6 @@ bool is_fast(const Bulk& bulk, core::Instant now) {
   return bulk.bytes >= seconds * limits::fast_bulk_bytes_per_second;
 }
 
-// If all slots are taken: the peer of the oldest bulk repair, once its turn is over.
-std::optional<core::NodeId> peer_past_its_turn(const std::vector<Bulk>& bulks, core::Instant now) {
-  if (bulks.size() < limits::bulks_max) return std::nullopt;
-  const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);
-  return now >= oldest.since + limits::session_turn ? std::optional{oldest.peer} : std::nullopt;
-}
-
 bool ends_repairs(LocalState before, const LocalState& after) {
   before.is_ready = after.is_ready;
   if (!core::holds(core::Guard::session_horizon)) {
@@ -114,20 +107,26 @@ std::size_t Reconcile::batch_bytes() const {
   return most;
 }
 
-std::size_t Reconcile::repairs_out() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(sessions_, [](const auto& one) { return !one.second->is_paused(); }));
-}
-
-bool Reconcile::may_open(core::NodeId peer, core::Instant now) const {
-  return local_state_.is_ready && !local_state_.is_frozen && !has_repair_with(peer) &&
-         repairs_out() < limits::sessions_out_max &&
-         reason_to_decline_bulk(peer, now) == Responder::DeclineReason::none;
+bool Reconcile::may_open(const SessionOptions& options, core::Instant now) const {
+  if (!local_state_.is_ready || local_state_.is_frozen) return false;
+  if (has_repair_with(options.peer)) return false;
+  const auto alike = std::ranges::count_if(sessions_, [&](const auto& one) {
+    const auto& session = *one.second;
+    return !session.is_paused() && session.options().replaces_rumours == options.replaces_rumours;
+  });
+  const auto most =
+      options.replaces_rumours ? limits::replacing_sessions_max : limits::sessions_out_max;
+  if (std::cmp_greater_equal(alike, most)) return false;
+  return reason_to_decline_bulk(options.peer, now) == Responder::DeclineReason::none;
 }
 
 void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effects) {
-  if (!may_open(peer, now)) return;
-  open(peer, index_.newest_cut(), now, effects);
+  open({.peer = peer, .cut = index_.newest_cut()}, now, effects);
+  reap(now);
+}
+
+void Reconcile::replace_rumours(core::NodeId peer, core::Instant now, Effects& effects) {
+  open({.peer = peer, .cut = index_.newest_cut(), .replaces_rumours = true}, now, effects);
   reap(now);
 }
 
@@ -136,18 +135,17 @@ void Reconcile::repair_now(core::NodeId peer, core::Instant now, Effects& effect
 void Reconcile::open_due(core::Instant now, Effects& effects) {
   for (const auto& [peer, cut, root] : scheduler_.take_due(now)) {
     const bool is_stale = !index_.is_kept(cut) || index_.root(cut) == root;
-    if (is_stale || !may_open(peer, now)) continue;
-    open(peer, cut, now, effects);
+    if (!is_stale) open({.peer = peer, .cut = cut}, now, effects);
   }
 }
 
-void Reconcile::open(core::NodeId peer, core::Cut cut, core::Instant now, Effects& effects) {
-  STARLING_ASSERT(session_with(peer) == nullptr);
-  SessionOptions options{.id = {prng_.next()}, .peer = peer, .cut = cut};
-  auto& hints = hints_[peer];
+void Reconcile::open(SessionOptions options, core::Instant now, Effects& effects) {
+  if (!may_open(options, now)) return;
+  options.id = {prng_.next()};
+  auto& hints = hints_[options.peer];
   const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
   options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
-  options.shares_link = hints.shared_round_trip.has_value();
+  options.shares_link = hints.shared_round_trip.has_value() || options.replaces_rumours;
   options.round_trip = std::exchange(hints.shared_round_trip, {}).value_or(core::Duration{});
   options.passed_winners = std::exchange(hints.passed_winners, {});
   options.outline_records = options_.outline_records;
@@ -203,13 +201,46 @@ std::vector<Bulk> Reconcile::bulks_beside(core::NodeId peer) const {
   return bulks;
 }
 
+void Reconcile::on_duplicates(core::NodeId peer, core::Instant now) {
+  // Small repairs often bring records that rumours have just delivered.
+  if (std::ranges::contains(bulks_beside({}), peer, &Bulk::peer))
+    duplicates_until_ = now + limits::session_turn;
+}
+
+// Different roots do not show that spokes have different records: after a hub has lost its disk,
+// each has nearly all. Only the records that arrive do.
+std::size_t Reconcile::bulk_slots(core::NodeId peer, core::Instant now) const {
+  const bool has_own_records = options_.is_costly(peer) && now >= duplicates_until_;
+  return has_own_records ? limits::sessions_in_total_max : limits::bulks_max;
+}
+
+std::optional<core::NodeId> Reconcile::peer_past_its_turn(core::NodeId next,
+                                                          core::Instant now) const {
+  const auto bulks = bulks_beside(next);
+  if (bulks.size() < bulk_slots(next, now)) return std::nullopt;
+  const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);
+  return now >= oldest.since + limits::session_turn ? std::optional{oldest.peer} : std::nullopt;
+}
+
+// Such a spoke would otherwise ask again only after minutes, or when its download is complete.
+void Reconcile::call_next_upload(core::Instant now, Effects& effects) {
+  if (now < next_call_at_) return;
+  for (const auto peer : responder_.downloaders()) {
+    if (!options_.is_costly(peer)) continue;
+    if (reason_to_decline_bulk(peer, now) != Responder::DeclineReason::none) continue;
+    // One at a time: its upload will keep the others waiting for this long.
+    next_call_at_ = now + limits::session_slow_after;
+    return responder_.close_repairs(effects, peer);
+  }
+}
+
 // In a mesh the next peer would bring the same records. In a star each spoke has its own.
 Responder::DeclineReason Reconcile::reason_to_decline_bulk(core::NodeId peer,
                                                            core::Instant now) const {
   auto bulks = bulks_beside(peer);
   if (!options_.is_costly(peer))
     std::erase_if(bulks, [this](const Bulk& one) { return options_.is_costly(one.peer); });
-  bool has_capacity = bulks.size() < limits::bulks_max;
+  bool has_capacity = bulks.size() < bulk_slots(peer, now);
   for (const auto& bulk : bulks) {
     const auto are_alike = options_.are_alike(peer, bulk.peer);
     const bool is_slow = now >= bulk.since + limits::session_slow_after;
@@ -247,7 +278,8 @@ Responder::DeclineReason Reconcile::reason_to_decline(core::NodeId from, const P
   const bool must_push =
       probe.is_current && hints != hints_.end() && !hints->second.passed_winners.empty();
   // If the probes have crossed, the peer refuses ours. So its session must continue, too.
-  const bool takes_over = ((would_stream && may_refuse) || must_push) && may_open(from, now);
+  const bool takes_over =
+      ((would_stream && may_refuse) || must_push) && may_open({.peer = from}, now);
   return takes_over ? Responder::DeclineReason::own_turn : decline_reason;
 }
 
@@ -255,7 +287,7 @@ void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant no
                          Effects& effects) {
   auto decline_reason = reason_to_decline(from, probe, now);
   const auto replaced = decline_reason == Responder::DeclineReason::if_bulk
-                            ? peer_past_its_turn(bulks_beside(from), now)
+                            ? peer_past_its_turn(from, now)
                             : std::nullopt;
   if (replaced) decline_reason = Responder::DeclineReason::none;
   const auto verdict = responder_.on_probe(from, probe, decline_reason, now, effects);
@@ -311,6 +343,7 @@ void Reconcile::on_part_moved(core::NodeId peer, core::Instant now) {
 
 void Reconcile::on_time(core::Instant now, Effects& effects) {
   responder_.on_time(now);
+  call_next_upload(now, effects);
   for (auto& [id, session] : sessions_) session->on_time(now, effects);
   reap(now);
   open_due(now, effects);

@@ -64,6 +64,8 @@ class Reconcile {
   // The same for a node that is behind, while the records are being merged. That session pushes
   // those that were written during an absence.
   void push_passed_winners(SessionId session, const std::set<core::Bytes>& keys);
+  // Most records in a batch from `peer` were known here already.
+  void on_duplicates(core::NodeId peer, core::Instant now);
   // Roots of this peer up to this cut lead to no repair.
   void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
   // Messages to `peer` were lost. Ends the repairs with it: a timeout could take hours.
@@ -72,6 +74,10 @@ class Reconcile {
   void leave_to_others(core::NodeId peer, core::Instant now, Effects& effects);
   // Opens a repair without waiting for a root, unless one is running or none may run now.
   void repair_now(core::NodeId peer, core::Instant now, Effects& effects);
+  // The same for a full link on which this node sends no rumours. These repairs have their own
+  // limit. Otherwise the peers would open most of them, and this node would have to send the lists
+  // of items over the very line that is full.
+  void replace_rumours(core::NodeId peer, core::Instant now, Effects& effects);
   // This node is about to send a peer this many records as rumours.
   void on_giving(std::uint64_t records, core::Instant now) {
     if (local_state_.is_large && records > bulk_records) bulk_throttle_.begin_copy(now);
@@ -131,13 +137,19 @@ class Reconcile {
   // The session that this node has opened with the peer, or null. There is at most one.
   Session* session_with(core::NodeId peer) const;
   bool has_repair_with(core::NodeId peer) const;
-  std::size_t repairs_out() const;
-  void open(core::NodeId peer, core::Cut cut, core::Instant now, Effects& effects);
-  bool may_open(core::NodeId peer, core::Instant now) const;
+  // Does nothing unless may_open().
+  void open(SessionOptions options, core::Instant now, Effects& effects);
+  bool may_open(const SessionOptions& options, core::Instant now) const;
   void open_due(core::Instant now, Effects& effects);
   // Ends bulk repairs with costly peers, unless `giver` is costly too.
   void spare_costly(core::NodeId giver, core::Instant now, Effects& effects);
   std::vector<Bulk> bulks_beside(core::NodeId peer) const;
+  // How many bulk repairs may run when one with this peer begins, including that one.
+  std::size_t bulk_slots(core::NodeId peer, core::Instant now) const;
+  // If all slots are taken: the peer of the oldest bulk repair, once its turn is over.
+  std::optional<core::NodeId> peer_past_its_turn(core::NodeId next, core::Instant now) const;
+  // Ends the repair of a spoke that may only download, if its next one may upload, too.
+  void call_next_upload(core::Instant now, Effects& effects);
   // What the running bulk repairs with other peers mean for a repair with this one.
   Responder::DeclineReason reason_to_decline_bulk(core::NodeId peer, core::Instant now) const;
   Responder::DeclineReason reason_to_decline(core::NodeId from, const Probe& probe,
@@ -159,6 +171,8 @@ class Reconcile {
   Responder responder_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
   std::map<core::NodeId, Hints> hints_;
+  core::Instant duplicates_until_{};  // Bulk repairs count as bringing the same records until then.
+  core::Instant next_call_at_{};      // See call_next_upload().
 };
 
 }

@@ -113,6 +113,30 @@ TEST_CASE("keys that take 17 s to send and are always overwritten delay no purge
   CHECK(fleet.count([](Host& host) { return host.status()->tombstones > 0; }) == 0);
 }
 
+// As through a proxy, the hosts' kernels report almost no round-trip time.
+TEST_CASE("a repair that shares a distant link with rumours gets half of it") {
+  Fleet fleet{{.hosts = 2, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  fleet.lose_power(1, true);
+  for (std::size_t key = 1'000; key < 2'000; ++key) {
+    fleet.write_large(0, key, 1'000);  // These take 85 s to send.
+    fleet.run_for(2ms);
+  }
+  fleet.run_for(1s);
+  fleet.lose_power(0, true);
+  fleet.network().narrow(1);
+  for (const bool is_outgoing : {true, false}) fleet.network().set_queue(1, is_outgoing, 600ms);
+  for (const std::size_t host : {0U, 1U}) fleet.start(host);
+  fleet.run_for(500ms);
+  std::size_t turn = 0;
+  for (auto left = 200'000ms; left > 0s; left -= 40ms, ++turn) {
+    fleet.write_large(0, turn % 40, 2'000);
+    fleet.run_for(40ms);
+  }
+  CHECK(fleet.host(1).everything().records.size() >= 1'040);
+}
+
 TEST_CASE("a shop that restarts gets its backlog once") {
   Fleet fleet{{.hosts = 2, .offices = 1}};
   fleet.found(fleet.size());

@@ -592,7 +592,7 @@ TEST_CASE_FIXTURE(Star, "a small repair waits for no large ones, and these take 
   for (std::size_t shop = 5; shop < 11; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
 }
 
-TEST_CASE_FIXTURE(Star, "a shop that may only download gets its turn to upload") {
+TEST_CASE_FIXTURE(Star, "shops with different backlogs do not wait for each other to upload") {
   fleet.split(7);
   fleet.run_for(6min);
   fill(0, 100'000, 5'000, 2'000);
@@ -603,7 +603,7 @@ TEST_CASE_FIXTURE(Star, "a shop that may only download gets its turn to upload")
   fleet.run_for(1min);
   fleet.traffic.assign(fleet.size(), {});
   fleet.split(0);
-  fleet.run_for(6min);
+  fleet.run_for(110s);
   for (std::size_t shop = 7; shop < 12; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
 }
 

@@ -142,7 +142,11 @@ void Sessions::open_repair(core::NodeId peer, bool is_within_round) {
   facts.is_before_last_repair = known != nullptr && storage_.index.newest_cut() < known->covered_at;
   if (!apply(peer, decide_repair(facts))) return;
   reconcile::Effects effects;
-  reconcile_.repair_now(peer, clock_.instant(), effects);
+  if (rumours_.load_of(peer) == gossip::Load::left_to_repair) {
+    reconcile_.replace_rumours(peer, clock_.instant(), effects);
+  } else {
+    reconcile_.repair_now(peer, clock_.instant(), effects);
+  }
   perform(std::move(effects));
 }
 
@@ -625,6 +629,8 @@ void Sessions::on_merged(const Batch& batch, const replica::Merger::Merged& merg
   // need them, or in this one if it has returned from an absence.
   if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
   if (is_returning()) reconcile_.push_passed_winners(batch.session, merged.passed_winners);
+  if (2 * (merged.taken + merged.refused) < batch.records)
+    reconcile_.on_duplicates(peer, clock_.instant());
   auto& state = peers_[peer];
   state.has_passed_winners |= merged.has_passed_winners();
 

@@ -100,6 +100,7 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
   }
   basis_ = {.cut = cut, .salt = prng_.next()};
   state_ = next;
+  probed_at_ = now;
   Probe probe{.session = options_.id,
               .basis = basis_,
               .root = context_.index.root(basis_.cut),
@@ -147,6 +148,11 @@ void Session::on_wait_over(core::Instant now, Effects& effects) {
 core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& effects) {
   if (state_ != State::probing && state_ != State::verifying) {
     return fail(Errc::unexpected, "an unrequested root");
+  }
+  // The kernel measures only the way to a proxy. The first probe waits behind no batch of ours.
+  if (options_.shares_link && probes_ == 1) {
+    const auto probed = std::min<core::Duration>(now - probed_at_, limits::probed_round_trip_max);
+    options_.round_trip = std::max(options_.round_trip, probed);
   }
   switch (reply.verdict) {
     case Verdict::equal: {

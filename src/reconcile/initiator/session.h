@@ -41,12 +41,13 @@
 namespace starling::reconcile {
 
 struct SessionOptions {
-  SessionId id;
+  SessionId id{};
   core::NodeId peer;
-  core::Cut cut;  // The session uses this cut or a later one.
+  core::Cut cut{};  // The session uses this cut or a later one.
   bool offers_sketch = false;
   // Rumours fill the link. The session then keeps few requests in flight: see credit().
   bool shares_link = false;
+  bool replaces_rumours = false;           // See Reconcile::replace_rumours.
   core::Duration round_trip{};             // Of the shared link, without time spent in queues.
   std::uint16_t outline_records = 0;       // See Descend.
   std::set<core::Bytes> passed_winners{};  // See Reconcile::on_passed_winners.
@@ -259,6 +260,7 @@ class Session {
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;
   core::Instant started_at_;
+  core::Instant probed_at_;
   core::Instant moved_at_;         // When a record, or a part of one, last moved.
   core::Instant progress_due_at_;  // See limits::session_progress_timeout.
   bool is_paused_ = false;

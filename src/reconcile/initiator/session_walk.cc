@@ -348,7 +348,7 @@ bool Session::must_fetch_deletes_only() const {
 
 // On a shared link, one batch may wait in the queue. The others only cover the round trip.
 std::size_t Session::credit() const {
-  if (!options_.shares_link) return limits::session_credit;
+  if (!options_.shares_link || options_.replaces_rumours) return limits::session_credit;
   const auto in_transit =
       static_cast<std::size_t>(options_.round_trip / limits::round_trip_per_credit);
   return std::min(1 + in_transit, limits::session_credit);

@@ -283,6 +283,14 @@ std::vector<Bulk> Responder::bulks() const {
   return found;
 }
 
+std::vector<core::NodeId> Responder::downloaders() const {
+  std::vector<core::NodeId> found;
+  for (const auto& one : askers_) {
+    if (one.gives_only && !one.is_paused) found.push_back(one.peer);
+  }
+  return found;
+}
+
 // ---- questions --------------------------------------------------------------------------------
 
 core::Result<void> Responder::on_message(core::NodeId from, Message message, core::Instant now,

@@ -65,6 +65,8 @@ class Responder {
   bool has_repair_from(core::NodeId peer) const;
   bool has_session(core::NodeId peer, SessionId session) const;
   std::vector<Bulk> bulks() const;
+  // The peers whose repair may only fetch records, oldest first.
+  std::vector<core::NodeId> downloaders() const;
   std::size_t sessions() const { return askers_.size(); }
 
  private:

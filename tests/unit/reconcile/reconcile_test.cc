@@ -163,6 +163,67 @@ TEST_CASE("a second bulk repair is admitted only beside a slow one, or from a re
   CHECK(second_verdict(limits::fast_bulk_bytes_per_second / 2, false) == Verdict::differ);
 }
 
+// A hub with 2,000 records, whose peers are remote spokes.
+struct Hub {
+  Hub() { reconcile.set_local_state({.is_ready = true}, noon, effects); }
+
+  ProbeReply probe(core::NodeId spoke, std::uint64_t records, core::Instant now) {
+    const Probe probe{.session = {spoke.value},
+                      .basis = {ours.index().newest_cut(), 1},
+                      .root = {records, {1, 1}},
+                      .digest_version = merkle::digest_version};
+    REQUIRE(reconcile.on_message(spoke, probe, now, effects));
+    return sent<ProbeReply>(effects).back();
+  }
+
+  testing::Filled ours{2'000};
+  std::optional<bool> are_alike = false;
+  Reconcile reconcile{{.self = {1},
+                       .is_costly = [](core::NodeId) { return true; },
+                       .are_alike = [this](core::NodeId, core::NodeId) { return are_alike; }},
+                      ours.index(),
+                      core::Prng{1}};
+  Effects effects;
+};
+
+TEST_CASE("more than four spokes may upload, unless they bring the same records") {
+  for (const bool has_duplicates : {false, true}) {
+    Hub hub;
+    std::size_t admitted = 0;
+    auto now = noon;
+    for (std::uint64_t spoke = 2; spoke < 10; ++spoke, now += limits::session_slow_after) {
+      if (hub.probe({spoke}, 5'000, now).verdict == Verdict::differ) ++admitted;
+      if (has_duplicates) hub.reconcile.on_duplicates({2}, now);
+    }
+    CHECK(admitted == (has_duplicates ? limits::bulks_max : 8));
+  }
+}
+
+TEST_CASE_FIXTURE(Hub, "a spoke that may only download is told as soon as it may upload") {
+  are_alike.reset();
+  probe({2}, 5'000, noon);
+  REQUIRE(probe({3}, 10, noon).gives_only);
+  reconcile.on_time(noon + 1s, effects);
+  CHECK(sent<Abort>(effects).empty());
+
+  are_alike = false;
+  const auto later = noon + limits::session_slow_after;
+  for (const core::NodeId spoke : {core::NodeId{2}, core::NodeId{3}})
+    reconcile.on_link_moved(spoke, later);
+  reconcile.on_time(later, effects);
+  REQUIRE(sent<Abort>(effects).size() == 1);
+  CHECK(sent<Abort>(effects).front().session.value == 3);
+  CHECK_FALSE(probe({3}, 10, later).gives_only);
+}
+
+TEST_CASE_FIXTURE(Hub, "repairs that replace rumours have a limit of their own") {
+  for (std::uint64_t spoke = 2; spoke < 20; ++spoke)
+    reconcile.replace_rumours({spoke}, noon, effects);
+  CHECK(reconcile.sessions_open() == limits::replacing_sessions_max);
+  for (std::uint64_t spoke = 20; spoke < 30; ++spoke) reconcile.repair_now({spoke}, noon, effects);
+  CHECK(reconcile.sessions_open() == limits::replacing_sessions_max + limits::sessions_out_max);
+}
+
 TEST_CASE(
     "a node that takes records in bulk takes part in no other repair, one that gives them does") {
   auto more = numbered_records(4000);
