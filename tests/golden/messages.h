@@ -257,6 +257,8 @@ inline std::vector<NamedFrame> frames() {
       membership::Introduction{
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90, .is_current = true});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
+  add("node/link_use_with_gateway",
+      node::LinkUse{.uplink = node::Uplink::ready, .hubs = {{104}}, .gateway = {105}});
   add("node/metering_update", node::MeteringUpdate{node::Metering::always});
   add("node/handover_request", node::HandoverRequest{node::HandoverRequest::Purpose::leave,
                                                      103,

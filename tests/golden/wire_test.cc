@@ -81,7 +81,7 @@ TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
   }
 }
 
-TEST_CASE("the introductions of release 0.4, which have fewer fields, keep their meaning") {
+TEST_CASE("the messages of release 0.4, which have fewer fields, keep their meaning") {
   std::size_t checked = 0;
   for (const auto& [file, message] : frames()) {
     const auto released = lines_of(file + ".0.4");
@@ -92,7 +92,7 @@ TEST_CASE("the introductions of release 0.4, which have fewer fields, keep their
     CHECK(*decoded == message);
     ++checked;
   }
-  CHECK(checked == 3);
+  CHECK(checked == 4);
 }
 
 TEST_CASE("a datagram of release 0.4 has a time and a wall clock, but no date") {
