@@ -146,6 +146,49 @@ TEST_CASE_FIXTURE(Kiosk, "forgetting the dead ids of a kiosk does not lock it ou
   check_is_locked_out();
 }
 
+TEST_CASE_FIXTURE(Kiosk, "one invitation lets a kiosk that was shut out in again for good") {
+  set_up(0);
+  work_a_day("visit 1");
+  forget(image_id);
+  switch_off();
+  const auto last = fleet->host(kiosk).id();
+  const auto invite = [&] {
+    check_is_locked_out();
+    fleet->rejoin(kiosk, office);
+    wait_until([&] { return members() == 2 && fleet->is_equal(); });
+    switch_off();
+  };
+  const auto check_stays_out = [&] {
+    boot_and_write(kiosk, "visit 2");
+    fleet->run_for(2min);
+    CHECK_FALSE(roster().contains(fleet->host(kiosk).id()));
+  };
+  SUBCASE("with the writes of its later boots") {
+    forget(last);
+    invite();
+    work_a_day("visit 2");
+    switch_off();
+    work_a_day("visit 3");
+  }
+  SUBCASE("until it is expelled") {
+    forget(last);
+    invite();
+    forget(fleet->host(kiosk).id(), true);
+    check_stays_out();
+  }
+  SUBCASE("unless it was expelled before") {
+    forget(last, true);
+    invite();
+    check_stays_out();
+  }
+  SUBCASE("unless its disk was only copied") {
+    forget(last);
+    kind = membership::Image::Kind::copied;
+    invite();
+    check_stays_out();
+  }
+}
+
 TEST_CASE_FIXTURE(Kiosk,
                   "dead ids without a host_id go after forget_after, although they are many") {
   set_up(0, 5min);

@@ -1,11 +1,24 @@
 #include "node/api/entry.h"
 
+#include <algorithm>
+
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/little_endian.h"
 #include "node/api/options.h"
 
 namespace starling::node {
+namespace {
+
+// A host whose disk forgets will start from its image again, so admitting it means admitting the
+// image. The new id must descend from the image's, so that expelling it ends that key.
+bool keeps_image_on_join(const StoredIdentity& identity, const membership::Roster& roster) {
+  return identity.image.kind == membership::Image::Kind::ephemeral &&
+         std::ranges::contains(membership::successors_of(identity.image.id, roster), identity.id,
+                               &membership::Contact::id);
+}
+
+}
 
 void StoredIdentity::remember_image(membership::Image::Kind kind,
                                     const membership::Roster& roster) {
@@ -73,7 +86,7 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   identity.id = entry.id;
   identity.key = std::move(entry.key);
   identity.voucher = std::move(entry.voucher);
-  if (!entry.inviter_key.empty()) identity.image = {};
+  if (!entry.inviter_key.empty() && !keeps_image_on_join(identity, roster)) identity.image = {};
   std::vector<MetaFact> facts{identity.fact(), {ports::Meta::roster, roster.encode()}};
   const auto zero = core::little_endian(0);
   if (core::holds(Guard::entry_horizon)) facts.emplace_back(ports::Meta::horizon, zero);

@@ -391,6 +391,8 @@ void Joining::on_welcomed(Welcomed&& event) {
   auto stored = identity_;
   // In the same batch as the join, so that a crash cannot separate the two.
   if (is_configured) stored.invitation = std::move(event.setting_hash);
+  // This store has been restarted under its id, so its disk may not forget after all.
+  if (!has_started_as_joiner_) stored.image = {};
   auto facts = facts_of_entry(std::move(stored), std::move(entry));
   if (!facts) return reply(event.reply_to, false, facts.error().detail);
   if (!replica_.begin_renewing()) {
