@@ -39,6 +39,18 @@ bool may_share_host(const Contact& one, const Contact& other) {
   return one.name == other.name && (one.host == other.host || one.host == 0 || other.host == 0);
 }
 
+// Whether `member` looks like the host of `earlier`, started with an empty data directory.
+bool repeats_join(const Roster& roster, const Contact& earlier, const Contact& member) {
+  return earlier.id != member.id && earlier.host == member.host &&
+         earlier.invitation == member.invitation && earlier.name == member.name &&
+         may_have_emptied_store(roster, member);
+}
+
+std::size_t count_absent_namesakes(const Roster& roster, const Contact& member) {
+  return static_cast<std::size_t>(
+      std::ranges::count(roster.valid_return_keys(), member.name, &ReturnKey::name));
+}
+
 }
 
 Image image_of(const Contact& member) {
@@ -84,11 +96,27 @@ Succession succession(const Roster& roster, const Contact& earlier, const Contac
 
 bool is_superseded(const Roster& roster, const Contact& earlier) {
   return std::ranges::any_of(std::views::values(roster.contacts()), [&](const Contact& member) {
-    return succession(roster, earlier, member) != Succession::none;
+    return succession(roster, earlier, member) != Succession::none ||
+           repeats_join(roster, earlier, member);
   });
 }
 
+bool may_have_emptied_store(const Roster& roster, const Contact& member) {
+  return member.host != 0 && member.invitation != 0 && !former_of(roster, member.id);
+}
+
+std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Contact& member) {
+  std::vector<core::NodeId> ids;
+  for (const auto& [id, earlier] : roster.contacts()) {
+    if (repeats_join(roster, earlier, member)) ids.push_back(id);
+  }
+  // A host that was rebuilt once keeps its old id until an operator forgets it.
+  if (ids.size() == 1 && count_absent_namesakes(roster, member) == 0) return {};
+  return ids;
+}
+
 std::size_t count_earlier_ids(const Roster& roster, const Contact& member) {
+  if (may_have_emptied_store(roster, member)) return count_absent_namesakes(roster, member);
   const auto former = former_of(roster, member.id);
   if (!former) return 0;
   // A host that copies its directory to RAM and back leaves a chain of ids.

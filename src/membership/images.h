@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "membership/roster.h"
 
@@ -31,10 +32,16 @@ enum class Succession : std::uint8_t {
 };
 // Whether `member` runs on the host of `earlier`, and on a copy of the same store.
 Succession succession(const Roster& roster, const Contact& earlier, const Contact& member);
-// Whether that may be true of any member.
+// Whether any member seems to have replaced `earlier` on its host.
 bool is_superseded(const Roster& roster, const Contact& earlier);
 
-// How many ids the host of this member has left behind by starting from copies.
+// A host whose image has an empty data directory joins anew at each boot, always with the same
+// name, `host_id`, and token or invitation. Returns whether this member could be such a host.
+bool may_have_emptied_store(const Roster& roster, const Contact& member);
+// The other members that have joined in the same way, if that has happened more than once.
+std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Contact& member);
+
+// How many ids the host of this member has left behind by starting from copies or empty stores.
 std::size_t count_earlier_ids(const Roster& roster, const Contact& member);
 
 }

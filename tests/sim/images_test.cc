@@ -93,6 +93,13 @@ struct Kiosk {
     boot_and_write(kiosk, name);
     wait_until([&] { return has(office, name); });
   }
+  void boot_empty(std::size_t host, std::uint64_t token = 5) {
+    fleet->host(host).put_image(nullptr);
+    fleet->host(host).join(fleet->host(office), token);
+    fleet->start(host);
+    wait_until([&] { return roster().contains(fleet->host(host).id()); });
+    fleet->run_for(3min);
+  }
   void switch_off(std::size_t host = kiosk) {
     fleet->lose_power(host);
     fleet->run_for(10s);
@@ -250,6 +257,39 @@ TEST_CASE_FIXTURE(Kiosk, "the disk of a host that was only moved stays out once 
   boot_and_write(twin, "intruder");
   fleet->run_for(2min);
   CHECK_FALSE(has(office, "intruder"));
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that joins with an empty disk at each boot stays one member") {
+  set_up(serial);
+  forget(image_id);
+  for (int day = 1; day <= 5; ++day) {
+    boot_empty(kiosk);
+    CHECK(members() == (day == 2 ? 3 : 2));  // Once could be a repair.
+    if (day < 5) switch_off();
+  }
+  CHECK(fleet->host(kiosk).status()->earlier_ids == 4);
+  purge("price");
+}
+
+TEST_CASE_FIXTURE(Kiosk, "ids with other stores stay unless all points to one forgetful host") {
+  set_up(serial);
+  forget(image_id);
+  bool is_token_shared = true;
+  bool is_host_id_shared = true;
+  std::size_t expected = 4;
+  SUBCASE("each has joined in another way") { is_token_shared = false; }
+  SUBCASE("each is on another machine") { is_host_id_shared = false; }
+  SUBCASE("a running host has the same name and host_id") {
+    fleet->host(twin).configure("kiosk", serial);
+    boot_empty(twin);
+    ++expected;
+  }
+  for (std::uint64_t day = 1; day <= 3; ++day) {
+    if (day > 1) switch_off();
+    fleet->host(kiosk).configure("kiosk", is_host_id_shared ? serial : day);
+    boot_empty(kiosk, is_token_shared ? 5 : day);
+  }
+  CHECK(members() == expected);
 }
 
 TEST_CASE_FIXTURE(Kiosk, "two running clones of one image do not remove each other") {

@@ -172,7 +172,9 @@ void RollCalls::watch_roster() {
   log_removals(before);
   if (before.size() == 0) return;  // This is the first tick.
   for (const auto& [id, member] : watched_.contacts()) {
-    if (member.image.id && !before.contains(id)) joined_at_.emplace(id, instant());
+    if (before.contains(id)) continue;
+    if (member.image.id || membership::may_have_emptied_store(watched_, member))
+      joined_at_.emplace(id, instant());
   }
 }
 
@@ -269,6 +271,21 @@ bool RollCalls::has_run_since(core::NodeId id, core::Instant time) const {
   return member != nullptr && member->heard_at > time;
 }
 
+std::vector<core::NodeId> RollCalls::ids_left_behind(const membership::Contact& member,
+                                                     core::Instant joined_at) const {
+  const auto& roster = joining_.roster();
+  const auto has_run = [&](core::NodeId id) { return id == self_ || has_run_since(id, joined_at); };
+  auto ids = membership::ids_of_emptied_stores(roster, member);
+  // No common store links these ids, so one that still runs discredits the `host_id` for all.
+  if (std::ranges::any_of(ids, has_run)) ids.clear();
+  std::erase_if(ids, [this](core::NodeId id) { return !could_dial_us(id); });
+  for (const auto& [id, earlier] : roster.contacts()) {
+    const auto relation = membership::succession(roster, earlier, member);
+    if (relation == membership::Succession::certain && !has_run(id)) ids.push_back(id);
+  }
+  return ids;
+}
+
 // If one of them is a clone after all, it rejoins like any host that was removed as absent.
 void RollCalls::remove_superseded() {
   const auto& storage = shared_.replica.storage;
@@ -284,10 +301,7 @@ void RollCalls::remove_superseded() {
         storage.stability.compared_of(member->id) == core::Cut{})
       return false;
     bool is_settled = true;
-    for (const auto& [id, earlier] : roster.contacts()) {
-      if (membership::succession(roster, earlier, *member) != membership::Succession::certain)
-        continue;
-      if (id == self_ || has_run_since(id, joined.second)) continue;
+    for (const auto id : ids_left_behind(*member, joined.second)) {
       if (seems_present(id)) {
         is_settled = false;  // The failure detector has yet to notice its end.
       } else {

@@ -90,6 +90,8 @@ class RollCalls {
   void watch_roster();
   void log_removals(const membership::Roster& before);
   bool has_run_since(core::NodeId id, core::Instant time) const;
+  std::vector<core::NodeId> ids_left_behind(const membership::Contact& member,
+                                            core::Instant joined_at) const;
   void excuse_superseded(std::span<membership::RollEntry> roll) const;
   void remove_superseded();
   // How often to ask whether distant members are still alive; none: never.
@@ -122,7 +124,7 @@ class RollCalls {
   std::vector<core::NodeId> silent_;  // Seemed present, but did not answer the last roll call.
   std::optional<Farewell> farewell_;
   membership::Roster watched_;  // The roster at the last tick.
-  // New members with an image, until the earlier ids of their hosts have been dealt with.
+  // New members whose hosts may have left ids behind, until those have been dealt with.
   std::map<core::NodeId, core::Instant> joined_at_;
 };
 
