@@ -153,6 +153,26 @@ TEST_CASE_FIXTURE(Kiosk, "forgetting the dead ids of a kiosk does not lock it ou
   check_is_locked_out();
 }
 
+TEST_CASE_FIXTURE(Kiosk, "forgetting the newest id of a kiosk says if it can still return") {
+  set_up(0);
+  work_a_day("visit 1");
+  switch_off();
+  work_a_day("visit 2");
+  bool is_expulsion = false;
+  SUBCASE("because the id in its image is a member") {}
+  SUBCASE("even after an expulsion") { is_expulsion = true; }
+  SUBCASE("because an earlier id is a member") { forget(image_id); }
+  switch_off();
+  forget(fleet->host(kiosk).id(), is_expulsion);
+  const auto advice = "forget " + core::to_text(image_id) + " --expel";
+  CHECK(std::get<node::AdminResult>(fleet->replies.back()).text.contains(advice));
+
+  fleet->deliver(office, node::LocalForget{fleet->reply_to(office), core::to_text(image_id), true});
+  boot_and_write(kiosk, "intruder");
+  fleet->run_for(2min);
+  CHECK_FALSE(roster().contains(fleet->host(kiosk).id()));
+}
+
 TEST_CASE_FIXTURE(Kiosk, "one invitation lets a kiosk that was shut out in again for good") {
   set_up(0);
   work_a_day("visit 1");

@@ -213,7 +213,8 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
 void Joining::on_forget(const LocalForget& request) {
   const auto refuse = [&](std::string why) { reply(request.reply_to, false, std::move(why)); };
   if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node has no roster yet");
-  const auto named = rosters_.newest().called(request.member);
+  const auto before = rosters_.newest();
+  const auto named = before.called(request.member);
   if (named.empty()) {
     auto id = core::from_hex(request.member);
     std::size_t namesakes = 0;
@@ -232,7 +233,7 @@ void Joining::on_forget(const LocalForget& request) {
         return refuse(request.member + " was already forgotten");
       const auto fine = remove_members(std::array{core::NodeId{*id}}, RemovalReason::forgotten);
       if (!fine) return refuse(fine.error().detail);
-      if (const auto text = image_key_text({*id}, rosters_.newest()); !text.empty())
+      if (const auto text = image_key_text({*id}, before, rosters_.newest()); !text.empty())
         return reply(request.reply_to, true, request.member + " is forgotten" + text);
       return reply(
           request.reply_to, true,
@@ -271,7 +272,7 @@ void Joining::on_forget(const LocalForget& request) {
       " is forgotten. As members learn of this, they disconnect from it and stop waiting for it. "
       "To let it rejoin, run starling invite here, then starling join --keep-data INVITATION there";
   if (!request.is_expulsion) text += ". Writes that it has not handed over exist only on its disk";
-  text += image_key_text(id, rosters_.newest());
+  text += image_key_text(id, before, rosters_.newest());
   const auto invitees =
       std::ranges::count_if(rosters_.newest().contacts(), [&](const auto& member) {
         return member.second.inviter == id && member.first != options_.id;

@@ -140,10 +140,24 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
          "know. ";
 }
 
-std::string image_key_text(core::NodeId id, const membership::Roster& roster) {
-  if (!membership::valid_image(roster, id).id) return {};
-  return ". A host starts from a copy of its data directory at each boot, so its key still admits "
-         "such copies. To end that, and shut that host out, repeat this command with --expel";
+std::string image_key_text(core::NodeId id, const membership::Roster& before,
+                           const membership::Roster& after) {
+  if (membership::valid_image(after, id).id) {
+    return ". A host starts from a copy of its data directory at each boot, so its key still "
+           "admits such copies. To end that, and shut that host out, repeat this command with "
+           "--expel";
+  }
+  core::NodeId image;
+  if (const auto* const member = before.find(id)) image = member->image.id;
+  for (const auto& absent : before.valid_return_keys()) {
+    if (absent.id == id) image = absent.image.id;
+  }
+  if (!image || (!after.contains(image) && !membership::valid_image(after, image).id)) return {};
+  return fmt::format(
+      ". Its host can still return, because it has started from a copy of the data directory of "
+      "{0}, whose key is valid. To shut out that id and all its copies, run: starling cluster "
+      "forget {0} --expel",
+      core::to_text(image));
 }
 
 std::string images_text(const membership::Roster& roster) {

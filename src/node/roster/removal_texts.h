@@ -28,8 +28,10 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
 // What an expulsion does to the tokens and return keys of the roster `before` it. Begins with ". ",
 // or is empty.
 std::string revocations_text(const membership::Roster& before);
-// Warns that the key of a forgotten id is still valid. Begins with ". ", or is empty.
-std::string image_key_text(core::NodeId id, const membership::Roster& roster);
+// Warns that the host of `id`, which was removed from the roster `before`, can still return on the
+// key of an image. Begins with ". ", or is empty.
+std::string image_key_text(core::NodeId id, const membership::Roster& before,
+                           const membership::Roster& after);
 // Names the members that keep the key of a removed id valid. Begins with ". ", or is empty.
 std::string images_text(const membership::Roster& roster);
 
