@@ -7,17 +7,17 @@
 namespace starling::membership {
 namespace {
 
-core::NodeId former_of(const Roster& roster, core::NodeId id) {
-  const auto* const interval = roster.membership_history().find(id);
+core::NodeId former_of(const stability::MembershipHistory& history, core::NodeId id) {
+  const auto* const interval = history.find(id);
   return interval == nullptr ? core::NodeId{} : interval->former;
 }
 
 // The ids that the store had before `id`.
-std::set<core::NodeId> ancestors_of(const Roster& roster, core::NodeId id) {
+std::set<core::NodeId> ancestors_of(const stability::MembershipHistory& history, core::NodeId id) {
   std::set<core::NodeId> ancestors;
   // Each id is visited once, so a forged cycle ends.
   do {
-    id = former_of(roster, id);
+    id = former_of(history, id);
   } while (id && ancestors.insert(id).second);
   return ancestors;
 }
@@ -83,14 +83,18 @@ Image image_on_admission(const Roster& roster, const Contact& newcomer) {
   return image;
 }
 
+bool shares_store(const stability::MembershipHistory& history, core::NodeId earlier,
+                  const Image& its_image, core::NodeId member) {
+  const auto ancestors = ancestors_of(history, member);
+  return ancestors.contains(earlier) || ancestors.contains(former_of(history, earlier)) ||
+         ancestors.contains(its_image.id);
+}
+
 Succession succession(const Roster& roster, const Contact& earlier, const Contact& member) {
   if (!member.image.id || earlier.id == member.id) return Succession::none;
   if (!may_share_host(earlier, member)) return Succession::none;
-  const auto ancestors = ancestors_of(roster, member.id);
-  const bool has_same_store = ancestors.contains(earlier.id) ||
-                              ancestors.contains(former_of(roster, earlier.id)) ||
-                              ancestors.contains(earlier.image.id);
-  if (!has_same_store) return Succession::none;
+  if (!shares_store(roster.membership_history(), earlier.id, earlier.image, member.id))
+    return Succession::none;
   return earlier.host != 0 && member.host != 0 ? Succession::certain : Succession::probable;
 }
 
@@ -102,7 +106,8 @@ bool is_superseded(const Roster& roster, const Contact& earlier) {
 }
 
 bool may_have_emptied_store(const Roster& roster, const Contact& member) {
-  return member.host != 0 && member.invitation != 0 && !former_of(roster, member.id);
+  return member.host != 0 && member.invitation != 0 &&
+         !former_of(roster.membership_history(), member.id);
 }
 
 std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Contact& member) {
@@ -117,10 +122,11 @@ std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Cont
 
 std::size_t count_earlier_ids(const Roster& roster, const Contact& member) {
   if (may_have_emptied_store(roster, member)) return count_absent_namesakes(roster, member);
-  const auto former = former_of(roster, member.id);
+  const auto former = former_of(roster.membership_history(), member.id);
   if (!former) return 0;
   // A host that copies its directory to RAM and back leaves a chain of ids.
-  std::size_t count = member.image.id == former ? ancestors_of(roster, member.id).size() : 1;
+  std::size_t count =
+      member.image.id == former ? ancestors_of(roster.membership_history(), member.id).size() : 1;
   // One that discards its changes leaves siblings.
   for (const auto& interval : roster.membership_history().intervals()) {
     if (interval.former != former || interval.id == member.id) continue;

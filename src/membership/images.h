@@ -25,6 +25,10 @@ Image valid_image(const Roster& roster, core::NodeId id);
 // The image with which `roster` lists a host that it is about to admit.
 Image image_on_admission(const Roster& roster, const Contact& newcomer);
 
+// Whether the store of `member` is a copy of that of `earlier`, or of the same original.
+bool shares_store(const stability::MembershipHistory& history, core::NodeId earlier,
+                  const Image& its_image, core::NodeId member);
+
 enum class Succession : std::uint8_t {
   none,
   probable,  // One of the two has no `host_id`, so they may be clones with the same name.

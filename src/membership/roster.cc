@@ -13,6 +13,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
+#include "membership/images.h"
 #include "membership/key_line.h"
 
 namespace starling::membership {
@@ -326,12 +327,16 @@ void Roster::Shared::revoke_keys_with_successors() {
 // operator has forgotten that id.
 void Roster::Shared::drop_superseded_images() {
   if (return_keys.empty()) return;
-  std::set<std::string_view> names;
+  std::multimap<std::string_view, core::NodeId> copies;  // By name.
   for (const auto& [id, member] : contacts) {
-    if (member.image.id) names.insert(member.name);
+    if (member.image.id) copies.emplace(member.name, id);
   }
   for (auto& [id, entry] : return_keys) {
-    if (!names.contains(entry.name)) continue;
+    const auto [first, last] = copies.equal_range(entry.name);
+    const auto is_successor = [&](const auto& copy) {
+      return shares_store(history, id, entry.image, copy.second);
+    };
+    if (std::none_of(first, last, is_successor)) continue;
     entry.name.clear();
     entry.image = {};
   }

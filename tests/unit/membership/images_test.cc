@@ -108,6 +108,14 @@ TEST_CASE_FIXTURE(Kiosk, "a plain copy keeps a forgotten key valid only if it is
   CHECK_FALSE(valid_image(roster, image.id).id);
 }
 
+TEST_CASE_FIXTURE(Kiosk, "an absent host that only shares the name of a kiosk stays listed") {
+  roster = roster.with(Roster{Contact{.id = {9}, .name = "kiosk", .key = core::Bytes(32, 'o')}});
+  remove(9, absent);
+  boot(3);
+  REQUIRE(roster.valid_return_keys().size() == 1);
+  CHECK(roster.valid_return_keys().front().name == "kiosk");
+}
+
 TEST_CASE_FIXTURE(Kiosk, "a roster cannot give a known member an image") {
   remove(2, forgotten);
   auto forged = roster;
