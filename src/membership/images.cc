@@ -131,7 +131,7 @@ std::size_t count_earlier_ids(const Roster& roster, const Contact& member) {
   for (const auto& interval : roster.membership_history().intervals()) {
     if (interval.former != former || interval.id == member.id) continue;
     const auto* const sibling = roster.find(interval.id);
-    if (sibling == nullptr || sibling->name == member.name) ++count;
+    if (sibling == nullptr || may_share_host(*sibling, member)) ++count;
   }
   return count;
 }

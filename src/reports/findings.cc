@@ -884,7 +884,8 @@ Finding identity(const Measurements& from) {
                         status.has_host_id
                             ? ""
                             : "; if there is none, set host_id to the serial number of this "
-                              "machine, so that the members remove its old ids immediately")};
+                              "machine, so that the members remove its old ids immediately, "
+                              "unless forget_after is \"off\"")};
   }
   if (status.former_origin) {
     const auto former = core::to_text(status.former_origin);

@@ -116,6 +116,13 @@ TEST_CASE_FIXTURE(Kiosk, "an absent host that only shares the name of a kiosk st
   CHECK(roster.valid_return_keys().front().name == "kiosk");
 }
 
+TEST_CASE_FIXTURE(Kiosk, "members on other machines are not ids that a clone has left behind") {
+  boot(3);
+  auto clone = boot(4);
+  ++clone.host;
+  CHECK(count_earlier_ids(roster, clone) == 1);
+}
+
 TEST_CASE_FIXTURE(Kiosk, "a roster cannot give a known member an image") {
   remove(2, forgotten);
   auto forged = roster;
