@@ -22,8 +22,9 @@ constexpr std::size_t twin = 2;
 constexpr std::uint64_t serial = 77;
 
 struct Kiosk {
-  void set_up(std::uint64_t host_id, core::Duration forget_after = {}) {
-    fleet.emplace(FleetOptions{.hosts = 3, .offices = 1, .forget_after = forget_after});
+  void set_up(std::uint64_t host_id, core::Duration forget_after = {}, std::size_t tills = 0) {
+    fleet.emplace(
+        FleetOptions{.hosts = 3, .offices = 1, .tills = tills, .forget_after = forget_after});
     fleet->host(kiosk).configure("kiosk", host_id);
     fleet->found(1);
     fleet->run_for(5s);
@@ -277,6 +278,28 @@ TEST_CASE_FIXTURE(Kiosk, "the disk of a host that was only moved stays out once 
   boot_and_write(twin, "intruder");
   fleet->run_for(2min);
   CHECK_FALSE(has(office, "intruder"));
+}
+
+TEST_CASE_FIXTURE(Kiosk, "the office removes the old id of a kiosk behind another kiosk") {
+  set_up(serial, {}, 2);
+  fleet->invite(twin);
+  fleet->start(kiosk);
+  wait_until([&] { return members() == 3 && fleet->is_equal(); });
+  fleet->run_for(2min);
+  for (const auto host : {kiosk, twin}) {
+    fleet->kill(host);
+    fleet->network().block(host, office);
+  }
+  fleet->run_for(1min);
+  for (const auto host : {kiosk, twin}) {
+    fleet->host(host).fail_host_check(kind);
+    fleet->start(host);
+  }
+  fleet->run_for(1min);
+  set(kiosk, "visit");
+  fleet->network().unblock(twin, office);
+  wait_until([&] { return has(office, "visit"); });
+  wait_until([&] { return members() == 3 && !roster().contains(image_id); });
 }
 
 TEST_CASE_FIXTURE(Kiosk, "a kiosk that joins with an empty disk at each boot stays one member") {

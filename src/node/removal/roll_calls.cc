@@ -295,9 +295,14 @@ void RollCalls::remove_superseded() {
   std::erase_if(joined_at_, [&](const auto& joined) {
     const auto* const member = roster.find(joined.first);
     if (member == nullptr) return true;
+    // Its neighbours may all be new themselves, so a relayed comparison must do. A large cluster
+    // leaves that to its hubs.
+    const bool may_relay = !neighbours_.is_large() || members_.self().role == membership::Role::hub;
+    const bool is_near =
+        shared_.links.is_up(member->id) || (may_relay && seems_present(member->id));
     // Until it has been compared, it may hold writes of an earlier id that merge only while that
     // id is a member.
-    if (!storage.stability.is_current() || !shared_.links.is_up(member->id) ||
+    if (!storage.stability.is_current() || !is_near ||
         storage.stability.compared_of(member->id) == core::Cut{})
       return false;
     bool is_settled = true;
