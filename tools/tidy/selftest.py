@@ -22,7 +22,7 @@ PLANTS = [
     ("src/core/deep/planted.h", "", "belongs to no layer"),
     # Within folders.
     ("src/node/api/planted.h", '#include "node/context/shared.h"', "api/ may include only lower"),
-    ("src/node/calls/planted.h", '#include "node/overlay/router.h"', "calls/ may include only lower"),
+    ("src/node/calls/planted.h", '#include "node/horizon/horizon_watch.h"', "calls/ may include only lower"),
     ("src/node/inspect/planted.h", '#include "node/node.h"', "inspect/ may include only lower"),
     ("tools/starling/format/planted.h", '#include "tools/starling/client/client.h"', "format/ may include only lower"),
     ("src/resp/planted.cc", '#include "node/node.h"', "only app/ may include more of node/"),
