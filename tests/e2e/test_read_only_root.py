@@ -11,10 +11,10 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from procedures import code_of  # noqa: E402
 
 checks = Checks()
-# As in "Disks that are reset at each boot" in the manual.
-RENEW_BIRTH = "cp -p host.birth host.new && mv host.new host.birth"
+RENEW_BIRTH = code_of("members.md", "Disks that are reset at each boot")
 
 
 def run(*words, **options):
