@@ -181,6 +181,16 @@ TEST_CASE("another till takes over when the gateway fails, and keeps the link wh
   }
 }
 
+TEST_CASE("tills that lose their gateway and their line do not count on a path to the office") {
+  MeteredNetwork shop{{.hosts = 14, .offices = 1, .tills = 3}};
+  shop.fleet.lose_power(shop.gateways().at(0));
+  shop.fleet.split(shop.first_till);
+  shop.fleet.run_for(90s);
+  // Otherwise they would ignore a seed that shows the office's new address.
+  for (const auto till : shop.running(shop.first_till))
+    CHECK_FALSE(shop.fleet.host(till).node().is_linked_to(shop.fleet.host(0).key()));
+}
+
 TEST_CASE("a frozen gateway does not cut off the other tills") {
   MeteredNetwork shop{{.hosts = 4, .offices = 1, .tills = 3}};
   const auto gateway = shop.gateways().at(0);
