@@ -2,6 +2,7 @@
 
 Needs the right to make network namespaces.
 """
+import contextlib
 import pathlib
 import re
 import shutil
@@ -76,7 +77,9 @@ def run(hosts):
     with checks.case("a seed that has long refused a host does not delay its join through another one"):
         fast.sleep(hosts, 600)
         depot.start(peers__token_file=van.folder / "token", peers__seeds=[depot.peer_address], peers__founders=["depot"]).wait_ready()
-        fast.wait_until(hosts, lambda: van.status()["ready"], 120, "the join of van")
+        with contextlib.suppress(ConnectionError):  # It restarts when it joins.
+            fast.wait_until(hosts, lambda: "is joining as" in van.log(), 120, "the join of van")
+        van.wait_ready(SOON)
 
 
 with Cluster(count=0, backend=Namespaces()) as cluster:

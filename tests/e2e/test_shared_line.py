@@ -43,9 +43,10 @@ def check_wait(writer, others):
 
 def check_message(publisher, subscriber):
     with subscriber.connect(60) as client:
-        client.command("SUBSCRIBE", "news")
-        publisher.redis("PUBLISH", "news", publisher.name)
-        equal(client.receive(), [b"message", b"news", publisher.name.encode()])
+        channel = f"{publisher.name}:{subscriber.name}"  # An earlier message may still be on its way.
+        client.command("SUBSCRIBE", channel)
+        publisher.redis("PUBLISH", channel, "news")
+        equal(client.receive(), [b"message", channel.encode(), b"news"])
 
 
 def main():
