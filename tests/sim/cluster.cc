@@ -331,7 +331,7 @@ bool Cluster::is_large() const { return members_ > node::limits::small_cluster_m
 core::Duration Cluster::purge_delay_if_metered() {
   constexpr std::chrono::seconds heartbeat{gossip::limits::metered_heartbeat_cuts};
   bool has_metered = false;
-  bool has_distant = false;
+  bool has_distant = plan_.has_roles;  // The spokes may not have closed their links yet.
   for (const auto& status : statuses()) {
     has_metered |= std::ranges::any_of(status.members, &node::MemberStatus::is_metered);
     has_distant |= std::ranges::any_of(status.members, &node::MemberStatus::is_distant);

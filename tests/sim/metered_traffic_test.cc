@@ -144,6 +144,7 @@ TEST_CASE("meshes and stars of metered links keep all promises under ordinary fa
                               .is_star = seed % 2 == 0,
                               .has_pairs = seed % 3 == 0,
                               .is_metered = true,
+                              .has_roles = seed > 3,
                               .profile = Profile::ordinary};
     const auto outcome = World{make_plan(options), false}.run();
     INFO(outcome.text(), outcome.plan.command());

@@ -842,11 +842,9 @@ Plan make_plan(const PlanOptions& options) {
     const bool has_two_lans =
         !options.is_star && core::Prng{options.seed}.fork("lans").chance(1, 2);
     plan.knobs.lans = has_two_lans ? 2 : SIZE_MAX;
-    // A VPN whose operator has followed the advice of `doctor`.
-    plan.has_roles = !options.is_star && plan.shut.empty() &&
-                     core::Prng{options.seed}.fork("roles").chance(1, 2);
-    if (plan.has_roles) plan.is_calm = false;
   }
+  plan.has_roles = options.has_roles && plan.shut.empty();
+  if (plan.has_roles) plan.is_calm = false;  // Links close.
   if (options.has_pairs) {
     auto dice = core::Prng{options.seed}.fork("pairs");
     plan.knobs.pairs = {true, dice.chance(1, 4), dice.chance(1, 2)};
@@ -904,7 +902,8 @@ std::string Plan::command() const {
   return std::format(
       "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}{}", seed, hosts,
       name_of(window()), profile ? std::format(" --faults {}", name_of(*profile)) : "",
-      std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : ""),
+      std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : "") +
+          (has_roles ? " --roles" : ""),
       steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
       knobs.has_streams ? " --streams" : "", knobs.history.is_on ? "" : " --no-history",
       profile && !has_dead_data ? " --no-dead-data" : "");

@@ -210,6 +210,7 @@ struct PlanOptions {
   bool has_pairs = false;      // Likewise.
   bool has_streams = false;    // Likewise.
   bool is_metered = false;     // Some or all links are.
+  bool has_roles = false;      // See Plan. Ignored if some hosts cannot dial each other.
   bool has_dead_data = false;  // A plan with a profile may get sessions, small disks and a closure.
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};

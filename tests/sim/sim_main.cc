@@ -63,6 +63,7 @@ int usage() {
       "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
       "                    [--pairs]: a third of the writes wait for a second host\n"
       "                    [--metered]: the hosts are on two LANs, or each on its own\n"
+      "                    [--roles]: host 0 is configured as a hub, and the others as spokes\n"
       "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--no-dead-data]: no sessions, small disks or closures\n"
@@ -287,6 +288,10 @@ int main(int count, char** arguments) {
     }
     if (name == "--votes" || name == "--queues") {
       run_apart = name == "--votes" ? run_votes : run_queues;
+      continue;
+    }
+    if (name == "--roles") {
+      options.has_roles = true;
       continue;
     }
     if (name == "--metered") {
