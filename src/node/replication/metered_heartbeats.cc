@@ -65,8 +65,12 @@ std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool is_missing
   const bool was_equal =
       known->heard && (known->early == known->heard || known->equal_at >= known->heard->cut);
   const bool is_in_step = was_equal && !is_missing_its_writes && !shared_.rumours.has_gap(peer);
-  if (is_in_step || known->is_frozen || shared_.is_frozen())
-    return gossip::limits::metered_heartbeat_cuts;
+  if (is_in_step || known->is_frozen || shared_.is_frozen()) {
+    // Cuts pass more slowly while both nodes wait out a lead, but purges must not.
+    const bool has_lead = clock_.node_time().lead_ms() > core::limits::clock_jump_ms;
+    return gossip::limits::metered_heartbeat_cuts /
+           (has_lead ? core::limits::clock_lead_slowdown : 1);
+  }
   return sessions_.is_stalled(peer) ? core::limits::cuts_kept : 1;
 }
 
