@@ -146,7 +146,7 @@ TEST_CASE("a mesh of metered links is reported until roles are set") {
   }
 }
 
-TEST_CASE("one till carries the link of its shop, and each write crosses it once") {
+TEST_CASE("one till carries the link of its shop, and all members stay in sync") {
   for (const std::size_t hosts : {4U, 7U, 14U}) {
     CAPTURE(hosts);
     MeteredNetwork shop{{.hosts = hosts, .offices = 1, .tills = 3}};

@@ -1,7 +1,7 @@
 // The part of Neighbours that keeps metered links few. LinkEconomy decides which can be spared.
 //
 // Spokes that lose their hubs link to each other if they can. To make that a star again, one of
-// them becomes a temporary hub, which all other rules treat like a real one:
+// them becomes a temporary hub, which the choice of links treats like a real one:
 //
 //   spoke ──20 s without a hub, and the lowest id on its metered links──▶ temporary hub
 //     ▲                                                                      │
@@ -27,7 +27,7 @@ bool Neighbours::spares_links() const {
 }
 
 void Neighbours::set_health(LinkEconomy::Health health) {
-  // A comparison with another spoke passes through at most one other node.
+  // A comparison crosses at most one relay, and a gateway and a hub would be two.
   health.needs_own_links |= std::ranges::any_of(
       std::views::keys(visited_), [this](core::NodeId id) { return role_of(id) == Role::spoke; });
   const bool has_changed = economy_.set_health(std::move(health), instant());
