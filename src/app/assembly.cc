@@ -256,9 +256,8 @@ void Assembly::Impl::make_node() {
                                                        rules->votes(), [this] { return hello(); }},
                                     prng.fork("join"));
   seeds = std::make_unique<SeedService>(
-      SeedService::Parts{loop, *node, *driver, *secure_peers, *joins, settings,
-                         [this] { return hello(); }, notifier(),
-                         [this](const std::string& at) { network->links().retry_refused(at); }},
+      SeedParts{loop, *node, *driver, *secure_peers, *joins, settings, [this] { return hello(); },
+                notifier(), [this](const std::string& at) { network->links().retry_refused(at); }},
       prng.fork("seeds"));
   disk = std::make_unique<DiskMonitor>(
       DiskMonitor::Parts{loop, *workers, data_dir.store(), *node, *driver, on_store_error(),

@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <utility>
+#include <functional>
 
 #include "app/limits.h"
 #include "app/peers/seed_round.h"
@@ -11,7 +11,7 @@
 
 namespace starling::app {
 
-CallerService::CallerService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {
+CallerService::CallerService(const SeedParts& parts, core::Prng prng) : parts_{parts}, prng_{prng} {
   parts_.peers.offer_callers_to(std::bind_front(&CallerService::accept, this));
 }
 

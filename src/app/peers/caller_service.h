@@ -9,32 +9,20 @@
 // because it cannot tell a first start from a lost disk before the first member calls.
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <span>
 #include <string>
 
-#include "app/peers/join_service.h"
-#include "config/settings.h"
+#include "app/peers/seed_parts.h"
 #include "membership/founding.h"
 
 namespace starling::app {
 
 class CallerService {
  public:
-  // All outlive the service.
-  struct Parts {
-    net::EventLoop& loop;
-    node::Node& node;
-    Driver& driver;
-    SecurePeers& peers;
-    JoinService& joins;
-    const config::Settings& settings;
-    std::function<wire::Hello()> hello;
-  };
-
-  CallerService(Parts parts, core::Prng prng);
+  // `parts` outlives this.
+  CallerService(const SeedParts& parts, core::Prng prng);
 
   void on_seed_round(std::span<const membership::SeedAnswer> answers);
   // The process is about to end: nothing new begins.
@@ -55,7 +43,7 @@ class CallerService {
   core::Result<void> check_member(const membership::SeedAnswer& member) const;
   void join(const SecurePeers::Responder& caller, const std::string& name);
 
-  Parts parts_;
+  const SeedParts& parts_;
   core::Prng prng_;
   State state_ = State::starting;
   std::string problem_;

@@ -101,7 +101,7 @@ std::ptrdiff_t count_absentees(const node::Status& status) {
   });
 }
 
-SeedService::SeedService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {
+SeedService::SeedService(SeedParts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {
   if (parts_.settings.peers.has_token())
     parts_.peers.set_belonging(SecurePeers::Belonging::waiting);
   parts_.peers.offer_report(

@@ -7,14 +7,13 @@
 // The decision logic is pure, and lives in membership/founding.h and membership/rejoin_rules.h.
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <set>
 #include <string>
 
 #include "app/limits.h"
 #include "app/peers/caller_service.h"
-#include "app/peers/join_service.h"
+#include "app/peers/seed_parts.h"
 #include "app/peers/seed_round.h"
 #include "pacing/refusal_backoff.h"
 
@@ -26,20 +25,7 @@ std::ptrdiff_t count_absentees(const node::Status& status);
 
 class SeedService {
  public:
-  // All outlive the service.
-  struct Parts {
-    net::EventLoop& loop;
-    node::Node& node;
-    Driver& driver;
-    SecurePeers& peers;
-    JoinService& joins;
-    const config::Settings& settings;
-    std::function<wire::Hello()> hello;
-    std::function<void(const core::Notice&)> notice;
-    std::function<void(const std::string& address)> retry_link;  // See LinkPool::retry_refused.
-  };
-
-  SeedService(Parts parts, core::Prng prng);
+  SeedService(SeedParts parts, core::Prng prng);
 
   // Call it about once a second, and before the node's token could be registered.
   void on_status(const node::Status& status);
@@ -82,12 +68,10 @@ class SeedService {
   void dial(const std::string& address, std::string problem);
   void rest(std::string problem);
 
-  Parts parts_;
+  SeedParts parts_;
   core::Prng prng_;
   membership::Founding founding_{parts_.settings.name, parts_.settings.peers.founders};
-  CallerService callers_{{parts_.loop, parts_.node, parts_.driver, parts_.peers, parts_.joins,
-                          parts_.settings, parts_.hello},
-                         prng_.fork("callers")};
+  CallerService callers_{parts_, prng_.fork("callers")};
   Phase phase_ = Phase::resting;
   Need need_ = Need::none;
   bool has_asked_ = false;   // A first cycle is complete.
