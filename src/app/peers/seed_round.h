@@ -35,8 +35,8 @@ class SeedRound {
 
   // Whether DNS has answered, but a seed has not. The answer may then have come from a stale cache.
   bool suspects_stale_dns() const;
-  // Whether a host has accepted the connection, so that the probe has cost a handshake.
-  bool has_connected_to(const std::string& address) const { return connected_.contains(address); }
+  // The addresses at which a host has accepted the connection, so that the probe cost a handshake.
+  const std::set<std::string>& connected() const { return connected_; }
 
  private:
   void on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved);

@@ -126,6 +126,19 @@ bool SeedService::needs_source(const node::Status& status) const {
          roster.forgotten_count() == 0;
 }
 
+SeedBackoff::Asker SeedService::asker_of(const node::Status& status) const {
+  const auto& settings = parts_.settings;
+  // Founders must notice each other soon, however late the last one starts.
+  const bool may_found = (need_ == Need::cluster || needs_source(status)) &&
+                         settings.peers.founders.contains(settings.name);
+  const bool has_link = std::ranges::any_of(
+      status.members, [](const auto& member) { return !member.is_self && member.is_linked; });
+  return {.need = std::to_underlying(need_),
+          .is_outside = need_ == Need::readmission || (!has_link && !may_found),
+          .is_forgotten = need_ == Need::readmission,
+          .has_members = need_ != Need::cluster};
+}
+
 SeedReport SeedService::report_for(core::NodeId asker) const {
   const auto status = parts_.node.status(parts_.loop.now(), node::Node::Members::none);
   const auto& roster = parts_.node.roster();
@@ -156,7 +169,7 @@ void SeedService::watch_absentees(const node::Status& status) {
   own_hubs_.clear();
   if (need_ != Need::absentees || pause_ <= seed_pause_unanswered) return;
   pause_ = seed_pause_unanswered;
-  held_until_ = {};
+  backoff_.end_hold();
   if (phase_ == Phase::resting) rest({});
 }
 
@@ -173,14 +186,13 @@ void SeedService::on_status(const node::Status& status) {
     parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
   const auto token_id = parts_.peers.token().transform(&identity::JoinToken::id);
   const bool has_new_token = std::exchange(token_id_, token_id) != token_id;
-  if (has_new_token || need == Need::none)
-    refusals_ = pacing::RefusalBackoff{limits::seed_refused_pause_most};
+  if (has_new_token || need == Need::none) backoff_.forget_refusals();
   if (has_new_token && has_asked_) {
     pause_ = seed_pause_min;
     retry_now();
   }
   if (std::exchange(need_, need) == need) return;
-  standing_refusals_.clear();
+  backoff_.drop_answers();
   problem_ = need == Need::cluster ? "it is contacting its seeds" : "";
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
   pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
@@ -191,8 +203,8 @@ void SeedService::on_status(const node::Status& status) {
 }
 
 void SeedService::retry_now() {
-  standing_refusals_.clear();
-  held_until_ = {};
+  backoff_.drop_answers();
+  backoff_.end_hold();
   if (phase_ == Phase::resting) ask_at(parts_.loop.now().instant);
 }
 
@@ -234,10 +246,8 @@ void SeedService::ask() {
   if (seeks_confirmation) confirmation_due_ = status.uptime + confirmation_pause(status);
   const bool skips_own_group = need_ == Need::absentees && !seeks_confirmation;
   auto skipped = skips_own_group ? with_linked(own_hubs_, status) : std::set<std::string>{};
-  std::erase_if(standing_refusals_, [this](const SeedAnswer& answer) {
-    return parts_.loop.now().instant >= refusals_.retry_at(answer.address);
-  });
-  for (const auto& answer : standing_refusals_) skipped.insert(answer.address);
+  backoff_.begin_round(parts_.loop.now().instant);
+  for (const auto& answer : backoff_.skipped()) skipped.insert(answer.address);
   phase_ = Phase::asking;
   round_ = std::make_unique<SeedRound>(
       parts_.loop, parts_.peers,
@@ -249,13 +259,13 @@ void SeedService::ask() {
 
 void SeedService::on_round(SeedRound::Answers answers) {
   phase_ = Phase::acting;
-  std::ranges::copy(std::exchange(standing_refusals_, {}), std::back_inserter(answers));
   const auto status = parts_.node.status(parts_.loop.now());
   on_status(status);
   awaits_dns_ = status.readiness == node::Readiness::searching && status.uptime < stale_dns_wait &&
                 round_->suspects_stale_dns();
-  back_off(answers, status);
+  backoff_.end_round(answers, round_->connected(), asker_of(status), parts_.loop.now().instant);
   round_.reset();
+  std::ranges::copy(backoff_.skipped(), std::back_inserter(answers));
   const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.kind == SeedAnswer::Kind::reported || answer.kind == SeedAnswer::Kind::refused;
   });
@@ -281,53 +291,6 @@ void SeedService::on_round(SeedRound::Answers answers) {
   }
   if (need_ == Need::absentees) return seek_absentees(answers, status);
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
-}
-
-// A decision needs the answers of all seeds, so the seed whose answer has changed last sets the
-// pace of the rounds. But a seed that is down may be the right one, and must not wait for one that
-// refuses.
-void SeedService::back_off(const SeedRound::Answers& answers, const node::Status& status) {
-  const auto& settings = parts_.settings;
-  // Founders must notice each other soon, however late the last one starts.
-  const bool may_found = (need_ == Need::cluster || needs_source(status)) &&
-                         settings.peers.founders.contains(settings.name);
-  const bool has_link = std::ranges::any_of(
-      status.members, [](const auto& member) { return !member.is_self && member.is_linked; });
-  // Unless a report gets such a node in, it is as good as a refusal.
-  const bool is_outside = need_ == Need::readmission || (!has_link && !may_found);
-  const auto now = parts_.loop.now().instant;
-  std::optional<core::Instant> earliest;
-  bool has_member = false;
-  bool is_one_down = false;
-  for (const auto& answer : answers) {
-    const auto& [address, kind, report, error, is_signed] = answer;
-    // Acting on a member's report costs another handshake, so it must not be repeated.
-    const bool is_of_member =
-        kind == SeedAnswer::Kind::reported && report.stage >= SeedReport::Stage::unready;
-    has_member |= is_of_member;
-    if (!round_->has_connected_to(address)) {
-      const bool was_skipped =
-          now < refusals_.retry_at(address) && kind != SeedAnswer::Kind::unreachable;
-      is_one_down |= !was_skipped;
-      if (!was_skipped) continue;
-      core::keep_earlier(earliest, std::optional{refusals_.retry_at(address)});
-      standing_refusals_.push_back(answer);
-      continue;
-    }
-    if (kind == SeedAnswer::Kind::reported && !is_outside) continue;
-    if (!is_of_member) standing_refusals_.push_back(answer);
-    const bool is_final = kind == SeedAnswer::Kind::refused || need_ == Need::readmission;
-    const pacing::RefusalBackoff::Refusal refusal{
-        .cause = fmt::format("{} {} {} {}", std::to_underlying(need_), std::to_underlying(kind),
-                             report.run, std::to_underlying(report.stage)),
-        .is_temporary = !is_final,
-        // A node that has had a cluster also dials its members.
-        .shares = need_ == Need::cluster ? 1U : 2U};
-    core::keep_earlier(earliest, std::optional{now + refusals_.on_refused(address, refusal, now)});
-  }
-  held_until_ = earliest.value_or(now);
-  if (is_one_down && !has_member)
-    held_until_ = std::min(held_until_, now + limits::seed_down_pause_most);
 }
 
 void SeedService::seek_cluster(const SeedRound::Answers& answers) {
@@ -480,8 +443,8 @@ void SeedService::rest(std::string problem) {
   const auto now = parts_.loop.now().instant;
   // Nodes that start together must not ask together.
   const auto percent = 50 + static_cast<int>(prng_.below(50));
-  ask_at(std::max(now + pause_ * percent / 100, held_until_));
-  const auto retry = node::retry_text(held_until_ - now);
+  ask_at(std::max(now + pause_ * percent / 100, backoff_.held_until()));
+  const auto retry = node::retry_text(backoff_.held_until() - now);
   if (!problem.empty() && (problem != problem_ || !retry.empty())) {
     parts_.notice(need_ == Need::cluster
                       ? core::Notice{core::Severity::info, "seeds",

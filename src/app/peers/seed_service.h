@@ -11,11 +11,10 @@
 #include <set>
 #include <string>
 
-#include "app/limits.h"
 #include "app/peers/caller_service.h"
+#include "app/peers/seed_backoff.h"
 #include "app/peers/seed_parts.h"
 #include "app/peers/seed_round.h"
-#include "pacing/refusal_backoff.h"
 
 namespace starling::app {
 
@@ -53,12 +52,12 @@ class SeedService {
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
   bool needs_source(const node::Status& status) const;
+  SeedBackoff::Asker asker_of(const node::Status& status) const;
   bool may_return_by_key(const membership::SeedReport& report);
   void watch_absentees(const node::Status& status);
   void ask_at(core::Instant at);
   void ask();
   void on_round(SeedRound::Answers answers);
-  void back_off(const SeedRound::Answers& answers, const node::Status& status);
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
   void seek_absentees(SeedRound::Answers answers, const node::Status& status);
@@ -81,9 +80,7 @@ class SeedService {
   std::string problem_;
   std::string denying_seed_;
   core::Duration pause_{};
-  pacing::RefusalBackoff refusals_{limits::seed_refused_pause_most};
-  SeedRound::Answers standing_refusals_;  // These count until their seeds may be asked again.
-  core::Instant held_until_{};            // By `refusals_`, whatever `pause_` is.
+  SeedBackoff backoff_;  // It may delay a round for longer than `pause_`.
   core::Instant next_round_at_{};
   std::optional<std::uint64_t> token_id_;
   // On a spoke, the seeds that have responded as hubs of its own group since the last absence
