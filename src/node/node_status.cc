@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <numeric>
 #include <ranges>
 #include <string>
@@ -447,10 +448,12 @@ LinkEconomy::Health Node::link_health() const {
   const bool is_loading = readiness_.is_in_first_sync();
   const auto condition = members_.self().condition;
   const bool is_uncompared = (condition & flag::uncompared) != 0;
-  LinkEconomy::Health health{
-      .is_ready = !is_loading && !readiness_.is_catching_up(),
-      .needs_own_links = is_loading || is_uncompared || sync_replication_.needs_other_site(),
-      .needs_second_host = sync_replication_.is_in_use()};
+  // A gateway is in step with its hubs, so a link to them cannot help a node with a wrong clock.
+  const bool is_clock_off = (condition & flag::clock_off) != 0;
+  LinkEconomy::Health health{.is_ready = !is_loading && !readiness_.is_catching_up(),
+                             .needs_own_links = is_loading || sync_replication_.needs_other_site(),
+                             .needs_second_host = sync_replication_.is_in_use()};
+  if (is_uncompared && !is_clock_off) health.needs_own_links = true;
   // The site's other hosts must not suffer from this one's problems.
   const bool is_fit = handover_.is_serving() && !readiness_.forgotten_by() && !is_uncompared &&
                       (condition & flag::cannot_forward) == 0;
@@ -458,14 +461,16 @@ LinkEconomy::Health Node::link_health() const {
   if (is_fit && health.is_ready && storage_.stability.is_current()) health.fitness = Uplink::ready;
   // A hub relies on nobody, and has many links.
   if (members_.self().role == membership::Role::hub) return health;
-  for (const auto peer : neighbours_.linked()) {
+  const auto is_troubled = [&](core::NodeId peer) {
     const auto* const member = members_.members().find(peer);
-    const bool reports_trouble = member != nullptr && (member->condition & flag::cannot_forward);
-    if (reports_trouble || shared_.links.is_apart(peer) ||
-        sessions_.sync_problem_of(peer) != SyncProblem::none) {
-      health.troubled.push_back(peer);
-    }
-  }
+    if (member != nullptr && (member->condition & flag::cannot_forward) != 0) return true;
+    // Without a gateway's word, it may be the hub whose clock is wrong.
+    const bool is_in_doubt =
+        neighbours_.role_of(peer) == membership::Role::hub && !neighbours_.gateway();
+    if (is_clock_off && !is_in_doubt) return false;
+    return shared_.links.is_apart(peer) || sessions_.sync_problem_of(peer) != SyncProblem::none;
+  };
+  std::ranges::copy_if(neighbours_.linked(), std::back_inserter(health.troubled), is_troubled);
   return health;
 }
 

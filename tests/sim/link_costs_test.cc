@@ -200,6 +200,43 @@ TEST_CASE("a frozen gateway does not cut off the other tills") {
   CHECK(shop.fleet.run_until([&] { return shop.fleet.writes.back().holders == 3; }, 20s));
 }
 
+TEST_CASE("a gateway whose clock is set back keeps its shop in sync") {
+  MeteredNetwork shop{{.hosts = 4, .offices = 1, .tills = 3}};
+  const auto gateways = shop.gateways();
+  shop.fleet.host(gateways.at(0)).step_time_server(-1h / 1ms);
+  shop.fleet.run_for(2min);
+  CHECK(shop.replicates_within(10s));
+  CHECK(shop.gateways() == gateways);
+}
+
+TEST_CASE("a gateway whose clock is apart from the others leaves the line to another till") {
+  for (const std::size_t hosts : {4U, 14U}) {
+    for (const auto step : {-1h, 1h}) {
+      CAPTURE(hosts);
+      CAPTURE(step.count());
+      MeteredNetwork shop{{.hosts = hosts, .offices = 1, .tills = 3}};
+      const auto wrong = shop.gateways().at(0);
+      // A node that has been in step until now would follow its members.
+      if (step < 0h) {
+        shop.fleet.kill(wrong);
+        shop.fleet.run_for(15min);
+      }
+      shop.fleet.host(wrong).step_time_server(step / 1ms);
+      if (step < 0h) shop.fleet.start(wrong);
+      shop.fleet.run_for(3min);
+      CHECK(shop.gateways().size() == 1);
+      CHECK_FALSE(std::ranges::contains(shop.gateways(), wrong));
+      CHECK(shop.stays_calm_for(12min));
+      for (const auto writer : shop.running()) {
+        if (writer == wrong) continue;
+        shop.fleet.write(writer, writer);
+        const auto has_spread = [&] { return shop.fleet.writes.back().holders >= hosts - 1; };
+        CHECK(shop.fleet.run_until(has_spread, 5s));
+      }
+    }
+  }
+}
+
 TEST_CASE("tills do not take turns as the gateway while the office is frozen") {
   MeteredNetwork shop{{.hosts = 4, .offices = 1, .tills = 3}};
   shop.fleet.deliver(0, node::LocalAdmin{shop.fleet.reply_to(0), node::LocalAdmin::Act::freeze});
