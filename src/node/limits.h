@@ -141,6 +141,8 @@ inline constexpr auto link_unwanted_for = 60s;
 inline constexpr auto link_behind_gateway_for = 5s;
 // A node stops relying on a gateway or a hub with which replication has not worked for this long.
 inline constexpr auto relay_troubled_max = 30s;
+// Spokes that have lost their hub wait this long before they pay for links to each other.
+inline constexpr auto hub_restarts_within = 10s;
 // Spokes choose a temporary hub after this time without a hub. Most hubs only restart.
 inline constexpr auto temporary_hub_after = 20s;
 // A larger cluster keeps its rings instead: each change of role is announced to all members.

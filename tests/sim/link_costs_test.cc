@@ -110,6 +110,22 @@ TEST_CASE("spokes carry on through a temporary hub while their only hub is down"
   }
 }
 
+TEST_CASE("spokes do not link to each other while their hub restarts") {
+  MeteredNetwork vpn{{.hosts = 6, .hubs = 1}};
+  const auto has_mesh = [&] {
+    return std::ranges::any_of(vpn.running(1),
+                               [&](std::size_t spoke) { return vpn.metered_links_of(spoke) > 1; });
+  };
+  vpn.fleet.kill(0);
+  CHECK_FALSE(vpn.fleet.run_until(has_mesh, 3s));
+  vpn.fleet.start(0);
+  CHECK_FALSE(vpn.fleet.run_until(has_mesh, 2min));
+  CHECK(vpn.replicates_within(10s));
+
+  vpn.fleet.kill(0);
+  CHECK(vpn.replicates_within(20s));
+}
+
 TEST_CASE("another spoke takes over when the temporary hub fails, too") {
   MeteredNetwork vpn{{.hosts = 6, .hubs = 1}};
   vpn.fleet.lose_power(0);

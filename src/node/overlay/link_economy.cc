@@ -39,10 +39,13 @@ bool LinkEconomy::set_health(Health health, core::Instant now) {
   return has_changed;
 }
 
-void LinkEconomy::review(Role own_role, bool is_large, std::span<const Link> links) {
+void LinkEconomy::review(Role own_role, bool is_large, std::span<const Link> links,
+                         core::Instant now) {
   role_ = own_role;
   is_large_ = is_large;
-  for (auto* const ids : {&hubs_, &spokes_, &local_}) ids->clear();
+  const auto former_hubs = std::exchange(hubs_, {});
+  spokes_.clear();
+  local_.clear();
   has_troubled_hub_ = false;
   bool has_line = false;
   for (const auto& link : links) {
@@ -66,7 +69,25 @@ void LinkEconomy::review(Role own_role, bool is_large, std::span<const Link> lin
   }
   std::ranges::sort(hubs_);
   hubs_.resize(std::min(hubs_.size(), LinkUse::hubs_max));
+  await_lost_hubs(former_hubs, links, now);
   find_relays(links);
+}
+
+void LinkEconomy::await_lost_hubs(std::span<const core::NodeId> former, std::span<const Link> links,
+                                  core::Instant now) {
+  if (role_ == Role::spoke && !relays_.empty()) {
+    for (const auto hub : former) awaited_hubs_.emplace(hub, now + limits::hub_restarts_within);
+  }
+  std::erase_if(awaited_hubs_, [&](const auto& awaited) {
+    const auto& [hub, until] = awaited;
+    // A hub that has a link is not restarting, even if it is of no use.
+    if (std::ranges::contains(links, hub, &Link::peer)) return true;
+    return now >= until || std::ranges::binary_search(hubs_, hub);
+  });
+}
+
+bool LinkEconomy::is_review_due(core::Instant now) const {
+  return std::ranges::any_of(awaited_hubs_, [now](const auto& one) { return now >= one.second; });
 }
 
 void LinkEconomy::choose_gateway(std::span<const Link> links) {
@@ -133,6 +154,7 @@ bool LinkEconomy::is_spared(core::NodeId member, Role role) const {
   if (leaves_to_gateway(member, role)) return true;
   const auto relay = relays_.find(member);
   if (relay == relays_.end() || role != Role::spoke) return false;
+  if (awaited_hubs_.contains(relay->second)) return true;
   return std::ranges::binary_search(role_ == Role::hub ? spokes_ : hubs_, relay->second);
 }
 

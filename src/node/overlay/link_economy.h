@@ -48,7 +48,10 @@ class LinkEconomy {
   // Call it about once a second. Returns whether review() may come to another result now.
   [[nodiscard]] bool set_health(Health health, core::Instant now);
   // `links`: all that are up, in order of ids.
-  void review(membership::Role own_role, bool is_large, std::span<const Link> links);
+  void review(membership::Role own_role, bool is_large, std::span<const Link> links,
+              core::Instant now);
+  // Whether a lost hub has not returned in time, so that review() comes to another result.
+  bool is_review_due(core::Instant now) const;
   // The member is gone, so a link of its own may be the only way to reach it.
   void on_gone(core::NodeId member) { relays_.erase(member); }
 
@@ -69,6 +72,8 @@ class LinkEconomy {
  private:
   bool is_sound(core::NodeId peer) const { return !unsound_.contains(peer); }
   void choose_gateway(std::span<const Link> links);
+  void await_lost_hubs(std::span<const core::NodeId> former, std::span<const Link> links,
+                       core::Instant now);
   void find_relays(std::span<const Link> links);
   core::NodeId relay_for(const Link& link) const;
   bool is_behind_gateway(core::NodeId member) const;
@@ -90,6 +95,8 @@ class LinkEconomy {
   std::vector<core::NodeId> hubs_;    // As in LinkUse. These three are in order of ids.
   std::vector<core::NodeId> spokes_;  // Linked ones.
   std::vector<core::NodeId> local_;   // The peers on unmetered links.
+  // The hubs that may only be restarting, and until when they still count as relays.
+  std::map<core::NodeId, core::Instant> awaited_hubs_;
   // By spoke: the hub or gateway through which this node reaches it. It outlives the link.
   std::map<core::NodeId, core::NodeId> relays_;
 };

@@ -33,6 +33,7 @@ void Neighbours::set_health(LinkEconomy::Health health) {
   const bool has_changed = economy_.set_health(std::move(health), instant());
   const auto is_metered = [this](core::NodeId peer) { return links_.is_metered(peer); };
   must_update_ |= has_changed && (gateway() || std::ranges::any_of(linked_, is_metered));
+  must_update_ |= economy_.is_review_due(instant());
 }
 
 LinkEconomy::Link Neighbours::economy_link(core::NodeId peer) const {
@@ -48,7 +49,7 @@ void Neighbours::update_economy() {
     peers_.at(peer).is_metered = links_.is_metered(peer);
     if (spares_links()) links.push_back(economy_link(peer));
   }
-  economy_.review(role_, is_large_, links);
+  economy_.review(role_, is_large_, links, instant());
 
   // The rings of a large cluster seldom choose a host at the same site. Those that hear this beacon
   // dial this node.

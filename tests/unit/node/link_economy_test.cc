@@ -35,7 +35,7 @@ struct Spoke {
     std::vector<LinkEconomy::Link> links;
     for (const auto& [id, peer] : peers)
       links.push_back({id, peer.role, peer.is_metered, peer.use});
-    economy.review(Role::spoke, false, links);
+    economy.review(Role::spoke, false, links, now);
     return economy;
   }
 
@@ -103,6 +103,9 @@ TEST_CASE_FIXTURE(Spoke, "two spokes do without their metered link only while th
   peers.erase(lower);
   CHECK(reviewed().is_spared(lower, Role::spoke));
   peers.erase(office);
+  CHECK(reviewed().is_spared(lower, Role::spoke));
+  now += 10s;
+  CHECK(economy.is_review_due(now));
   CHECK_FALSE(reviewed().is_spared(lower, Role::spoke));
 }
 
