@@ -90,6 +90,11 @@ bool LinkEconomy::is_review_due(core::Instant now) const {
   return std::ranges::any_of(awaited_hubs_, [now](const auto& one) { return now >= one.second; });
 }
 
+void LinkEconomy::on_roster(std::span<const core::NodeId> members) {
+  std::erase_if(relays_,
+                [&](const auto& one) { return !std::ranges::binary_search(members, one.first); });
+}
+
 void LinkEconomy::choose_gateway(std::span<const Link> links) {
   GatewayOffer best{self_, offer_};
   const Link* chosen = nullptr;

@@ -54,6 +54,8 @@ class LinkEconomy {
   bool is_review_due(core::Instant now) const;
   // The member is gone, so a link of its own may be the only way to reach it.
   void on_gone(core::NodeId member) { relays_.erase(member); }
+  // Forgets those that are no longer members. `members` is in order of ids.
+  void on_roster(std::span<const core::NodeId> members);
 
   // Zero: this node has none.
   core::NodeId gateway() const { return gateway_; }

@@ -41,6 +41,7 @@ void Neighbours::on_roster(const membership::Roster& roster) {
   hub_rings_.reset();
   std::erase_if(skipped_, [&](const auto& one) { return !roster.contains(one.first); });
   std::erase_if(were_metered_, [&](core::NodeId id) { return !roster.contains(id); });
+  economy_.on_roster(roster.ids());
   update();
 }
 

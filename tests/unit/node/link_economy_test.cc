@@ -109,5 +109,15 @@ TEST_CASE_FIXTURE(Spoke, "two spokes do without their metered link only while th
   CHECK_FALSE(reviewed().is_spared(lower, Role::spoke));
 }
 
+TEST_CASE_FIXTURE(Spoke, "nothing is kept about a spoke that was removed while it was alive") {
+  link_to_hub(office);
+  for (const auto id : {lower, higher}) peers[id] = {.is_metered = true, .use = {.hubs = {office}}};
+  reviewed();
+  for (const auto id : {lower, higher}) peers.erase(id);
+  economy.on_roster(std::vector{office, self, higher});
+  CHECK_FALSE(reviewed().is_spared(lower, Role::spoke));
+  CHECK(economy.is_spared(higher, Role::spoke));
+}
+
 }
 }
