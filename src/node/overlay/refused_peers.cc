@@ -15,6 +15,14 @@ constexpr core::Duration log_again_after = 1h;
 // Anybody can dial this node, from many addresses. So the log is limited for all of them together.
 constexpr core::Duration log_pause = 1min;
 constexpr core::Duration remembered_for = 2min;  // After the next attempt was due.
+// A host that several addresses refuse can pause for this long. See pacing/refusal_backoff.h.
+constexpr core::Duration caller_pause_max = 5h;
+
+// An upper estimate for the next pause of a refused host. Pauses grow quickly at first, but seldom
+// beyond an hour.
+core::Duration next_pause_after(core::Duration longest) {
+  return std::clamp<core::Duration>(1h, longest, 4 * longest);
+}
 
 // Both sides print this, and both texts move the host that is alone.
 std::string advice_about_stranger(bool is_alone) {
@@ -62,7 +70,7 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
                  ? "it says that this node was forgotten; to rejoin, run starling invite there, "
                    "then starling join here with --keep-data"
                  : "it claims an id that was forgotten; if you retired that host, stop its daemon "
-                   "and this warning will clear in 2 minutes; if it is yours and should rejoin, "
+                   "and this warning will clear by itself; if it is yours and should rejoin, "
                    "run starling invite here, then starling join there with --keep-data";
     case LinkRefusal::absent:
       return is_by_peer ? "it says that this node was removed automatically; this node will rejoin "
@@ -84,13 +92,17 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
                                                      const std::string& name, core::Instant now,
                                                      bool is_alone) {
   const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
-  if (!peers_.contains(refused.address)) ensure_capacity(was_dialled);
+  const bool is_new = !peers_.contains(refused.address);
+  if (is_new) ensure_capacity(was_dialled);
   auto& peer = peers_[refused.address];
+  const auto pause = now - peer.heard_at;
+  const bool is_retry = !is_new && pause <= caller_pause_max;
+  peer.longest_pause = is_retry ? std::max(peer.longest_pause, pause) : core::Duration{};
   const auto reason = text_of(refused, is_alone);
   if (was_dialled && peer.shown.reason != reason) peer.logged_at.reset();
   peer.shown = {name, refused.address, reason, {}, was_dialled, refused.reason, refused.is_by_peer};
   peer.heard_at = now;
-  peer.retry_at = now + refused.pause;
+  peer.retry_at = now + (was_dialled ? refused.pause : next_pause_after(peer.longest_pause));
   const bool is_too_early = !was_dialled && now < next_log_at_;
   if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
   peer.logged_at = now;
@@ -126,11 +138,12 @@ std::vector<RefusedPeer> RefusedPeers::list(
   std::vector<RefusedPeer> listed;
   for (const auto& [address, peer] : peers_) {
     if (now >= peer.retry_at + remembered_for) continue;
-    const bool is_given_up = is_dialled && peer.retry_at > peer.heard_at && !is_dialled(address);
+    const bool is_paused = peer.shown.was_dialled && peer.retry_at > peer.heard_at;
+    const bool is_given_up = is_paused && is_dialled && !is_dialled(address);
     if (is_given_up && now >= peer.heard_at + remembered_for) continue;
     listed.push_back(peer.shown);
     listed.back().heard_ago = now - peer.heard_at;
-    if (!is_given_up) listed.back().retry_in = std::max(peer.retry_at, now) - now;
+    if (is_paused && !is_given_up) listed.back().retry_in = std::max(peer.retry_at, now) - now;
   }
   // Only some may be shown: those first that this node wants a link to.
   std::ranges::stable_partition(listed, &RefusedPeer::was_dialled);

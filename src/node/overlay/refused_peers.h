@@ -29,8 +29,8 @@ class RefusedPeers {
                                          core::Instant now, bool is_alone = false);
   // A handshake with the node at this address has succeeded.
   void on_accepted(const membership::Address& address);
-  // Returns the nodes that were refused recently, and those that this node is waiting to dial
-  // again.
+  // Returns the nodes that were refused recently, those that this node is waiting to dial again,
+  // and those that will probably dial this node again.
   std::vector<RefusedPeer> list(
       core::Instant now,
       const std::function<bool(const membership::Address&)>& is_dialled = {}) const;
@@ -39,7 +39,8 @@ class RefusedPeers {
   struct Entry {
     RefusedPeer shown;
     core::Instant heard_at;
-    core::Instant retry_at;
+    core::Instant retry_at;          // An estimate, if the peer dials.
+    core::Duration longest_pause{};  // Between two attempts of a peer that dials.
     std::optional<core::Instant> logged_at{};
   };
   void ensure_capacity(bool is_dialled);

@@ -40,6 +40,24 @@ TEST_CASE("a refusal is listed until the next attempt, unless the address is no 
   CHECK(peers.list(noon + 12min).empty());
 }
 
+TEST_CASE("a host that dials this node stays listed while its pauses grow") {
+  RefusedPeers peers;
+  auto now = noon;
+  peers.on_refused(stranger, "", now);
+  for (const auto pause : {16s, 100s, 300s, 900s, 3600s, 3600s}) {
+    now += pause;
+    REQUIRE(peers.list(now, [](const auto&) { return false; }).size() == 1);
+    CHECK(peers.list(now - pause / 2)[0].retry_in == 0s);
+    // One attempt may take several connections.
+    for (int connection = 0; connection < 2; ++connection) peers.on_refused(stranger, "", now);
+  }
+  CHECK(peers.list(now + 62min).empty());
+
+  now += 24h;
+  peers.on_refused(stranger, "", now);
+  CHECK(peers.list(now + 2min).empty());
+}
+
 TEST_CASE("a peer that is linked is not listed any more, whichever side dialled") {
   RefusedPeers peers;
   peers.on_refused(edge_b, "edge-b", noon);
