@@ -334,7 +334,10 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
   for (const auto& answer : answers) {
     const auto& [address, kind, report, error, is_signed] = answer;
     if (kind == SeedAnswer::Kind::refused) {
-      if (unlinked.empty()) unlinked = address;  // A member needs no valid token to link.
+      // A member needs no valid token to link. But the attempt shares the pause of the seed.
+      const bool is_paused =
+          std::ranges::contains(backoff_.skipped(), address, &SeedAnswer::address);
+      if (unlinked.empty() && !is_paused) unlinked = address;
       if (need_ == Need::readmission) problem = "seed " + address + ": " + error;
     }
     if (kind != SeedAnswer::Kind::reported || !report.is_member()) continue;
