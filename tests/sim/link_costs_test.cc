@@ -274,6 +274,16 @@ TEST_CASE("the last write of a shop reaches the office before its gateway stops"
   CHECK(shop.fleet.writes.back().holders == 3);
 }
 
+TEST_CASE("a shop's writes reach the second office without delay when the first loses power") {
+  for (const std::size_t failed : {0U, 1U}) {
+    CAPTURE(failed);
+    MeteredNetwork shop{{.hosts = 3, .offices = 2}};
+    shop.fleet.lose_power(failed);
+    shop.fleet.write(2, 0);
+    CHECK(shop.fleet.run_until([&] { return shop.fleet.writes.back().holders == 2; }, 2s));
+  }
+}
+
 TEST_CASE("the office notices when a whole shop loses power") {
   for (const std::size_t hosts : {5U, 14U}) {
     CAPTURE(hosts);
