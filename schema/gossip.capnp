@@ -196,6 +196,34 @@ struct Covered {
   isAnswer @5 :Bool;
 }
 
+struct Delta {
+  # Replaces rumours and repairs on a saturated link. Contains the newest version of every record
+  # that the sender stored at `from` or later and still holds, as of one moment, except for those
+  # that the receiver is known to have: about 256 KiB, and at most 4096. A finished repair lets the
+  # first delta begin at the end of its cut. Answered by DeltaAck; one is in flight per direction.
+  # Sent only once all members run release 0.5.
+  from @0 :UInt64;
+  until @1 :UInt64;
+  # Readings of the sender's clock. The next delta begins at `until`.
+  cut @2 :UInt64;
+  # The sender will stamp no more writes within this cut.
+  frontier @3 :List(Level);
+  # As in FullHeartbeat, at `cut`.
+  rosterHash @4 :UInt64;
+  horizon @5 :UInt64;
+  wantsAnswer @6 :Bool;
+  # The receiver answers with a delta of its own.
+  records @7 :Common.RecordList;
+}
+
+struct DeltaAck {
+  until @0 :UInt64;
+  # That of the delta.
+  isHeld @1 :Bool;
+  # The sender durably holds all that the receiver stored before `until`, or successors. Otherwise
+  # no delta may follow until a repair has finished.
+}
+
 struct RumourAck {
   # All rumours on this link up to `through`, or newer versions, are durable at the node that
   # received them, except those counted in `refused`. `through` is the last sequence number of a

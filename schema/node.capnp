@@ -93,6 +93,8 @@ struct Frame {
     meteringUpdate @27 :MeteringUpdate;
     handoverRequest @28 :HandoverRequest;
     handoverReply @29 :HandoverReply;
+    delta @37 :Gossip.Delta;
+    deltaAck @38 :Gossip.DeltaAck;
   }
   wallBehind @11 :UInt64;
   wallAhead @31 :UInt64;

@@ -59,6 +59,22 @@ inline constexpr std::uint64_t slow_repair_cuts = 15;
 // So does a repair of frequently written keys that is longer than this. It compares a cut that is
 // two or three seconds old, and has then taken longer than a round.
 inline constexpr std::uint64_t hot_repair_cuts = round_cuts + 3;
+// A delta that takes longer than this shows that the link has no capacity to spare for rumours.
+inline constexpr auto slow_delta = 3s;
+// The log has room for a delta of the largest size, even if the records are small.
+inline constexpr std::size_t delta_log_bytes_max = 1024 * 1024;
+inline constexpr std::size_t delta_entry_overhead_bytes = 192;
+// The log outlasts the saturation of a link by this long. A link that was left to repair looks idle
+// from its other end, and from both while it tries rumours again.
+inline constexpr auto delta_log_kept_for = 120s;
+// Each may hold a whole batch in memory.
+inline constexpr std::size_t deltas_in_flight_max = 12;
+// The largest delta takes about half a minute at 64 kbit/s, and shares the line with others.
+inline constexpr auto delta_timeout = 120s;
+// The side that only answers deltas opens repairs again if it gets none for this long.
+inline constexpr auto next_delta_expected_within = 30s;
+// Deltas compare nothing, so a repair checks them this often. They end if it takes as long again.
+inline constexpr auto repair_beside_deltas_every = 300s;
 // A saturated link carries one heartbeat per this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.

@@ -48,6 +48,14 @@ void LinkLoad::on(const Event& event, core::Instant now) {
       },
       [&](Sent sent) { sent_since_repair_ += sent.bytes; },
       [&](const RepairEnded& repair) { on_repair_ended(repair, now); },
+      [&](DeltasPossible) {
+        const bool has_rounds = load == Load::saturated || load == Load::draining;
+        if (has_rounds && now < coalesces_until_) leave_to_repair(0, now);
+      },
+      [&](DeltaDelivered delta) {
+        if (load == Load::left_to_repair && delta.took > limits::slow_delta)
+          leave_to_repair(0, now);
+      },
       [&](RumoursWanted) { left_to_repair_until_.reset(); },
       // The pause says nothing about the speed of the link.
       [&](Resumed) { drain_ = {}; },

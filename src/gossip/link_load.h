@@ -41,7 +41,7 @@ enum class Load : std::uint8_t {
   saturated,
   // Repairs wait while a long backlog shrinks.
   draining,
-  // This node sends only rumours that a client waits for, and repairs run back to back.
+  // This node sends only rumours that a client waits for, and deltas or repairs run back to back.
   left_to_repair,
 };
 
@@ -71,6 +71,11 @@ class LinkLoad {
     bool is_partial = false;
     std::uint64_t written_bytes = 0;  // All that this node has ever logged for its peers.
   };
+  // Deltas have carried this link before, and can continue without a repair.
+  struct DeltasPossible {};
+  struct DeltaDelivered {
+    core::Duration took;
+  };
   // Roots are equal, no repair can run, or this node waits for its rumours to arrive.
   struct RumoursWanted {};
   // The link has come up again after a pause.
@@ -79,8 +84,9 @@ class LinkLoad {
   struct Tick {
     BacklogDrain::Backlog backlog{};
   };
-  using Event = std::variant<Coalescing, PeerCoalesced, Delivered, RootsOverdue, RepairTraffic,
-                             Sent, RepairEnded, RumoursWanted, Resumed, Tick>;
+  using Event =
+      std::variant<Coalescing, PeerCoalesced, Delivered, RootsOverdue, RepairTraffic, Sent,
+                   RepairEnded, DeltasPossible, DeltaDelivered, RumoursWanted, Resumed, Tick>;
 
   Load state(core::Instant now) const;
   void on(const Event& event, core::Instant now);

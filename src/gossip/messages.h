@@ -206,4 +206,25 @@ struct Covered {
   friend bool operator==(const Covered&, const Covered&) = default;
 };
 
+// All that the sender has stored from `from` on and still holds, except for what the receiver is
+// known to have (gossip/delta_log.h). Both timestamps are of the sender's clock.
+struct Delta {
+  core::Hlc from{};
+  core::Hlc until{};              // When the snapshot was taken. The next delta begins there.
+  core::Cut cut{};                // The sender will stamp no more writes within this cut.
+  std::vector<Level> frontier{};  // The sender's at `cut`.
+  std::uint64_t roster_hash = 0;
+  core::Hlc horizon{};
+  bool wants_answer = false;  // The receiver answers with a delta of its own.
+  std::vector<ports::KeyedRecord> records{};
+  friend bool operator==(const Delta&, const Delta&) = default;
+};
+struct DeltaAck {
+  core::Hlc until{};  // That of the delta.
+  // The sender durably holds all that the receiver stored before then, or successors. Otherwise no
+  // delta may follow until a repair has finished.
+  bool is_held = false;
+  friend bool operator==(const DeltaAck&, const DeltaAck&) = default;
+};
+
 }

@@ -30,7 +30,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 members_,
                 neighbours_,
                 heartbeats_,
-                {.on_equal_heartbeat = [this](auto peer) { sessions_.on_equal(peer); },
+                {.on_equal_heartbeat = [this](auto peer) { on_equal_heartbeat(peer); },
                  .on_held = [this](auto peer, auto bound) { rumours_.on_held(peer, bound); }}},
       surveys_{
           shared_,
@@ -59,12 +59,12 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       sync_replication_{shared_,   members_,  heartbeats_,
                         progress_, persisted, std::bind_front(&Node::pair_problem_of, this)},
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, progress_, sync_replication_},
-      proofs_{shared_, heartbeats_, progress_, rumours_, frontier_gossip_},
+      proofs_{shared_, heartbeats_, progress_, rumours_, deltas_, frontier_gossip_},
       readiness_{shared_, members_, persisted},
       joining_{
           shared_, tracker_, members_, neighbours_, readiness_, persisted, prng.fork("joining")},
-      sessions_{shared_, neighbours_, heartbeats_,          progress_, rumours_, forwarding_,
-                proofs_, tracker_,    prng.fork("sessions")},
+      sessions_{shared_,     neighbours_, heartbeats_, progress_, rumours_,
+                forwarding_, proofs_,     deltas_,     tracker_,  prng.fork("sessions")},
       exchange_{shared_,          members_, neighbours_, heartbeats_, progress_, router_,
                 frontier_gossip_, tracker_, rumours_,    sessions_,   joining_,  readiness_},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
@@ -320,6 +320,13 @@ void Node::on_link(core::NodeId peer, LinkChange change) {
   dial_tests_.on_link(peer, change);
   readiness_.on_link(peer, change);
   compares_.on_link(peer, change);
+}
+
+// Equal roots show that the link needs neither repairs nor deltas.
+void Node::on_equal_heartbeat(core::NodeId peer) {
+  sessions_.on_equal(peer);
+  deltas_.end_chain(peer);
+  rumours_.resume(peer);
 }
 
 void Node::on(AwaitEquality&&) {

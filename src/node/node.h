@@ -207,6 +207,10 @@ class Node {
   void on_body(core::NodeId peer, gossip::Covered&& covered) {
     sessions_.on_covered(peer, covered);
   }
+  void on_body(core::NodeId peer, gossip::Delta&& delta) {
+    sessions_.on_delta(peer, std::move(delta));
+  }
+  void on_body(core::NodeId peer, gossip::DeltaAck&& ack) { deltas_.on_ack(peer, ack); }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);
   core::Result<void> on_body(core::NodeId peer, diff::Message&& message);
   void on_body(core::NodeId peer, Publication&& message) {
@@ -242,6 +246,7 @@ class Node {
   core::Result<void> handle_datagram(const membership::Address& from, core::NodeId sender,
                                      const Datagram& datagram);
   void on_link(core::NodeId peer, LinkChange change);
+  void on_equal_heartbeat(core::NodeId peer);
   void perform(membership::Effects effects);
   void watch();
   void mark_metered_members();
@@ -287,6 +292,7 @@ class Node {
   SyncReplication sync_replication_;
   RumourTraffic rumours_;
   FrontierGossip frontier_gossip_;
+  Deltas deltas_{shared_, progress_, rumours_, frontier_gossip_};
   CoverageProofs proofs_;
   ReadinessTracker readiness_;
   Joining joining_;

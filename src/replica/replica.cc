@@ -48,6 +48,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       prefix_waits{storage, clock, writer},
       clock_{clock},
       on_written_here_{std::move(callbacks.on_written_here)},
+      on_stored_{std::move(callbacks.on_stored)},
       on_changed_{std::move(callbacks.on_changed)},
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
       expiry_counter_{storage, clock, writer, sweeper, persisted.next_end_ms},
@@ -141,6 +142,7 @@ void Replica::settle_written() {
   auto answer = *std::exchange(written_, std::nullopt);
   writer.on_written();
   const auto changes = storage.records.take_written();
+  on_stored_(changes.all());
   for (const auto& change : changes.all()) {
     // A withheld value needs its successor, even if that has been removed again within the batch.
     if (change.kind == ports::Change::Kind::withdrawn && change.is_ours) {

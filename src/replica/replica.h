@@ -43,6 +43,8 @@ class Replica {
     // of the record that must not be sent (write/unsent_values.h), or zero.
     std::move_only_function<void(const ports::Change&, std::size_t call_bytes, core::Hlc withheld)>
         on_written_here;
+    // The store has taken a batch with these changes.
+    std::move_only_function<void(std::span<const ports::Change>)> on_stored;
     // The store has a changed record, from any writer, or has removed a live sibling. Called only
     // after set_observed(true).
     std::move_only_function<void(const ports::Change&)> on_changed;
@@ -120,6 +122,7 @@ class Replica {
 
   Clock& clock_;
   decltype(Callbacks::on_written_here) on_written_here_;
+  decltype(Callbacks::on_stored) on_stored_;
   decltype(Callbacks::on_changed) on_changed_;
   bool has_begun_ = false;
   std::uint64_t batches_ = 0;

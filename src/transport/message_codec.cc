@@ -18,9 +18,10 @@ const gossip::Rumours* rumours_in(const node::Frame& frame) {
   return rumours != nullptr && !rumours->records->empty() ? rumours : nullptr;
 }
 
-// Empty unless the frame has rumours or a repair batch.
+// Empty unless the frame has rumours, a delta or a repair batch.
 std::span<const ports::KeyedRecord> records_in(const node::Frame& frame) {
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame.body)) return *rumours->records;
+  if (const auto* delta = std::get_if<gossip::Delta>(&frame.body)) return delta->records;
   const auto* const message = std::get_if<reconcile::Message>(&frame.body);
   if (message == nullptr) return {};
   if (const auto* const records = reconcile::records_in(*message)) return *records;

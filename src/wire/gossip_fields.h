@@ -110,6 +110,22 @@ void fields(auto& pass, Is<gossip::Covered> auto& covered) {
   pass(FIELD(IsAnswer), covered.is_answer);
 }
 
+void fields(auto& pass, Is<gossip::Delta> auto& delta) {
+  pass(FIELD(From), delta.from);
+  pass(FIELD(Until), delta.until);
+  pass(FIELD(Cut), delta.cut);
+  pass(FIELD(Frontier), delta.frontier, AtMost{gossip::levels_max, "levels"});
+  pass(FIELD(RosterHash), delta.roster_hash);
+  pass(FIELD(Horizon), delta.horizon);
+  pass(FIELD(WantsAnswer), delta.wants_answer);
+  pass(FIELD(Records), delta.records, RecordList{});
+}
+
+void fields(auto& pass, Is<gossip::DeltaAck> auto& ack) {
+  pass(FIELD(Until), ack.until);
+  pass(FIELD(IsHeld), ack.is_held);
+}
+
 void fields(auto& pass, Is<gossip::RumourAck> auto& ack) {
   pass(FIELD(Through), ack.through);
   pass(FIELD(Refused), ack.refused);

@@ -48,7 +48,7 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(TreeUpdate), FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey),
               FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest),
               FIELD(BoundsRequest), FIELD(BoundsReply), FIELD(MeteringUpdate),
-              FIELD(HandoverRequest), FIELD(HandoverReply));
+              FIELD(HandoverRequest), FIELD(HandoverReply), FIELD(Delta), FIELD(DeltaAck));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {

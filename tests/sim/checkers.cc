@@ -275,6 +275,7 @@ Violations check_gives(const node::Status& giver, std::span<const ports::KeyedRe
 }
 
 std::span<const ports::KeyedRecord> given_records(const node::Frame& frame) {
+  if (const auto* const delta = std::get_if<gossip::Delta>(&frame.body)) return delta->records;
   const auto* message = std::get_if<reconcile::Message>(&frame.body);
   const auto* records = message == nullptr ? nullptr : records_in(*message);
   if (records == nullptr) return {};

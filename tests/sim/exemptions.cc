@@ -130,12 +130,6 @@ constexpr Terms all_terms[] = {
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},
     {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 6,
      Basis::undone_keys, "keys that an undo reports as uncertain, whether they are wrong or not"},
-
-    // Expected failures, with their causes.
-    {Exemption::saturated_host, "saturated_host", all_profiles, "KI-51", 1, Basis::hosts,
-     "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
-     "host has three links or more, except in a full mesh without typed clients",
-     "a proof needs up to four repairs, each of which gets only one link's share of the line"},
 };
 
 constexpr Exemption only_beyond_window[] = {Exemption::rescue_list,

@@ -56,7 +56,6 @@ enum class Exemption {
   repair_after_delete,
   past_not_kept,
   undo_not_kept,
-  saturated_host,
 };
 
 using Excuse = std::optional<Exemption>;
@@ -93,8 +92,6 @@ struct Terms {
   double percent_max;
   Basis basis;
   std::string_view covers;
-  // Set for an expected failure: a bug that a plan in exemptions_test.cc must still reproduce.
-  std::string_view cause{};
 
   bool is_bug() const { return cites.starts_with("KI-"); }
   bool is_allowed_in(std::optional<Profile> profile) const {

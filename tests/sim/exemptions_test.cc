@@ -103,32 +103,6 @@ TEST_CASE("a hash does not count a field that the horizon ends after the clock w
   CHECK(outcome.violations.empty());
 }
 
-TEST_CASE("each expected failure still occurs in its plan") {
-  using enum Exemption;
-  auto busy_hub = make_plan({.seed = 83610030, .is_steady = true, .profile = Profile::ordinary});
-  busy_hub.knobs.horizon_step_seconds = 30;
-  busy_hub.steady->deprived.reset();
-  const std::map<Exemption, Plan> plans{
-      {saturated_host, busy_hub},
-  };
-  for (const auto& terms : exemptions()) {
-    if (terms.cause.empty()) continue;
-    INFO("If ", std::string{terms.name},
-         " is fixed, remove it from exemptions.cc and from the manual. Otherwise find another seed "
-         "with --show.");
-    // A change of the node's timing can move the failure to another run of the same plan.
-    auto plan = plans.at(terms.exemption);
-    auto outcome = World{plan, false}.run();
-    for (int runs = 1; runs < 20 && outcome.tally.of(terms.exemption) == 0; ++runs) {
-      ++plan.seed;
-      outcome = World{plan, false}.run();
-    }
-    INFO(outcome.plan.text(), outcome.text());
-    CHECK(outcome.tally.of(terms.exemption) > 0);
-    CHECK(outcome.violations.empty());
-  }
-}
-
 TEST_CASE("a ceiling grows with its own basis only") {
   constexpr auto exemption = Exemption::false_conflict;
   Tally tally;

@@ -42,7 +42,20 @@ TEST_CASE("a narrow hub keeps its promises while six spokes write under a confli
   const auto outcome = World{plan, false}.run();
   INFO(plan.text(), outcome.text());
   CHECK(outcome.violations.empty());
-  CHECK(outcome.tally.of(Exemption::saturated_host) == 0);
+}
+
+TEST_CASE("a hub whose line is full in both directions proves and purges in time") {
+  const auto steady = [](std::uint64_t seed) {
+    return make_plan({.seed = seed, .is_steady = true, .profile = Profile::ordinary});
+  };
+  auto with_long_steps = steady(83610030);
+  with_long_steps.knobs.horizon_step_seconds = 30;
+  with_long_steps.steady->deprived.reset();
+  for (const auto& plan : {steady(946), with_long_steps}) {
+    const auto outcome = World{plan, false}.run();
+    INFO(plan.text(), outcome.text());
+    CHECK(outcome.violations.empty());
+  }
 }
 
 TEST_CASE("a narrow hub keeps its promises while two spokes change collections") {

@@ -272,9 +272,8 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
   }
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
-    logbook_.add(
-        {{Invariant::healthy_cluster_logs_no_warning, std::format("host {}: {}", host, notice.text),
-          notice.topic == "rumours" ? excuse_for_saturation() : Excuse{}}});
+    logbook_.add({{Invariant::healthy_cluster_logs_no_warning,
+                   std::format("host {}: {}", host, notice.text)}});
   }
   operator_.read_notice(host, notice);
   if (logbook_.has_story())

@@ -132,11 +132,9 @@ class World final : private Receiver, private Surroundings {
   void run_steady();
   // Runs until `what_is_missing` finds nothing. After `limit` the invariant is violated.
   bool await(Invariant invariant, core::Duration limit,
-             const std::function<std::optional<std::string>()>& what_is_missing,
-             Excuse excuse = {});
+             const std::function<std::optional<std::string>()>& what_is_missing);
   core::Duration time_to_send();
   void check_lag(std::size_t& first_write);
-  Excuse excuse_for_saturation() const;
   void check_deprived(std::size_t host);
   void damage_withheld(std::size_t to, node::Frame& frame) const;
   // world_undo.cc

@@ -22,7 +22,6 @@ using namespace std::chrono_literals;
 constexpr core::Duration settled_within = 120s;  // Hosts join again, and catch up.
 constexpr core::Duration proven_within = 45s;
 constexpr core::Duration purged_within = 150s;
-constexpr core::Duration excused_delay_max = 300s;  // No exemption covers a standstill.
 constexpr core::Duration lag_beside_sending = 10s;
 constexpr core::Duration deprived_for = 30s;
 const core::Bytes deleted_key = core::encode_key("deleted");
@@ -31,33 +30,18 @@ const core::Bytes withheld_key = core::encode_key("withheld");
 }
 
 bool World::await(Invariant invariant, core::Duration limit,
-                  const std::function<std::optional<std::string>()>& what_is_missing,
-                  Excuse excuse) {
-  auto timeout = timeline_.time() + limit;
-  bool is_in_time = true;
+                  const std::function<std::optional<std::string>()>& what_is_missing) {
+  const auto timeout = timeline_.time() + limit;
   while (const auto missing = what_is_missing()) {
     if (timeline_.time() >= timeout) {
-      logbook_.add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *missing),
-                     excuse}});
-      if (!std::exchange(excuse, std::nullopt)) return false;
-      is_in_time = false;
-      timeout += excused_delay_max;
-      limit += excused_delay_max;
+      logbook_.add(
+          {{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *missing)}});
+      return false;
     }
     timeline_.run_until(timeline_.time() + 1s);
   }
   logbook_.tell(std::format("under steady writes: {}", name_of(invariant)));
-  return is_in_time;
-}
-
-Excuse World::excuse_for_saturation() const {
-  const auto narrow = plan_.steady->narrow;
-  const bool is_mesh = std::ranges::all_of(cluster_.hosts(), [this](const auto& host) {
-    return !host->is_up() || cluster_.links_of(host->index()).size() + 1 >= cluster_.members();
-  });
-  const bool has_slow_proofs = !is_mesh || plan_.knobs.typed_think_time != core::Duration{};
-  return excuse_if(narrow && has_slow_proofs && cluster_.links_of(*narrow).size() >= 3,
-                   Exemption::saturated_host);
+  return true;
 }
 
 // For all records, over each link of the narrow host.
@@ -98,8 +82,7 @@ void World::check_lag(std::size_t& first_write) {
       return logbook_.add(
           {{is_proven ? Invariant::equal_hosts_hold_all_writes : Invariant::replicas_stay_close,
             std::format("host {} lacks {} of {} after {} ms", host->index(),
-                        text_of_key(write.intent.key), rank_text(*write.rank), age.count()),
-            is_proven ? Excuse{} : excuse_for_saturation()}});
+                        text_of_key(write.intent.key), rank_text(*write.rank), age.count())}});
     }
   }
   first_write = first_open;
@@ -154,13 +137,11 @@ void World::check_deprived(std::size_t host) {
   });
   comparison_.reset();
   deprived_.reset();
-  await(
-      Invariant::wait_returns, proven_within + 4 * longest_sending_,
-      [this]() -> std::optional<std::string> {
-        if (holders_) return std::nullopt;
-        return "no answer";
-      },
-      excuse_for_saturation());
+  await(Invariant::wait_returns, proven_within + 4 * longest_sending_,
+        [this]() -> std::optional<std::string> {
+          if (holders_) return std::nullopt;
+          return "no answer";
+        });
 }
 
 void World::run_steady() {
@@ -178,12 +159,10 @@ void World::run_steady() {
   timeline_.run_until(timeline_.time() + 10s);
   if (cluster_.at(plan_.steady->writer).is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
-  bool goes_on =
-      await(Invariant::hosts_settle, settled_within + 4 * longest_sending_,
-            [this] { return cluster_.what_is_unsettled(); }) &&
-      await(
-          Invariant::hosts_catch_up, settled_within,
-          [&, cut = now_cut()] { return cluster_.what_is_unproven(cut); }, excuse_for_saturation());
+  bool goes_on = await(Invariant::hosts_settle, settled_within + 4 * longest_sending_,
+                       [this] { return cluster_.what_is_unsettled(); }) &&
+                 await(Invariant::hosts_catch_up, settled_within,
+                       [&, cut = now_cut()] { return cluster_.what_is_unproven(cut); });
   if (goes_on) {
     first_write = clients_.history().writes().size();
     is_healthy_ = true;
@@ -194,13 +173,10 @@ void World::run_steady() {
     // A long window keeps this delete until check_purges().
     const auto window = plan_.knobs.keep_deletes;
     const auto deleted = window < purged_within ? core::end_of(cut) : core::Hlc{};
-    goes_on = await(
-        Invariant::check_succeeds, proven_within + 4 * longest_sending_,
-        [&] {
-          watch();
-          return cluster_.what_is_unproven(cut);
-        },
-        excuse_for_saturation());
+    goes_on = await(Invariant::check_succeeds, proven_within + 4 * longest_sending_, [&] {
+      watch();
+      return cluster_.what_is_unproven(cut);
+    });
     const auto what_is_unpurged = [&]() -> std::optional<std::string> {
       watch();
       for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
@@ -212,7 +188,7 @@ void World::run_steady() {
     await(Invariant::deletes_are_purged,
           began + window + cluster_.purge_delay_if_metered() +
               purged_within * (cluster_.is_large() ? 2 : 1) - timeline_.time(),
-          what_is_unpurged, excuse_for_saturation());
+          what_is_unpurged);
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);

@@ -42,6 +42,7 @@ class BareReplica {
                      [this](const ports::Change& write, std::size_t, core::Hlc value) {
                        if (value != core::Hlc{}) withheld.emplace(value, write.record());
                      },
+                 .on_stored = [](auto) {},
                  .on_changed = {},
                  .on_expired = {}}} {
     set_now(now);

@@ -191,12 +191,14 @@ struct SurveyReply {
 
 // One frame of a link. A Datagram in it has neither sender nor timestamp: those of the frame
 // count.
-using StreamBody = LargeVariant<std::variant<
-    membership::Introduction, gossip::Rumours, gossip::RumourAck, gossip::FullHeartbeat,
-    gossip::HeartbeatRequest, reconcile::Message, diff::Message, Datagram, Publication,
-    PublicationAck, Interest, membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
-    Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest, gossip::BoundsRequest,
-    gossip::BoundsReply, MeteringUpdate, HandoverRequest, HandoverReply>>;
+using StreamBody =
+    LargeVariant<std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
+                              gossip::FullHeartbeat, gossip::HeartbeatRequest, reconcile::Message,
+                              diff::Message, Datagram, Publication, PublicationAck, Interest,
+                              membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
+                              Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest,
+                              gossip::BoundsRequest, gossip::BoundsReply, MeteringUpdate,
+                              HandoverRequest, HandoverReply, gossip::Delta, gossip::DeltaAck>>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -1,10 +1,11 @@
 #pragma once
 // The state that all of a node's components share: the clock, the storage engine, the outgoing
-// effects, the rumour log and the counters.
+// effects, the logs of rumours and deltas, and the counters.
 
 #include <utility>
 #include <variant>
 
+#include "gossip/delta_log.h"
 #include "gossip/rumours.h"
 #include "history/query.h"
 #include "node/api/effect.h"
@@ -37,6 +38,7 @@ struct Shared {
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes,
                             core::Hlc withheld) { rumours.add_write(write, call_bytes, withheld); },
+                 .on_stored = [this](auto changes) { delta_log.on_stored(changes, clock.hlc()); },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
         is_frozen_{persisted.frozen} {}
@@ -95,6 +97,7 @@ struct Shared {
 
   const NodeOptions options;
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
+  gossip::DeltaLog delta_log;
   Counters counters;
   replica::Clock clock;
   replica::Replica replica;

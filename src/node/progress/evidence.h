@@ -1,6 +1,8 @@
 #pragma once
 // The kinds of evidence about what a member holds. README.md says what each one proves.
 
+#include <cstdint>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -8,8 +10,16 @@
 #include "core/time.h"
 #include "merkle/summary.h"
 #include "stability/coverage.h"
+#include "stability/stability.h"
 
 namespace starling::node {
+
+// Changes whenever what was known about other members no longer counts. Evidence that takes a while
+// to collect is void if the epoch has changed meanwhile.
+using FrontierEpoch = std::pair<std::uint64_t, std::uint64_t>;
+inline FrontierEpoch epoch_of(const stability::Stability& stability) {
+  return {stability.revision(), stability.collection()};
+}
 
 // What a full heartbeat says about each member, in roster order. Either list may be empty.
 struct Relayed {
@@ -36,6 +46,18 @@ struct CoveringRepair {
   stability::FinishedRepair repair;
 };
 
+// This node has merged a delta, and durably holds all that the peer held at its cut.
+struct MergedDelta {
+  stability::FinishedRepair repair;
+  core::Cut in_sync_at;  // Deltas in both directions have proved this cut. Zero: none yet.
+};
+
+// The peer has merged our delta, and durably holds all that this node held at its cut.
+struct DeliveredDelta {
+  core::Cut cut;
+  core::Cut in_sync_at;  // As above.
+};
+
 // The member has answered a survey: it has our root at this cut, but perhaps not durably.
 struct SurveyedEqual {
   core::Cut cut;
@@ -53,7 +75,7 @@ struct SurveyedFrontier {
   bool has_all_writes = true;  // When the survey began, the tree had all local writes up to there.
 };
 
-using Evidence = std::variant<EqualHeartbeat, EqualAfterRepair, CoveringRepair, SurveyedEqual,
-                              SurveyedDifferent, SurveyedFrontier>;
+using Evidence = std::variant<EqualHeartbeat, EqualAfterRepair, CoveringRepair, MergedDelta,
+                              DeliveredDelta, SurveyedEqual, SurveyedDifferent, SurveyedFrontier>;
 
 }

@@ -54,6 +54,17 @@ void PeerProgress::apply(core::NodeId peer, const CoveringRepair& covering) {
   raise_held(peer, covering.repair.cut);
 }
 
+void PeerProgress::apply(core::NodeId peer, const MergedDelta& delta) {
+  if (delta.in_sync_at != core::Cut{}) heartbeats_.on_covered(peer, delta.in_sync_at);
+  stability_.on_covered(peer, delta.repair);
+  shared_.replica.writer.heard().on_frontiers();
+}
+
+void PeerProgress::apply(core::NodeId peer, const DeliveredDelta& delta) {
+  if (delta.in_sync_at != core::Cut{}) heartbeats_.on_covered(peer, delta.in_sync_at);
+  raise_held(peer, delta.cut);
+}
+
 void PeerProgress::apply(core::NodeId peer, const SurveyedEqual& answer) {
   rows_[peer].surveyed = {.equal_at = answer.cut};
 }

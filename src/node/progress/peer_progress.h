@@ -87,6 +87,8 @@ class PeerProgress {
   void apply(core::NodeId peer, EqualHeartbeat&& equal);
   void apply(core::NodeId peer, const EqualAfterRepair& equal);
   void apply(core::NodeId peer, const CoveringRepair& covering);
+  void apply(core::NodeId peer, const MergedDelta& delta);
+  void apply(core::NodeId peer, const DeliveredDelta& delta);
   void apply(core::NodeId peer, const SurveyedEqual& answer);
   void apply(core::NodeId peer, const SurveyedDifferent& answer);
   void apply(core::NodeId peer, const SurveyedFrontier& answer);

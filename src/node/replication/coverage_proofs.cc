@@ -8,10 +8,6 @@
 
 namespace starling::node {
 
-CoverageProofs::Epoch CoverageProofs::epoch() const {
-  return {storage_.stability.revision(), storage_.stability.collection()};
-}
-
 CoverageProofs::Watched* CoverageProofs::find(core::NodeId peer, Role role,
                                               reconcile::SessionId session) {
   const auto found = watched_.find({peer, role});
@@ -114,6 +110,7 @@ void CoverageProofs::prove(core::NodeId peer, const gossip::Covered& theirs) {
        gossip::cuts_of(theirs.frontier, storage_.stability.member_count()), theirs.is_partial});
   heartbeats_.on_repaired(peer, theirs.ended);
   rumours_.on_covered(peer, theirs);
+  deltas_.on_repaired(peer, theirs.cut);
   if (!repair) return;
   ++shared_.counters.coverage_proofs;
   progress_.record(peer, CoveringRepair{*repair});

@@ -15,6 +15,7 @@
 #include "node/context/shared.h"
 #include "node/horizon/frontier_gossip.h"
 #include "node/progress/peer_progress.h"
+#include "node/replication/deltas.h"
 #include "node/replication/rumour_traffic.h"
 #include "reconcile/common/effects.h"
 #include "stability/coverage.h"
@@ -27,11 +28,12 @@ class CoverageProofs {
 
   // All outlive this.
   CoverageProofs(Shared& shared, gossip::Heartbeats& heartbeats, PeerProgress& progress,
-                 RumourTraffic& rumours, const FrontierGossip& frontier_gossip)
+                 RumourTraffic& rumours, Deltas& deltas, const FrontierGossip& frontier_gossip)
       : shared_{shared},
         heartbeats_{heartbeats},
         progress_{progress},
         rumours_{rumours},
+        deltas_{deltas},
         frontier_gossip_{frontier_gossip} {}
 
   // This node sends or has received a probe of a repair, and has not compared anything by it yet.
@@ -49,23 +51,21 @@ class CoverageProofs {
   void on_terms_changed();
 
  private:
-  // Changes whenever what was known about other members no longer counts.
-  using Epoch = std::pair<std::uint64_t, std::uint64_t>;
   struct Watched {
     reconcile::SessionId session;
     core::Cut cut;  // The least one that was probed.
     std::vector<gossip::Level> frontier;
-    Epoch epoch;
+    FrontierEpoch epoch;
     std::uint64_t siblings_made;
     bool is_spoiled = false;
     bool has_given_word = false;
   };
   struct Proven {
-    Epoch epoch;
+    FrontierEpoch epoch;
     stability::Coverage coverage{};
   };
 
-  Epoch epoch() const;
+  FrontierEpoch epoch() const { return epoch_of(storage_.stability); }
   // Null unless this repair can still become a proof.
   Watched* find(core::NodeId peer, Role role, reconcile::SessionId session);
   // Sends `word` with this node's part, once that is durable. A responder then has its proof.
@@ -77,6 +77,7 @@ class CoverageProofs {
   gossip::Heartbeats& heartbeats_;
   PeerProgress& progress_;
   RumourTraffic& rumours_;
+  Deltas& deltas_;
   const FrontierGossip& frontier_gossip_;
   std::map<std::pair<core::NodeId, Role>, Watched> watched_;  // The newest repair in each role.
   std::map<core::NodeId, Proven> proven_;

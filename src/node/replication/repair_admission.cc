@@ -155,6 +155,7 @@ RepairFacts Sessions::facts_of(core::NodeId peer, const gossip::Heartbeat& their
   auto facts = facts_of(peer);
   const auto round_end = gossip::round_end(rumours_.load_of(peer), theirs.cut);
   facts.is_within_round = round_end < theirs.cut && storage_.index.is_kept(round_end);
+  facts.has_deltas = deltas_.replaces_repairs(peer);
   facts.is_before_last_repair = theirs.cut < known->covered_at;
   facts.mismatch = {.may_be_siblings = was_equal && !storage_.conflict_rules().by_prefix.empty(),
                     .is_behind = !storage_.stability.is_current(),
@@ -165,6 +166,13 @@ RepairFacts Sessions::facts_of(core::NodeId peer, const gossip::Heartbeat& their
   // is short of space therefore opens one before it backs off.
   if (state_of(peer).backoff.must_open()) facts.backoff = {};
   return facts;
+}
+
+bool Sessions::may_use_deltas(core::NodeId peer) const {
+  // These two wait for the result of a repair.
+  const auto& state = reconcile_.local_state();
+  if (state.must_compare_all || state.must_fetch_first) return false;
+  return decide_repair(facts_of(peer)).action == RepairDecision::Action::start;
 }
 
 bool Sessions::apply(core::NodeId peer, RepairDecision decision) {

@@ -77,6 +77,7 @@ struct RepairFacts {
   SyncProblem sync_problem = SyncProblem::none;
   core::Duration backoff{};  // The remaining wait.
   // The rest is set only if this node would open the repair.
+  bool has_deltas = false;             // They do the work of repairs (deltas.h).
   bool is_within_round = false;        // The link is saturated, and its round has not ended.
   bool is_before_last_repair = false;  // The cut to compare is earlier than the end of that repair.
   std::optional<Mismatch> mismatch{};  // None: the repair has another cause.
@@ -85,6 +86,7 @@ struct RepairFacts {
 struct RepairDecision {
   enum class Action : std::uint8_t { start, skip, wait, delegate, refuse };
   enum class Reason : std::uint8_t {
+    left_to_deltas,
     within_round,
     cut_too_early,
     left_to_rumours,
@@ -121,6 +123,7 @@ constexpr bool may_resolve_itself(const Mismatch& mismatch) {
 constexpr RepairDecision decide_repair(const RepairFacts& facts) {
   using enum RepairDecision::Action;
   using enum RepairDecision::Reason;
+  if (facts.has_deltas) return {skip, left_to_deltas};
   // Roots after the end of a round differ by the rumours that wait for the next one.
   if (facts.is_within_round) return {skip, within_round};
   // A repair that ran beside deletes or conflicts proves something only once the next one confirms

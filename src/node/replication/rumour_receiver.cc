@@ -199,8 +199,12 @@ void RumourReceiver::merge(core::NodeId writer, gossip::Rumours rumours,
     if (!needs_earlier_rumours(one, rumours)) return false;
     return !replica_.writer.heard().has_chain_since(writer, one.record.head.stamp.hlc);
   });
-  auto finish = [this, writer, span, is_first, premature,
+  // A node forwards messages before it merges them, so it is known to hold only its own.
+  std::vector<merkle::KeyHead> heads;
+  if (rumours.route == gossip::Route::own) heads = shared_.delta_log.heads_of(records);
+  auto finish = [this, writer, span, is_first, premature, heads = std::move(heads),
                  done = std::move(done)](replica::Merger::Merged merged) mutable {
+    shared_.delta_log.on_held_by(writer, heads);
     // A refused element may belong to a replacement that is still to come.
     if (!merged.incomplete.is_empty()) replica_.writer.heard().on_refused(writer, span);
     merged.refused += premature;

@@ -46,11 +46,6 @@ core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::Rumour
 void RumourTraffic::on_held(core::NodeId peer, core::Hlc bound) {
   // Do not spend a scarce link on forwarding what the peer has already.
   if (loads_.of(peer) >= gossip::Load::saturated) forwarding_.on_complete(peer, bound);
-  const auto* const known = heartbeats_.peer(peer);
-  // A proof by repair leaves the link to further repairs. Matching roots end that state early.
-  // They reset `covered_at`, which otherwise is the cut at which the last such repair ended.
-  const bool are_roots_equal = known != nullptr && known->covered_at == core::Cut{};
-  if (are_roots_equal) resume(peer);
   has_news_ = true;
 }
 
@@ -75,6 +70,10 @@ void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
   if (!may_leave_to_repair()) return;
   const auto cuts = word.ended.second - std::min(word.ended, word.cut).second;
   loads_.on(peer, gossip::LinkLoad::RepairEnded{cuts, word.is_partial, sender_.added_bytes()});
+}
+
+void RumourTraffic::on_deltas_possible(core::NodeId peer) {
+  if (may_leave_to_repair()) loads_.on(peer, gossip::LinkLoad::DeltasPossible{});
 }
 
 void RumourTraffic::on_repair_traffic(core::NodeId peer) {
@@ -217,7 +216,7 @@ void RumourTraffic::end_turn() {
 }
 
 void RumourTraffic::fill_status(Status& status) const {
-  status.rumour_log_bytes = log_.bytes() + forwarding_.bytes();
+  status.rumour_log_bytes = log_.bytes() + forwarding_.bytes() + shared_.delta_log.bytes();
   status.rumour_trees = forwarding_.trees().size();
   status.waits = waits_.size();
   if (const auto oldest = log_.oldest_not_held()) {

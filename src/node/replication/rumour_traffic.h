@@ -67,10 +67,15 @@ class RumourTraffic {
   void on_differs(core::NodeId peer);
   // A message of a running repair has come from this peer.
   void on_repair_traffic(core::NodeId peer);
-  // A repair has sent the peer records.
+  // A repair or a delta has sent the peer records.
   void on_repair_sent(core::NodeId peer, const std::vector<ports::KeyedRecord>& records);
   // A repair with this peer has moved all that differed.
   void on_covered(core::NodeId peer, const gossip::Covered& word);
+  // See the events of gossip::LinkLoad.
+  void on_deltas_possible(core::NodeId peer);
+  void on_delta_delivered(core::NodeId peer, core::Duration took) {
+    loads_.on(peer, gossip::LinkLoad::DeltaDelivered{took});
+  }
   // Sends rumours again if the link was left to repair.
   void resume(core::NodeId peer) { update_load(peer, gossip::LinkLoad::RumoursWanted{}); }
   // Whether rumours may still bring the two nodes back in sync, for decide_repair().

@@ -94,7 +94,7 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 Sessions::Sessions(Shared& shared, const Neighbours& neighbours,
                    const gossip::Heartbeats& heartbeats, PeerProgress& progress,
                    RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
-                   HorizonTracker& tracker, core::Prng prng)
+                   Deltas& deltas, HorizonTracker& tracker, core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       storage_{shared.replica.storage},
@@ -108,6 +108,7 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours,
       rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
+      deltas_{deltas},
       tracker_{tracker},
       reconcile_{
           {options_.id, options_.repair_bytes_per_second,
@@ -151,6 +152,7 @@ void Sessions::open_repair(core::NodeId peer, bool is_within_round) {
 }
 
 void Sessions::continue_repairs() {
+  deltas_.on_cut([this](core::NodeId peer) { return may_use_deltas(peer); });
   // The number of open repairs is limited, so the link that has waited longest comes first.
   std::set<std::pair<core::Cut, core::NodeId>> due;
   for (const auto peer : shared_.links.up()) {
@@ -159,7 +161,7 @@ void Sessions::continue_repairs() {
     if (known == nullptr) continue;
     if (known->is_frozen || is_stalled(peer)) {
       rumours_.resume(peer);  // No repair would run, and the link would carry nothing.
-    } else {
+    } else if (!deltas_.replaces_repairs(peer)) {
       due.emplace(known->covered_at, peer);
     }
   }
@@ -432,6 +434,7 @@ void Sessions::on_link_up(core::NodeId peer, bool continues) {
 }
 
 void Sessions::on_link_drained(core::NodeId peer) {
+  deltas_.end_chain(peer);
   reconcile::Effects effects;
   reconcile_.on_messages_lost(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -444,6 +447,7 @@ void Sessions::on_link_ended(core::NodeId peer) {
     peers_[peer].failures = old.mapped().failures;
   for (auto& state : std::views::values(peers_)) state.proxy.on_link_down(peer);
   proofs_.on_link_ended(peer);
+  deltas_.end_chain(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -501,7 +505,7 @@ void Sessions::perform(reconcile::Send&& send) {
 }
 
 // Starts a read whose records may go to a peer. Its callback must call end_read(), and pass each
-// record to note_read().
+// record to LocalWriter::on_sent_to_peer().
 void Sessions::begin_read(Outgoing::Continuation start) {
   auto& unsent = replica_.writer.unsent();
   unsent.begin_read();
@@ -509,15 +513,6 @@ void Sessions::begin_read(Outgoing::Continuation start) {
   // it.
   if (!unsent.is_withholding()) return start();
   storage_.outbox.after_written(std::move(start));
-}
-
-// A local write that a peer may get from a repair can no longer be withheld.
-void Sessions::note_read(const core::Record& record) {
-  auto& writer = replica_.writer;
-  const auto& stamp = record.head.stamp;
-  if (stamp.origin != storage_.options.id) return;
-  // The stamp of a corrupt record may lie beyond the last write.
-  writer.unsent().on_sent(std::min(stamp.hlc, writer.last_stamp()));
 }
 
 void Sessions::perform(reconcile::List&& list) {
@@ -532,7 +527,7 @@ void Sessions::read(reconcile::List&& list) {
   auto on_listed = [this, want = list.options.want,
                     done = std::move(list.done)](ports::Listing listing) {
     replica_.writer.unsent().end_read();
-    for (const auto& one : listing.records) note_read(one.record);
+    for (const auto& one : listing.records) replica_.writer.on_sent_to_peer(one.record);
     if (want == ports::Want::heads) return answer(done, std::move(listing));
     auto listed = std::move(listing.records);
     auto send = [this, done, listing = std::move(listing)](auto records) mutable {
@@ -554,7 +549,7 @@ void Sessions::read(reconcile::List&& list) {
 void Sessions::read(reconcile::Fetch&& fetch) {
   storage_.read(std::move(fetch.keys), [this, done = std::move(fetch.done)](auto results) {
     replica_.writer.unsent().end_read();
-    for (const auto& [key, stored] : results) note_read(stored.record);
+    for (const auto& [key, stored] : results) replica_.writer.on_sent_to_peer(stored.record);
     std::vector<ports::KeyedRecord> fetched;
     reconcile::Fetch::Records found;  // Filled from `fetched` below.
     found.reserve(results.size());

@@ -33,6 +33,7 @@
 #include "node/limits.h"
 #include "node/progress/peer_progress.h"
 #include "node/replication/coverage_proofs.h"
+#include "node/replication/deltas.h"
 #include "node/replication/early_purge.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/repair_policy.h"
@@ -45,7 +46,7 @@ class Sessions {
  public:
   Sessions(Shared& shared, const Neighbours& neighbours, const gossip::Heartbeats& heartbeats,
            PeerProgress& progress, RumourTraffic& rumours, Forwarding& forwarding,
-           CoverageProofs& proofs, HorizonTracker& tracker, core::Prng prng);
+           CoverageProofs& proofs, Deltas& deltas, HorizonTracker& tracker, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -56,6 +57,9 @@ class Sessions {
   core::Result<void> on_message(core::NodeId from, reconcile::Message message);
   // The peer confirms that it has stored all that a repair has sent it (coverage_proofs.h).
   void on_covered(core::NodeId peer, const gossip::Covered& word);
+  void on_delta(core::NodeId peer, gossip::Delta delta) {
+    deltas_.on_delta(peer, std::move(delta), may_use_deltas(peer));
+  }
   // The peer's frontier for each member of our roster.
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
@@ -79,7 +83,8 @@ class Sessions {
   // Does nothing if a repair with this peer is running, or none may run now. A saturated link waits
   // for the end of its round instead, unless ask_if_current() has chosen this peer.
   void repair_now(core::NodeId peer);
-  // Opens the next repair on links that carry no rumours. Call it once for each cut.
+  // Sends the next delta or opens the next repair on links that carry no rumours. Call it once for
+  // each cut.
   void continue_repairs();
   // Starts a repair. If that finds the peer equal and current, this node becomes current, too.
   void ask_if_current(core::NodeId peer);
@@ -132,6 +137,7 @@ class Sessions {
   bool has_one_ended(const PeerRepair::Causes& causes) const;
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
+  bool may_use_deltas(core::NodeId peer) const;
   RepairFacts facts_of(core::NodeId peer) const;
   // The facts about a root that differs. See on_root_differs().
   RepairFacts facts_of(core::NodeId peer, const gossip::Heartbeat& theirs, bool was_equal) const;
@@ -165,7 +171,6 @@ class Sessions {
   void begin_read(Outgoing::Continuation start);
   void read(reconcile::List&& list);
   void read(reconcile::Fetch&& fetch);
-  void note_read(const core::Record& record);
   // Passes the result of a request to its session, and performs the effects that follow.
   template <typename... Result>
   void answer(const reconcile::Done<Result...>& done, Result... result);
@@ -200,6 +205,7 @@ class Sessions {
   RumourTraffic& rumours_;
   Forwarding& forwarding_;
   CoverageProofs& proofs_;
+  Deltas& deltas_;
   HorizonTracker& tracker_;
   std::optional<core::Instant> ask_if_current_at_;  // See seek_current_peer().
   core::NodeId asked_if_current_;                   // The last peer, so that all are asked in turn.

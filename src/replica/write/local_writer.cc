@@ -452,6 +452,12 @@ bool LocalWriter::may_send(const core::Record& record) const {
   return made.origin != storage_.options.id || made.hlc < durable_below_;
 }
 
+void LocalWriter::on_sent_to_peer(const core::Record& record) {
+  const auto& stamp = record.head.stamp;
+  // The stamp of a corrupt record may lie beyond the last write.
+  if (stamp.origin == storage_.options.id) unsent_.on_sent(std::min(stamp.hlc, last_stamp_));
+}
+
 bool LocalWriter::has_written(const core::Stamp& stamp) const {
   const auto& first = clock_.first_stamp();
   return stamp.origin == storage_.options.id && first && stamp.hlc >= *first;

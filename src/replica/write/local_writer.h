@@ -123,6 +123,8 @@ class LocalWriter {
   core::Hlc durable_below() const { return durable_below_; }
   // Whether the record may be sent to a peer. A record that this node wrote must be durable first.
   bool may_send(const core::Record& record) const;
+  // A peer may get this record from a repair or a delta, so it can no longer be withheld.
+  void on_sent_to_peer(const core::Record& record);
   // The newest stamp of a record that this process has written; zero if there is none.
   core::Hlc last_stamp() const { return last_stamp_; }
   // The same without documents.
