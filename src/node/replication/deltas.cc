@@ -25,6 +25,7 @@ void Deltas::on_repaired(core::NodeId peer, core::Cut cut) {
   chains_.insert_or_assign(peer, Chain{.number = ++chains_begun_,
                                        .epoch = epoch_of(storage_.stability),
                                        .horizon = storage_.stability.horizon(),
+                                       .began = held.until,
                                        .repaired_at = clock_.instant(),
                                        .ours = held,
                                        .theirs = held});
@@ -34,6 +35,8 @@ bool Deltas::is_valid(const Chain& chain) const {
   const auto now = clock_.instant();
   if (chain.epoch != epoch_of(storage_.stability)) return false;
   if (shared_.is_frozen()) return false;
+  // No peer sends again what this node has lost. Once a loss is recorded, the epoch changes.
+  if (storage_.has_lost() || storage_.last_placeholder_at >= chain.began) return false;
   if (chain.in_flight && now >= chain.in_flight->since + gossip::limits::delta_timeout)
     return false;
   return now < chain.repaired_at + 2 * gossip::limits::repair_beside_deltas_every;
@@ -143,6 +146,7 @@ void Deltas::on_ack(core::NodeId peer, const gossip::DeltaAck& ack) {
   const auto found = chains_.find(peer);
   if (found == chains_.end()) return;
   auto& chain = found->second;
+  if (ack.until == core::Hlc{}) return;  // It would match a delta that awaits its snapshot.
   if (!chain.in_flight || chain.in_flight->held.until != ack.until) return;
   if (!ack.is_held || !is_valid(chain)) return end_chain(peer);
   const auto [held, since] = *std::exchange(chain.in_flight, std::nullopt);
@@ -169,6 +173,8 @@ Deltas::Chain* Deltas::continued_by(core::NodeId peer, const gossip::Delta& delt
 
 void Deltas::on_delta(core::NodeId peer, gossip::Delta delta, bool is_allowed) {
   if (!is_allowed || rumours_.receiver().refuses()) return reject(peer, delta);
+  // A peer that does not wait for acknowledgements must not fill the memory.
+  if (!merging_.insert(peer).second) return reject(peer, delta);
   keep_log();
   auto records = std::exchange(delta.records, {});
   auto* const chain = continued_by(peer, delta);
@@ -186,6 +192,7 @@ void Deltas::on_delta(core::NodeId peer, gossip::Delta delta, bool is_allowed) {
   auto finish = [this, peer, number = chain != nullptr ? chain->number : 0, count = records.size(),
                  heads = log_.heads_of(records),
                  delta = std::move(delta)](replica::Merger::Merged merged) mutable {
+    merging_.erase(peer);
     shared_.counters.exchanged_in += merged.taken;
     shared_.counters.exchanged_known += count - std::min(count, merged.taken + merged.refused);
     log_.on_held_by(peer, heads);

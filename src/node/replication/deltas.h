@@ -11,13 +11,14 @@
 //                                             ─DeltaAck─▶
 //
 // Each delta is a proof for its direction: the receiver then holds all that the sender held. A
-// chain knows no exceptions. It ends at the first record that is refused, at a change of the
-// roster, or if a side has too many changes. Repairs then take over, and may start a new one. They
-// also run every few minutes beside the deltas, so that no chain goes unchecked.
+// chain knows no exceptions. It ends at the first record that is refused or lost, at a change of
+// the roster, or if a side has too many changes. Repairs then take over, and may start a new one.
+// They also run every few minutes beside the deltas, so that no chain goes unchecked.
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "core/function_ref.h"
 #include "gossip/messages.h"
@@ -66,6 +67,7 @@ class Deltas {
     std::uint64_t number;  // Tells callbacks whether this is still their chain.
     FrontierEpoch epoch;
     core::Hlc horizon;  // Of the first repair.
+    core::Hlc began;    // The end of that repair's cut.
     core::Instant repaired_at;
     Held ours;    // By the peer.
     Held theirs;  // By this node.
@@ -97,6 +99,7 @@ class Deltas {
   RumourTraffic& rumours_;
   const FrontierGossip& frontier_gossip_;
   std::map<core::NodeId, Chain> chains_;
+  std::set<core::NodeId> merging_;  // The peers of which a delta is being merged.
   std::uint64_t chains_begun_ = 0;
   core::Instant logs_until_{};
 };
