@@ -12,12 +12,15 @@
 //                                            a costly repair ▼ │ equal roots, or a minute   │
 //                                                      left to repair ◀──a costly repair────┘
 //
+// If deltas (delta_log.h) have carried the link before and can continue, the side that lags takes
+// the two arrows to "left to repair" at once. Each slow delta then starts the minute again.
+//
 // A repair is *partial* if concurrent deletes or conflicts keep it from proving that the nodes are
 // in sync, so that it needs another one (stability/coverage.h). It is *costly* if it is partial, or
 // if it is slow and resends the frequently written keys that rumours are sending, too.
 //
 // The state affects only when messages are sent. What counts as a proof is the same on any link:
-// equal roots, or a repair after which each node holds all that the other held at its cut.
+// equal roots, or a repair or delta after which a node holds all that the other held at its cut.
 
 #include <cstdint>
 #include <optional>

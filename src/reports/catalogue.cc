@@ -447,7 +447,7 @@ constexpr Metric all_metrics[] = {
           counter<&Counters::sessions_failed>),
     total(
         "coverage_proofs",
-        "Repairs that confirmed, despite ongoing writes, that a peer was not missing any records.",
+        "Repairs and deltas that confirmed, despite ongoing writes, that no records were missing.",
         counter<&Counters::coverage_proofs>),
     total("compares", "Comparisons started by diff.", counter<&Counters::compares>),
     total("exchanged_in", {"exchange_records", "direction=in"}, "Records transferred by repair.",
