@@ -29,8 +29,8 @@ void DeltaLog::on_change(const ports::Change& change, core::Hlc now) {
   using Kind = ports::Change::Kind;
   // The record that has ended this one was stored, too, and has the same effect on the peer.
   if (change.kind == Kind::removal || change.kind == Kind::withdrawn) return erase(change.key);
-  if (!change.is_write() || change.is_overwritten) return;
-  if (change.is_stubbing) return;  // The version stays the same.
+  // A stub is no new version. But it may overwrite one in the same batch, so that must be logged.
+  if (!change.is_write() || change.is_stubbing) return;
 
   erase(change.key);
   const auto stored_at = std::max(now, change.after.made().hlc);
