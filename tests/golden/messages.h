@@ -239,6 +239,9 @@ inline std::vector<NamedFrame> frames() {
   add("gossip/stream_entry", gossip::Rumours{.records = {entry}});
   add("gossip/rumour_echo", gossip::RumourEcho{94, true});
   add("gossip/covered", gossip::Covered{95, {96}, {97}, {{{12}, {"\x05"}}, {{11}}}, true, true});
+  add("gossip/delta",
+      gossip::Delta{{118}, {119}, {120}, {{{12}, {"\x05"}}, {{11}}}, 121, {122}, true, records()});
+  add("gossip/delta_ack", gossip::DeltaAck{{119}, true});
   add("node/survey_of_frontiers", node::Survey{.requester = {98}, .wants_frontiers = true});
   add("node/survey_reply_of_frontiers",
       node::SurveyReply{.requester = {98}, .frontiers = {{2, 99}}});

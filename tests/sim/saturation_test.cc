@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "sim/checkers.h"
 #include "sim/fleet.h"
 #include "sim/world.h"
 
@@ -124,6 +125,50 @@ TEST_CASE("keys that take 17 s to send and are always overwritten delay no purge
   // Each key is written every 4 s. The promised lag is 10 s plus twice the time to send them.
   CHECK(oldest_ms <= 4'000 + 10'000 + 2 * 17'000);
   CHECK(fleet.count([](Host& host) { return host.status()->tombstones > 0; }) == 0);
+}
+
+TEST_CASE("no delta is a proof while one of the sender's records cannot be stored") {
+  Fleet fleet{{.hosts = 2, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  fleet.network().narrow(1);
+  std::size_t turn = 0;
+  const auto write_until = [&](const auto& is_done) {
+    for (auto left = 300'000ms; left > 0s && !is_done(); left -= 20ms, ++turn) {
+      fleet.write_large(1, turn % 200, 1'000);
+      fleet.run_for(20ms);
+    }
+    return is_done();
+  };
+  // Only one record has this size. It is damaged on every path.
+  constexpr std::size_t marked_bytes = 77;
+  bool damages = true;
+  std::size_t damaged_deltas = 0;
+  std::size_t held_deltas = 0;
+  fleet.alter_frame = [&](std::size_t to, node::Frame& frame) {
+    const auto* const ack = std::get_if<gossip::DeltaAck>(&frame.body);
+    if (to == 1 && ack != nullptr && ack->is_held) ++held_deltas;
+    const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+    for (const auto& one : rumours ? std::span{*rumours->records} : given_records(frame)) {
+      if (!damages || one.record.value.size() != marked_bytes) continue;
+      const_cast<core::Record&>(one.record).value = "damaged";
+      damaged_deltas += std::holds_alternative<gossip::Delta>(frame.body);
+    }
+  };
+  REQUIRE(write_until([&] { return held_deltas > 0; }));
+
+  fleet.write_large(1, 1'000, marked_bytes);
+  REQUIRE(write_until([&] { return damaged_deltas > 0; }));
+  held_deltas = 0;
+  const auto proofs = [&] { return fleet.host(0).status()->counters.coverage_proofs; };
+  const auto proofs_before = proofs();
+  const auto end = fleet.now() + 2min;
+  write_until([&] { return fleet.now() >= end; });
+  CHECK(held_deltas == 0);
+  CHECK(proofs() == proofs_before);
+
+  damages = false;
+  CHECK(write_until([&] { return held_deltas > 0; }));
 }
 
 // As through a proxy, the hosts' kernels report almost no round-trip time.

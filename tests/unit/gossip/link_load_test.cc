@@ -59,6 +59,11 @@ TEST_CASE("each event moves a link along the diagram of its load") {
       {draining, 1s, L::RepairTraffic{}, draining},
       {draining, 1s, L::RepairTraffic{.will_be_partial = true}, left_to_repair},
       {draining, 1s, partial_repair, left_to_repair},
+      {light, 0s, L::DeltasPossible{}, light},
+      {full, 0s, L::DeltasPossible{}, full},
+      {saturated, 0s, L::DeltasPossible{}, left_to_repair},
+      {draining, 1s, L::DeltasPossible{}, left_to_repair},
+      {saturated, 0s, L::DeltaDelivered{1min}, saturated},
       {left_to_repair, 1s, L::RumoursWanted{}, saturated},
       {left_to_repair, 59s, long_backlog, left_to_repair},
       {left_to_repair, 60s, long_backlog, saturated},
@@ -122,6 +127,25 @@ TEST_CASE("only a slow repair extends the time for which a link is left to repai
     link.on(L::Tick{}, start + 70s);
     CHECK(link.state(start + 70s) == (cuts == 16 ? left_to_repair : full));
   }
+}
+
+TEST_CASE("only the side that lags gives up its rumours for deltas") {
+  auto link = link_that_is(saturated);
+  link.on(L::Coalescing{start}, start);
+  link.on(L::PeerCoalesced{}, start);
+  link.on(L::DeltasPossible{}, start);
+  CHECK(link.state(start) == saturated);
+}
+
+TEST_CASE("a slow delta extends the pause of rumours, and a fast one lets it run out") {
+  const auto state_after = [](core::Duration took) {
+    auto link = link_that_is(left_to_repair);
+    link.on(L::DeltaDelivered{took}, start + 30s);
+    link.on(L::Tick{}, start + 60s);
+    return link.state(start + 60s);
+  };
+  CHECK(state_after(10s) == left_to_repair);
+  CHECK(state_after(1s) == saturated);
 }
 
 TEST_CASE("rumours and repairs take turns on a saturated link whose last proof was a repair") {

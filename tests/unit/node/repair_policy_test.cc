@@ -36,6 +36,8 @@ TEST_CASE("the first rule that applies decides whether a repair runs") {
        {wait, no_progress}},
       {{.sync_problem = SyncProblem::both_behind, .backoff = 1ns}, {wait, no_progress}},
       {{.sync_problem = SyncProblem::no_space}, {start, due}},
+      {{.has_deltas = true, .is_within_round = true}, {skip, left_to_deltas}},
+      {{.has_deltas = true, .mismatch = Mismatch{}}, {skip, left_to_deltas}},
       {{.is_within_round = true, .is_before_last_repair = true}, {skip, within_round}},
       {{.backoff = 1s, .is_before_last_repair = true}, {skip, cut_too_early}},
       {{.backoff = 1s, .mismatch = Mismatch{.is_peer_catching_up = true}}, {skip, left_to_rumours}},
