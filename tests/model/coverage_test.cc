@@ -1,7 +1,8 @@
 // A model of proofs without equal roots: four hosts in a chain, with the real Stability and
 // Coverage. Hosts write a string, a field, and the delete of that field's key. Any rumour may be
 // lost. Repairs take one step at a time: they change their cut, move only the newest versions, and
-// meet refusals.
+// meet refusals. A finished repair starts a chain of deltas in each direction, as in
+// node/replication/deltas.h.
 
 #include "stability/coverage.h"
 
@@ -34,6 +35,21 @@ constexpr std::size_t writes_max = 63;
 
 Writes only(std::size_t write) { return Writes{1} << write; }
 
+// The rules of deltas. A walk may leave one of them out.
+enum class DeltaRule {
+  none,
+  begins_at_cut,     // A chain begins at the cut of its repair, not at the end.
+  by_storing,        // A delta selects records by when they were stored, not by their stamps.
+  from_snapshot,     // The next one continues from its snapshot, not from its acknowledgement.
+  proves_its_cut,    // It proves the newest cut at its snapshot, not at its arrival.
+  ends_at_refusal,   // A refused record ends the chain.
+  rests_on_arrival,  // Its frontiers are passed on only at a cut that contains its records.
+};
+
+// Orders the events within a cut.
+using Moment = std::pair<Cut, std::size_t>;
+Moment moment_after(Cut cut) { return {{cut.second + 1}, 0}; }
+
 struct Write {
   std::size_t host = 0;
   Key key = text;
@@ -46,6 +62,20 @@ struct Host {
   Cut removed_at{};
   std::array<std::optional<Cut>, writes_max + 1> ended{};  // Of the fields that it has removed.
   std::array<stability::Coverage, host_count> coverage{};
+  std::array<Moment, key_count> stored_at{};  // Of the newest version.
+};
+
+struct Delta {
+  Moment until;
+  Cut cut;
+  std::vector<Cut> frontier;
+  std::vector<std::size_t> unmerged{};
+};
+
+// The deltas from one host to a neighbour.
+struct Deltas {
+  Moment from;
+  std::optional<Delta> in_flight{};
 };
 
 // Between the hosts `left` and `left + 1`.
@@ -60,7 +90,7 @@ struct Repair {
 
 class Chain {
  public:
-  Chain() {
+  explicit Chain(DeltaRule left_out = DeltaRule::none) : left_out_{left_out} {
     stability::MembershipHistory members;
     for (std::size_t host = 0; host < host_count; ++host)
       members.add(stability::MembershipInterval{.id = id_of(host)});
@@ -82,6 +112,8 @@ class Chain {
   }
   void deliver(std::size_t write, std::size_t host) {
     auto& here = hosts_[host];
+    const auto key = writes_[write].key;
+    if (write > met(host, key, now_)) here.stored_at[key] = next_moment();
     here.met |= only(write);
     const auto deleted_by = met(host, base, now_);
     if (met(host, field, now_) > deleted_by) return;
@@ -130,6 +162,30 @@ class Chain {
     if (repairs_[left]) repairs_[left]->cut = newest_cut();
   }
 
+  // Takes a snapshot, merges one of its records, or confirms it. Nothing happens without a chain.
+  void delta_step(std::size_t sender, std::size_t receiver, bool refuses = false) {
+    auto& deltas = deltas_[sender][receiver];
+    if (!deltas) return;
+    auto& delta = deltas->in_flight;
+    if (!delta) {
+      delta = snapshot(sender, deltas->from);
+    } else if (delta->unmerged.empty()) {
+      const auto cut = holds(DeltaRule::proves_its_cut) ? delta->cut : newest_cut();
+      const auto ended = holds(DeltaRule::rests_on_arrival) ? now_ : cut;
+      hosts_[receiver].stability.on_covered(id_of(sender), {cut, ended, delta->frontier});
+      deltas = {.from = holds(DeltaRule::from_snapshot) ? delta->until : next_moment()};
+    } else if (refuses && holds(DeltaRule::ends_at_refusal)) {
+      deltas.reset();
+    } else {
+      if (!refuses) deliver(delta->unmerged.back(), receiver);
+      delta->unmerged.pop_back();
+    }
+  }
+  void send_delta(std::size_t sender, std::size_t receiver) {
+    do delta_step(sender, receiver);
+    while (deltas_[sender][receiver].value().in_flight);
+  }
+
   // Each host has met every write below its frontiers, or one that has replaced it.
   std::string broken() const {
     for (std::size_t host = 0; host < host_count; ++host) {
@@ -152,6 +208,8 @@ class Chain {
 
  private:
   static core::NodeId id_of(std::size_t host) { return {host + 1}; }
+  bool holds(DeltaRule rule) const { return rule != left_out_; }
+  Moment next_moment() { return {now_, ++moments_}; }
 
   // The newest write of the key up to this cut that the host has met; 0: none.
   std::size_t met(std::size_t host, Key key, Cut cut) const {
@@ -170,6 +228,19 @@ class Chain {
     return ended && *ended <= cut ? 0 : write;
   }
 
+  // A delta contains the successors on which frontiers rest, so it may carry all of them.
+  Delta snapshot(std::size_t host, Moment from) {
+    Delta delta{next_moment(), newest_cut(), hosts_[host].stability.frontier()};
+    for (const auto key : {text, base, field}) {
+      const auto write = shown(host, key, now_);
+      if (write == 0) continue;
+      const bool is_new = holds(DeltaRule::by_storing) ? hosts_[host].stored_at[key] >= from
+                                                       : writes_[write].cut >= from.first;
+      if (is_new) delta.unmerged.push_back(write);
+    }
+    return delta;
+  }
+
   void finish(std::size_t left, const Repair& repair) {
     if (!core::meets(Guard::cover_without_refusal, !repair.has_refused)) return;
     const auto cut = core::holds(Guard::cover_first_cut) ? repair.first_cut : repair.cut;
@@ -180,6 +251,10 @@ class Chain {
       const auto proven =
           host.coverage[peer].on_finished({cut, now_, repair.frontiers[1 - side], is_partial});
       if (proven) host.stability.on_covered(id_of(peer), *proven);
+      // Even a partial repair starts a chain. A running one is not affected.
+      auto& deltas = deltas_[left + side][peer];
+      const auto from = holds(DeltaRule::begins_at_cut) ? moment_after(cut) : next_moment();
+      if (!deltas) deltas = {.from = from};
     }
   }
 
@@ -203,15 +278,20 @@ class Chain {
     return {};
   }
 
+  DeltaRule left_out_;
   Cut now_{100};
+  std::size_t moments_ = 0;
   std::vector<Write> writes_{1};
   std::vector<Host> hosts_;
   std::array<std::optional<Repair>, host_count - 1> repairs_;
+  // By sender and receiver.
+  std::array<std::array<std::optional<Deltas>, host_count>, host_count> deltas_;
 };
 
-std::string walk(std::uint64_t seed) {
+// None: the walk has no deltas.
+std::string walk(std::uint64_t seed, std::optional<DeltaRule> left_out) {
   core::Prng prng{seed};
-  Chain chain;
+  Chain chain{left_out.value_or(DeltaRule::none)};
   const auto write_chance = 1 + prng.below(12);
   for (int step = 0; step < 400; ++step) {
     const auto left = prng.below(host_count - 1);
@@ -229,6 +309,8 @@ std::string walk(std::uint64_t seed) {
                           {chain.newest_cut().second - prng.below(3)});
     } else if (dice < 40) {
       chain.use_newer_cut(left);
+    } else if (left_out && dice >= 60) {
+      chain.delta_step(left + side, left + 1 - side, dice < 62);
     } else {
       chain.repair_step(left, dice < 43);
     }
@@ -238,9 +320,9 @@ std::string walk(std::uint64_t seed) {
   return {};
 }
 
-std::string first_broken() {
+std::string first_broken(std::optional<DeltaRule> left_out = {}) {
   for (const auto seed : seeds_of_walks(10'000)) {
-    if (auto broken = walk(seed); !broken.empty()) return broken;
+    if (auto broken = walk(seed, left_out); !broken.empty()) return broken;
   }
   return {};
 }
@@ -256,6 +338,32 @@ TEST_CASE("without one rule of coverage, a frontier does") {
     CHECK_MESSAGE(first_broken() != "", "guard ", static_cast<int>(guard));
     core::left_out = Guard::none;
   }
+}
+
+TEST_CASE("with deltas beside the repairs, no frontier passes a write that its host lacks") {
+  CHECK(first_broken(DeltaRule::none) == "");
+}
+
+TEST_CASE("without one rule of deltas, a frontier does") {
+  using enum DeltaRule;
+  for (const auto rule : {begins_at_cut, by_storing, from_snapshot, proves_its_cut, ends_at_refusal,
+                          rests_on_arrival}) {
+    CHECK_MESSAGE(first_broken(rule) != "", "rule ", static_cast<int>(rule));
+  }
+}
+
+TEST_CASE("the first delta proves what a partial repair could not, for its own direction") {
+  Chain chain;
+  chain.write(0, field);
+  chain.tick();
+  const auto cut = chain.newest_cut();
+  chain.write(0, base);
+  chain.repair(0);
+  CHECK(chain.frontier(1, 0) < cut);
+  chain.send_delta(0, 1);
+  CHECK(chain.frontier(1, 0) == cut);
+  CHECK(chain.frontier(0, 1) < cut);
+  CHECK(chain.broken() == "");
 }
 
 TEST_CASE("a frontier that rests on a successor is passed on only with that successor") {
