@@ -54,9 +54,14 @@ class FrontierGossip {
   }
   // The frontier to pass on with a root at this cut.
   std::vector<gossip::Level> levels_at(core::Cut cut, const stability::Stability& stability) const {
-    constexpr std::uint64_t detailed_step = 5;  // All levels together span 40 s.
-    return levels_of(stability.frontier_at(cut),
-                     is_surveyed(cut) ? detailed_step : stability.step_seconds());
+    return levels_of(stability.frontier_at(cut), step_at(cut, stability));
+  }
+  // The same for a delta. It also contains the later versions on which a frontier may rest.
+  std::vector<gossip::Level> levels_of_snapshot(core::Cut cut,
+                                                const stability::Stability& stability) const {
+    auto cuts = stability.frontier();
+    for (auto& one : cuts) one = std::min(one, cut);
+    return levels_of(cuts, step_at(cut, stability));
   }
 
   // Rounds the cuts down to steps of the horizon, except for the least ones.
@@ -124,6 +129,11 @@ class FrontierGossip {
     std::vector<gossip::Level> acknowledgements;  // The last ones on a metered link.
     core::Cut repeat_at;
   };
+
+  std::uint64_t step_at(core::Cut cut, const stability::Stability& stability) const {
+    constexpr std::uint64_t detailed_step = 5;  // All levels together span 40 s.
+    return is_surveyed(cut) ? detailed_step : stability.step_seconds();
+  }
 
   core::Cut needed_until_;
   core::Cut surveyed_until_;

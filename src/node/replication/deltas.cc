@@ -17,7 +17,11 @@ void Deltas::on_repaired(core::NodeId peer, core::Cut cut) {
   if (!storage_.are_all_upgraded) return;  // Release 0.4 knows no deltas.
   const auto found = chains_.find(peer);
   if (found != chains_.end() && found->second.used_at && is_valid(found->second)) {
-    found->second.repaired_at = clock_.instant();
+    // The peer may have ended its half of the chain, and then begins a new one at this cut.
+    auto& chain = found->second;
+    chain.repaired_at = clock_.instant();
+    chain.ours.until = std::max(chain.ours.until, core::end_of(cut));
+    chain.theirs.until = std::max(chain.theirs.until, core::end_of(cut));
     return;
   }
   // A partial repair proves no cut yet.
@@ -129,7 +133,7 @@ void Deltas::send_delta(core::NodeId peer, Chain& chain) {
   gossip::Delta delta{.from = chain.ours.until,
                       .until = held.until,
                       .cut = held.cut,
-                      .frontier = frontier_gossip_.levels_at(held.cut, stability),
+                      .frontier = frontier_gossip_.levels_of_snapshot(held.cut, stability),
                       .roster_hash = stability.roster_hash(),
                       .horizon = stability.horizon(),
                       .wants_answer = rumours_.load_of(peer) == gossip::Load::left_to_repair,
@@ -150,7 +154,7 @@ void Deltas::on_ack(core::NodeId peer, const gossip::DeltaAck& ack) {
   if (!chain.in_flight || chain.in_flight->held.until != ack.until) return;
   if (!ack.is_held || !is_valid(chain)) return end_chain(peer);
   const auto [held, since] = *std::exchange(chain.in_flight, std::nullopt);
-  chain.ours = held;
+  chain.ours = {.until = std::max(chain.ours.until, held.until), .cut = held.cut};
   chain.used_at = clock_.instant();
   rumours_.on_delta_delivered(peer, clock_.instant() - since);
   progress_.record(peer, DeliveredDelta{.cut = held.cut, .in_sync_at = chain.in_sync_at()});
@@ -207,7 +211,7 @@ void Deltas::on_delta(core::NodeId peer, gossip::Delta delta, bool is_allowed) {
 void Deltas::confirm(core::NodeId peer, std::uint64_t number, const gossip::Delta& delta) {
   auto* const chain = find(peer, number);
   if (chain == nullptr) return reject(peer, delta);
-  chain->theirs = {.until = delta.until, .cut = delta.cut};
+  chain->theirs = {.until = std::max(chain->theirs.until, delta.until), .cut = delta.cut};
   chain->owes_answer |= delta.wants_answer;
   shared_.send_frame(peer, gossip::DeltaAck{.until = delta.until, .is_held = true});
   ++shared_.counters.coverage_proofs;
