@@ -157,6 +157,8 @@ void Fleet::call(std::size_t host, const core::Bytes& key,
     body(records);
     return core::Bytes{};
   };
+  // Until the store takes the write, the hosts would otherwise still count as equal.
+  if (hosts_[host]->is_up()) last_stamp_ = std::max(last_stamp_, hosts_[host]->node_time());
   hosts_[host]->deliver(std::move(call));
 }
 
