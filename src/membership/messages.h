@@ -62,7 +62,11 @@ enum class Role : std::uint8_t {
   temporary_hub,  // A spoke that stands in while no hub is reachable. Never stored.
 };
 
+// A temporary hub is a hub for the choice of links, and a spoke for whatever outlasts the outage.
 constexpr Role acting_role(Role role) { return role == Role::temporary_hub ? Role::hub : role; }
+constexpr Role permanent_role(Role role) {
+  return role == Role::temporary_hub ? Role::spoke : role;
+}
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
 // incarnation replaces an older one, and only the member itself raises it. Incarnations are

@@ -55,7 +55,7 @@ bool has_no_cluster(const node::Status& status, const membership::Roster& roster
 }
 
 bool is_spoke(const node::MemberStatus& member) {
-  return member.role == membership::Role::spoke || member.role == membership::Role::temporary_hub;
+  return membership::permanent_role(member.role) == membership::Role::spoke;
 }
 
 bool acts_as_spoke(const node::Status& status) {

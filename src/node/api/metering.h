@@ -9,8 +9,7 @@
 namespace starling::node {
 
 namespace limits {
-// A link whose shortest round trip is this long has left the local network. Wi-Fi reaches 2 to 5
-// ms.
+// A link whose shortest round trip is this long has left the local network. Wi-Fi needs 2 to 5 ms.
 inline constexpr auto metered_round_trip = std::chrono::milliseconds{10};
 }
 

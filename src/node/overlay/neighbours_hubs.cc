@@ -24,13 +24,12 @@ Role Neighbours::role_of(core::NodeId id) const {
   const auto* const member = members_.members().find(id);
   if (member == nullptr) return Role::unknown;
   // Otherwise a temporary hub that was switched off would be dialled like an office.
-  return member->is_gone() ? permanent_role_of(id) : acting_role(member->role);
+  return member->is_gone() ? permanent_role(member->role) : acting_role(member->role);
 }
 
 Role Neighbours::permanent_role_of(core::NodeId id) const {
   const auto* const member = members_.members().find(id);
-  if (member == nullptr) return Role::unknown;
-  return member->role == Role::temporary_hub ? Role::spoke : member->role;
+  return member == nullptr ? Role::unknown : permanent_role(member->role);
 }
 
 bool Neighbours::is_remote_spoke(core::NodeId id) const {
