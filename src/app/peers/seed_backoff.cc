@@ -25,7 +25,7 @@ void SeedBackoff::begin_round(core::Instant now) {
 }
 
 void SeedBackoff::end_round(std::span<const SeedAnswer> answers,
-                            const std::set<std::string>& connected, const Asker& asker,
+                            const std::set<std::string>& connected, const Situation& situation,
                             core::Instant now) {
   // The next round begins when the first pause ends.
   std::optional<core::Instant> first_retry;
@@ -35,8 +35,8 @@ void SeedBackoff::end_round(std::span<const SeedAnswer> answers,
   for (const auto& answer : standing_) note_pause(answer);
   for (const auto& answer : answers) {
     if (!connected.contains(answer.address)) continue;
-    if (answer.kind == SeedAnswer::Kind::reported && !asker.is_outside) continue;
-    on_in_vain(answer, asker, now);
+    if (answer.kind == SeedAnswer::Kind::reported && !situation.is_outside) continue;
+    on_futile_probe(answer, situation, now);
     note_pause(answer);
   }
   held_until_ = first_retry.value_or(now);
@@ -48,13 +48,14 @@ void SeedBackoff::end_round(std::span<const SeedAnswer> answers,
     held_until_ = std::min(held_until_, now + limits::seed_down_pause_most);
 }
 
-void SeedBackoff::on_in_vain(const SeedAnswer& answer, const Asker& asker, core::Instant now) {
-  const bool is_final = answer.kind == SeedAnswer::Kind::refused || asker.is_forgotten;
+void SeedBackoff::on_futile_probe(const SeedAnswer& answer, const Situation& situation,
+                                  core::Instant now) {
+  const bool is_final = answer.kind == SeedAnswer::Kind::refused || situation.is_forgotten;
   const pacing::RefusalBackoff::Refusal refusal{
-      .cause = fmt::format("{} {} {} {}", asker.need, std::to_underlying(answer.kind),
+      .cause = fmt::format("{} {} {} {}", situation.need, std::to_underlying(answer.kind),
                            answer.report.run, std::to_underlying(answer.report.stage)),
       .is_temporary = !is_final,
-      .shares = asker.has_members ? 2U : 1U};
+      .shares = situation.has_members ? 2U : 1U};
   refusals_.on_refused(answer.address, refusal, now);
   // Acting on a member's report costs another handshake, so it must not be repeated.
   if (!is_report_of_member(answer)) standing_.push_back(answer);

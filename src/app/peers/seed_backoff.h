@@ -23,7 +23,7 @@ namespace starling::app {
 class SeedBackoff {
  public:
   // The state of the node that asks.
-  struct Asker {
+  struct Situation {
     std::uint8_t need = 0;  // Why it asks. Another value starts again with short pauses.
     // It has no link and cannot found a cluster, or was forgotten. Unless a report gets such a node
     // in, it is as good as a refusal.
@@ -37,7 +37,8 @@ class SeedBackoff {
   const std::vector<membership::SeedAnswer>& skipped() const { return skipped_; }
   // `answers`: of the seeds that were asked. `connected`: those that accepted the connection.
   void end_round(std::span<const membership::SeedAnswer> answers,
-                 const std::set<std::string>& connected, const Asker& asker, core::Instant now);
+                 const std::set<std::string>& connected, const Situation& situation,
+                 core::Instant now);
   // The next round must not begin earlier.
   core::Instant held_until() const { return held_until_; }
 
@@ -48,7 +49,8 @@ class SeedBackoff {
   void forget_refusals() { refusals_ = pacing::RefusalBackoff{limits::seed_refused_pause_most}; }
 
  private:
-  void on_in_vain(const membership::SeedAnswer& answer, const Asker& asker, core::Instant now);
+  void on_futile_probe(const membership::SeedAnswer& answer, const Situation& situation,
+                       core::Instant now);
 
   pacing::RefusalBackoff refusals_{limits::seed_refused_pause_most};
   std::vector<membership::SeedAnswer> standing_;

@@ -126,7 +126,7 @@ bool SeedService::needs_source(const node::Status& status) const {
          roster.forgotten_count() == 0;
 }
 
-SeedBackoff::Asker SeedService::asker_of(const node::Status& status) const {
+SeedBackoff::Situation SeedService::situation_of(const node::Status& status) const {
   const auto& settings = parts_.settings;
   // Founders must notice each other soon, however late the last one starts.
   const bool may_found = (need_ == Need::cluster || needs_source(status)) &&
@@ -263,7 +263,7 @@ void SeedService::on_round(SeedRound::Answers answers) {
   on_status(status);
   awaits_dns_ = status.readiness == node::Readiness::searching && status.uptime < stale_dns_wait &&
                 round_->suspects_stale_dns();
-  backoff_.end_round(answers, round_->connected(), asker_of(status), parts_.loop.now().instant);
+  backoff_.end_round(answers, round_->connected(), situation_of(status), parts_.loop.now().instant);
   round_.reset();
   std::ranges::copy(backoff_.skipped(), std::back_inserter(answers));
   const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {

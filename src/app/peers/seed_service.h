@@ -52,7 +52,7 @@ class SeedService {
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
   bool needs_source(const node::Status& status) const;
-  SeedBackoff::Asker asker_of(const node::Status& status) const;
+  SeedBackoff::Situation situation_of(const node::Status& status) const;
   bool may_return_by_key(const membership::SeedReport& report);
   void watch_absentees(const node::Status& status);
   void ask_at(core::Instant at);

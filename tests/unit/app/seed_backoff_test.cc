@@ -29,7 +29,7 @@ struct Newcomer {
       answers.push_back(seed);
       if (seed.kind != Kind::unreachable) connected.insert(seed.address);
     }
-    backoff.end_round(answers, connected, asker, now);
+    backoff.end_round(answers, connected, situation, now);
     now = std::max(now + 5s, backoff.held_until());
   }
   // How often each seed is asked in the ten hours after the first day.
@@ -42,7 +42,7 @@ struct Newcomer {
   }
 
   SeedBackoff backoff;
-  SeedBackoff::Asker asker{.is_outside = true};
+  SeedBackoff::Situation situation{.is_outside = true};
   std::vector<SeedAnswer> seeds;
   std::map<std::string, int> asked;
   core::Instant now{core::Duration{1h}};
@@ -77,7 +77,7 @@ TEST_CASE_FIXTURE(Newcomer, "a member that is not ready sets the pace for all se
 }
 
 TEST_CASE_FIXTURE(Newcomer, "founders ask each other without long pauses") {
-  asker.is_outside = false;
+  situation.is_outside = false;
   add_seed("founder", Kind::reported, Stage::waiting);
   CHECK(later_questions()["founder"] == 10h / 5s);
 }
