@@ -66,6 +66,8 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes, now);
   for (const auto& one : testing::writes_of(changes)) check_not_dead(node, one);
   for (const auto& one : testing::writes_of(changes)) change(node, batch, one);
+  for (const auto& lost : changes.conflicts)
+    nodes_[node].journaled.emplace(lost.key, lost.record.head.made());
   for (const auto& record_key : changes.rescues_dropped)
     nodes_[node].rescued.erase(ports::key_at(record_key));
   for (const auto& [key, record, mark] : changes.rescues) {
@@ -443,6 +445,7 @@ void Holdings::on_renewed(core::NodeId id, core::NodeId heir) {
   if (is_known) ours.acknowledged_by_copy = newest_stamp_;
   ours.given_up = theirs.given_up;
   ours.ever_stored = theirs.ever_stored;
+  ours.journaled = theirs.journaled;
   ours.newest = theirs.newest;
   ours.durable = theirs.durable;
   ours.rescued = theirs.rescued;
@@ -635,7 +638,8 @@ bool Holdings::may_discard(core::NodeId id, const ports::Removal& removal) const
   return std::ranges::any_of(ours.roster, [&](core::NodeId member) {
     if (member == id || !nodes_.contains(member)) return false;
     const auto& theirs = nodes_.at(member);
-    return theirs.ever_stored.contains(removal.before.made()) ||
+    const auto made = removal.before.made();
+    return theirs.ever_stored.contains(made) || theirs.journaled.contains({removal.key, made}) ||
            theirs.purged.contains(removal.key);
   });
 }

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "sim/history.h"
@@ -96,7 +97,8 @@ class Holdings {
   // It has yet to show that it holds all up to its horizon, and up to its join.
   bool is_behind(core::NodeId node) const;
   // Whether the node may discard this record instead of moving it to the rescue list: it is behind
-  // and low on disk space, and another member has held the record or has purged its key.
+  // and low on disk space, and another member has held the record, has journaled it as a loser, or
+  // has purged its key.
   bool may_discard(core::NodeId node, const ports::Removal& removal) const;
   core::Hlc horizon_of(core::NodeId node) const;
   // Records of absent ids that have arrived after a later delete or TTL was purged, by their keys.
@@ -141,6 +143,8 @@ class Holdings {
     bool is_destroyed = false;
     bool may_purge_early = false;
     std::set<core::Stamp> ever_stored;
+    // By key and stamp. A write that loses on arrival is never stored.
+    std::set<std::pair<core::Bytes, core::Stamp>> journaled;
     std::map<core::NodeId, core::Hlc> newest_from;  // By origin; only what came above the horizon.
     // Another disk has acknowledged under this id, at most up to here.
     core::Hlc acknowledged_by_copy;

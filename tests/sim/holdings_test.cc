@@ -289,6 +289,20 @@ TEST_CASE("a value may be removed only if it goes on a rescue list") {
     bool is_lost = false;
     SUBCASE("a member has held it") { pair.hold(node_b, value_at(at(1))); }
     SUBCASE("no member has") { is_lost = true; }
+    const auto journal = [&](const core::Bytes& lost_key, const core::Stamp& loser) {
+      ports::Batch batch;
+      batch.conflicts.push_back({lost_key, value_at(loser), tombstone_at(at(3))});
+      pair.write(node_b, batch);
+    };
+    SUBCASE("a member has journaled it") { journal(key, at(1)); }
+    SUBCASE("a member has journaled another key of the same command") {
+      journal(core::encode_key("other"), at(1));
+      is_lost = true;
+    }
+    SUBCASE("a member has journaled another write") {
+      journal(key, at(2));
+      is_lost = true;
+    }
     pair.set(node_b, Meta::completeness, 5);
     pair.holdings.on_low_disk(node_a);
     pair.set(node_a, Meta::horizon, 5);
