@@ -37,6 +37,13 @@ bool is_returning(const Position& node, const Position& other) {
          node.membership_history.removal_reason(former->id) != RemovalReason::absent;
 }
 
+// Whether `node` was removed for a purge that has yet to reach it. If it has rejoined, then only
+// with hosts that have missed that purge, too.
+bool has_missed_purge(const Position& node, const Position& other) {
+  const auto* const former = known_former(node.self, node, other);
+  return former != nullptr && former->may_return() && node.horizon < former->returns_after;
+}
+
 // Whether this member of the returning node's roster joined there, unknown to the other members.
 bool joined_during_absence(const MembershipInterval& interval, const Position& returning,
                            const Position& member) {
@@ -72,7 +79,7 @@ MergedHistory as_kin(const Position& ours, const Position& theirs) {
 // Whether the union would put a current node behind a horizon that has moved without it.
 bool is_passed(const Position& node, const Position& other, const MembershipHistory& united) {
   // It may have become current through another absent host, but the members are authoritative.
-  if (is_returning(node, other)) return false;
+  if (is_returning(node, other) || has_missed_purge(node, other)) return false;
   const auto* const own = node.membership_history.find(node.self);
   return node.is_current && own != nullptr && united.find(node.self)->since > own->since &&
          other.horizon > own->since && core::holds(core::Guard::current_refuses);

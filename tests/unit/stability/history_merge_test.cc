@@ -100,6 +100,14 @@ TEST_CASE_FIXTURE(Return, "a returning host falls behind, even if it has become 
   CHECK(merge().membership_history.find(cat)->since == Hlc{60});
 }
 
+TEST_CASE_FIXTURE(Return, "a host that has rejoined without its purge still falls behind") {
+  shop.is_current = true;
+  shop.membership_history.add(*office.membership_history.find(bob));
+  CHECK(merge_histories(shop, office).relation == Relation::separate);
+  office.membership_history.add({.id = bob, .returns_after = {40}});
+  CHECK(merge().membership_history.find(cat)->since == Hlc{60});
+}
+
 TEST_CASE("in one history, a member unknown to the other side counts from that side's reach on") {
   auto left = standing(ann, {ann, bob}, {50});
   auto right = standing(bob, {ann, bob}, {80});
