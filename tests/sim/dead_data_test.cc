@@ -96,10 +96,14 @@ TEST_CASE("a star recovers when expired data has filled its only hub") {
   plan.knobs.sessions->key_bytes = long_key_bytes;
   plan.small_disks = {{0, small_disk_bytes}};
   for (std::size_t to = 1; to < plan.hosts; ++to) {
-    for (std::size_t from = 0; from < plan.hosts; ++from) {
+    for (std::size_t from = 1; from < plan.hosts; ++from) {
       if (from != to) plan.shut.insert({from, to});
     }
   }
+  SUBCASE("behind NAT") {
+    for (std::size_t to = 1; to < plan.hosts; ++to) plan.shut.insert({0, to});
+  }
+  SUBCASE("in a VPN with roles") { plan.has_roles = true; }
   plan.faults = {{FaultKind::away, closes_at, busy_until - closes_at, {3}}};
   const auto outcome = World{plan, false}.run();
   INFO(plan.text(), outcome.text());

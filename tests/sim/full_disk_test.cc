@@ -223,6 +223,40 @@ TEST_CASE("the shops of a full office are removed only once, whoever concludes t
   }
 }
 
+// The hub can dial its spokes, but must not wait for them to remove it. The first spoke that
+// returns meets another one before the hub, which has removed that one, too.
+TEST_CASE("the only hub of a VPN recovers when it is full") {
+  SmallDisks disks{{.hosts = 4, .hubs = 1, .is_metered = true, .keep_deletes = 24h}, {0}};
+  disks.fleet.kill(3);
+  disks.fill(0, 1, Garbage::tombstones);
+  disks.write_live(1, 100);
+  disks.write_live(2, 100);
+  disks.fleet.start(3);
+  disks.wait_for_recovery(30min);
+}
+
+// The others could neither purge nor let it return. It stays full instead (KI-455).
+TEST_CASE("a full member is not removed if it is the only path between the others") {
+  SmallDisks disks{{.hosts = 4, .keep_deletes = 24h}, {0}};
+  auto& fleet = disks.fleet;
+  for (std::size_t from = 1; from < fleet.size(); ++from) {
+    fleet.kill(from);
+    for (std::size_t to = 1; to < fleet.size(); ++to) fleet.network().shut(from, to);
+  }
+  fleet.run_for(1s);
+  fleet.start(1);
+  fleet.start(2);
+  fleet.run_for(1min);
+  disks.fill(0, 1, Garbage::tombstones);
+  disks.write_live(1, 100);
+  fleet.start(3);
+  fleet.run_for(20min);
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    CHECK(fleet.host(host).node().roster().forgotten_count() == 0);
+  fleet.host(0).set_disk_size({});
+  disks.check_recovery(10min);
+}
+
 TEST_CASE("the only office keeps its shops if another program has filled its disk") {
   SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
   auto& fleet = disks.fleet;

@@ -308,6 +308,24 @@ TEST_CASE("runs with dead data that once failed keep all promises") {
   replay(10420097, 3, true);  // A returning host introduces itself while it saves the new roster.
 }
 
+TEST_CASE("runs with full disks in a VPN with roles that once failed keep all promises") {
+  const auto replay = [](std::uint64_t seed, std::size_t hosts, Window window) {
+    const auto plan = make_plan({.seed = seed,
+                                 .hosts = hosts,
+                                 .has_history = true,
+                                 .is_metered = true,
+                                 .has_roles = true,
+                                 .has_dead_data = true,
+                                 .profile = Profile::ordinary,
+                                 .window = window});
+    for (const auto& violation : World{plan, false}.run().violations)
+      FAIL_CHECK(plan.command(), ": ", violation.detail);
+  };
+  replay(13110036, 4, Window::brief);  // A full host discards an element that has lost elsewhere.
+  replay(13110056, 4, Window::ample);  // The hub is stuck, and so is a spoke with a lower id.
+  replay(13110102, 4, Window::ample);  // The hub is stuck, and can dial its spokes.
+}
+
 TEST_CASE("an overlapping run fails if an outsider gets in") {
   const auto outcome = run(Profile::overlapping, {{FaultKind::stranger, 6s, 3s, {0}}},
                            core::Guard::other_key_refused);

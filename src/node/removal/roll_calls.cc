@@ -128,10 +128,13 @@ bool RollCalls::could_dial_us(core::NodeId id) const {
   return !neighbours_.acts_as_spoke() && !absences_.is_one_way(id);
 }
 
+// Predicts what could_dial_us() says on that member. If it were more hopeful, a stuck node would
+// wait for a removal that nobody begins.
 bool RollCalls::could_be_dialled(core::NodeId id) const {
   const auto role = neighbours_.permanent_role_of(id);
-  if (role == membership::Role::hub || neighbours_.has_dialled(id)) return true;
-  return neighbours_.is_large() && role != membership::Role::spoke;
+  // A spoke removes nobody, even if it accepts connections, as in a VPN.
+  if (role == membership::Role::spoke) return false;
+  return role == membership::Role::hub || neighbours_.is_large() || neighbours_.has_dialled(id);
 }
 
 // A member may come and go between two ticks.
@@ -210,7 +213,18 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
     if ((condition_of(id) & membership::condition::behind) != 0) return false;
     return id != self_ && seems_present(id) && could_be_dialled(id);
   });
+  // Without roles, a member may be the only path between the others, which could then never purge.
+  const bool is_partial_mesh = !neighbours_.is_large() && !neighbours_.seems_meshed() &&
+                               members_.self().role == membership::Role::unknown;
+  const auto may_be_only_path = [&](core::NodeId id) {
+    return is_partial_mesh &&
+           std::ranges::any_of(std::views::keys(contacts), [&](core::NodeId other) {
+             if (other == self_ || other == id || !seems_present(other)) return false;
+             return !shared_.links.is_up(other) && !neighbours_.is_spared(other);
+           });
+  };
   const auto blocks_purge = [&](core::NodeId id) {
+    if (may_be_only_path(id)) return false;
     return membership::blocks_purge(known,
                                     {.caller = condition_of(self_),
                                      .member = condition_of(id),
