@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -87,9 +88,14 @@ void DiffChannel::on_link_paused(core::NodeId peer) {
 
 void DiffChannel::on_link_moved(core::NodeId peer) {
   const auto now = parts_.host.instant();
-  for (const auto& [number, question] : questions_) {
-    const bool may_be_slow = !declined_ && now < question.asked_at + limits::compare_answer_timeout;
-    if (question.link == peer && may_be_slow) heard_at_ = now;
+  for (auto& [number, question] : questions_) {
+    if (question.link != peer || declined_) continue;
+    const auto waited = now - question.asked_at;
+    if (waited < limits::compare_answer_timeout) heard_at_ = now;
+    // The reply is probably on its way, and a second one would delay the next. A relay's other link
+    // may have lost it, though.
+    if (peer == member_ && waited < limits::compare_answer_timeout / 2)
+      question.due_at = std::max(question.due_at, now + limits::compare_silence_max / 4);
   }
 }
 

@@ -227,6 +227,26 @@ TEST_CASE("a comparison outlasts a lost link and lost answers, and fails after l
   }
 }
 
+TEST_CASE("a question is not repeated while a slow link may be carrying its answer") {
+  FakePair pair;
+  pair.start();
+  pair.a.frames.clear();
+  pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2"});
+  const auto questions_after = [&](core::Duration time) {
+    for (; time > 0s; time -= 1s) {
+      pair.a.pass(1s);
+      pair.a.deliver(LinkMoved{{2}});
+    }
+    return std::ranges::count_if(pair.a.frames, [](const auto& sent) {
+      return std::holds_alternative<diff::Message>(sent.frame.body);
+    });
+  };
+  const auto first = questions_after(1s);
+  CHECK(first > 0);
+  CHECK(questions_after(2min) == first);
+  CHECK(questions_after(1min) == 2 * first);
+}
+
 TEST_CASE("the number of comparisons is limited, and those of a client end with it") {
   FakeTrio trio;
   start_apart(trio);
