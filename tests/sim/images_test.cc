@@ -3,12 +3,17 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <source_location>
 #include <string>
 
 #include "core/key.h"
+#include "replica/write/collection.h"
+#include "replica/write/list.h"
+#include "replica/write/stream.h"
 #include "sim/fleet.h"
 
 namespace starling::sim::images_test {
@@ -32,6 +37,7 @@ struct Kiosk {
     set(office, "price");
     wait_until([&] { return has(kiosk, "price") && members() == 2; });
     fleet->run_for(30s);
+    if (before_imaging) before_imaging();
     fleet->kill(kiosk);
     image = fleet->host(kiosk).image();
     image_id = fleet->host(kiosk).id();
@@ -39,7 +45,11 @@ struct Kiosk {
     fleet->run_for(10s);
   }
 
-  void wait_until(const std::function<bool()>& holds) { REQUIRE(fleet->run_until(holds, 10min)); }
+  void wait_until(const std::function<bool()>& holds,
+                  std::source_location caller = std::source_location::current()) {
+    CAPTURE(caller.line());
+    REQUIRE(fleet->run_until(holds, 10min));
+  }
   void call(std::size_t host, const std::string& name,
             std::function<void(node::RecordAccess&, const core::Bytes&)> body) {
     const auto key = core::encode_key(name);
@@ -57,6 +67,27 @@ struct Kiosk {
     return std::ranges::any_of(fleet->host(host).everything().records, [&](const auto& one) {
       return one.key == core::encode_key(name) && !one.record.head.tombstone;
     });
+  }
+  // The body may run again after a cache miss.
+  template <typename Body>
+  void edit(std::size_t host, const std::string& name, Body body) {
+    call(host, name, [&](auto& records, const auto& key) { body(records.collection(key)); });
+  }
+  void increment(std::size_t host, const std::string& name) {
+    edit(host, name, [](auto& counter) { counter.add(*crdt::Decimal::parse("1")); });
+  }
+  std::string get(std::size_t host, const std::string& name) {
+    std::string value;
+    call(host, name, [&](auto& records, const auto& key) {
+      const auto* const record = records.get(key);
+      value = record == nullptr ? "" : record->value;
+    });
+    return value;
+  }
+  replica::KeyState describe(std::size_t host, const std::string& name) {
+    replica::KeyState state;
+    call(host, name, [&](auto& records, const auto& key) { state = records.describe(key); });
+    return state;
   }
   const membership::Roster& roster() { return fleet->host(office).node().roster(); }
   std::size_t members() { return roster().size(); }
@@ -78,17 +109,27 @@ struct Kiosk {
   }
 
   // The host starts with the date of the image, and writes before it has a network.
-  void boot_and_write(std::size_t host, const std::string& name) {
+  void boot_and(std::size_t host, const std::function<void()>& write) {
     const auto lag_ms = (fleet->now() - imaged_at) / 1ms;
     fleet->network().block(host, office);
     fleet->host(host).put_image(&image);
-    fleet->host(host).fail_host_check(kind);
+    if (is_reset_noticed) fleet->host(host).fail_host_check(kind);
     fleet->host(host).step_clock(-lag_ms);
     fleet->start(host);
     fleet->run_for(2s);
-    set(host, name);
+    write();
     fleet->host(host).step_clock(lag_ms);
     fleet->network().unblock(host, office);
+  }
+  void boot_and_write(std::size_t host, const std::string& name) {
+    boot_and(host, [&] { set(host, name); });
+  }
+  void wait_for_return() {
+    wait_until([&] {
+      const auto id = fleet->host(kiosk).id();
+      return id != image_id && roster().contains(id) && fleet->is_equal();
+    });
+    fleet->run_for(30s);
   }
   void work_a_day(const std::string& name) {
     boot_and_write(kiosk, name);
@@ -112,6 +153,8 @@ struct Kiosk {
     CHECK(members() == 1);
   }
 
+  std::function<void()> before_imaging;
+  bool is_reset_noticed = true;
   std::optional<Fleet> fleet;
   Host::Image image;
   membership::Image::Kind kind = membership::Image::Kind::ephemeral;
@@ -258,6 +301,16 @@ TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset of its disk is 
     fleet->start(kiosk);
   }
   wait_until([&] { return members() == 2 && roster().contains(fleet->host(kiosk).id()); });
+}
+
+TEST_CASE_FIXTURE(Kiosk, "dead ids go after forget_after, although no boot lasts that long") {
+  set_up(0, 10min);
+  for (int day = 1; day <= 5; ++day) {
+    if (day > 1) switch_off();
+    work_a_day("visit " + std::to_string(day));
+    fleet->run_for(3min);
+  }
+  CHECK_FALSE(roster().contains(image_id));
 }
 
 TEST_CASE_FIXTURE(Kiosk, "a kiosk that saves its RAM disk at shutdown survives a power cut") {

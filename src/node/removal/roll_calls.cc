@@ -34,6 +34,13 @@ std::uint64_t version_of(const membership::Roster& roster) {
   return roster.hash() ^ core::mix(roster.hash_of_keys());
 }
 
+// A new id has seen nobody yet. A host that starts from an image would otherwise measure the same
+// absences from zero at each boot, and veto those removals for good.
+membership::Absences absences_at_start(const Persisted& persisted) {
+  const bool is_new_id = persisted.identity.phase == StoredIdentity::Phase::entered;
+  return membership::Absences{is_new_id ? core::BytesView{} : persisted.absences, persisted.clock_lease};
+}
+
 }
 
 RollCalls::RollCalls(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
@@ -48,7 +55,7 @@ RollCalls::RollCalls(Shared& shared, membership::Membership& members, const Neig
       stuck_{stuck},
       joining_{joining},
       surveys_{surveys},
-      absences_{persisted.absences, persisted.clock_lease} {}
+      absences_{absences_at_start(persisted)} {}
 
 bool RollCalls::is_automatic() const {
   return shared_.options.removes_automatically && shared_.replica.storage.are_all_upgraded;
