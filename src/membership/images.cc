@@ -12,16 +12,6 @@ core::NodeId former_of(const stability::MembershipHistory& history, core::NodeId
   return interval == nullptr ? core::NodeId{} : interval->former;
 }
 
-// The ids that the store had before `id`.
-std::set<core::NodeId> ancestors_of(const stability::MembershipHistory& history, core::NodeId id) {
-  std::set<core::NodeId> ancestors;
-  // Each id is visited once, so a forged cycle ends.
-  do {
-    id = former_of(history, id);
-  } while (id && ancestors.insert(id).second);
-  return ancestors;
-}
-
 // Of several holders, the one that knows most about the image counts.
 Image find_image(const Roster& roster, core::NodeId id) {
   Image found;
@@ -81,6 +71,15 @@ Image image_on_admission(const Roster& roster, const Contact& newcomer) {
       std::ranges::any_of(std::views::values(roster.contacts()), is_earlier_boot))
     image.kind = Image::Kind::reused;
   return image;
+}
+
+std::set<core::NodeId> ancestors_of(const stability::MembershipHistory& history, core::NodeId id) {
+  std::set<core::NodeId> ancestors;
+  // Each id is visited once, so a forged cycle ends.
+  do {
+    id = former_of(history, id);
+  } while (id && ancestors.insert(id).second);
+  return ancestors;
 }
 
 bool shares_store(const stability::MembershipHistory& history, core::NodeId earlier,

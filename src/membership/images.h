@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <vector>
 
 #include "membership/roster.h"
@@ -24,6 +25,9 @@ Image valid_image(const Roster& roster, core::NodeId id);
 
 // The image with which `roster` lists a host that it is about to admit.
 Image image_on_admission(const Roster& roster, const Contact& newcomer);
+
+// The ids that the store had before `id`.
+std::set<core::NodeId> ancestors_of(const stability::MembershipHistory& history, core::NodeId id);
 
 // Whether the store of `member` is a copy of that of `earlier`, or of the same original.
 bool shares_store(const stability::MembershipHistory& history, core::NodeId earlier,

@@ -59,11 +59,7 @@ void add_all(MembershipHistory& membership_history, const Position& from, const 
   // A member that lists the node has already heard of the hosts that joined it.
   const bool returns = to.membership_history.find(from.self) == nullptr && is_returning(from, to);
   for (auto& interval : intervals) {
-    if (returns && joined_during_absence(interval, from, to)) {
-      interval.until = {};
-      interval.reason = RemovalReason::absent;
-      interval.newest = {1};  // The members have stored none of its writes.
-    }
+    if (returns && joined_during_absence(interval, from, to)) interval = never_heard_of(interval);
     interval.since = since(interval, to);
   }
   membership_history.add(intervals);

@@ -53,6 +53,15 @@ struct MembershipInterval {
   friend constexpr bool operator==(const MembershipInterval&, const MembershipInterval&) = default;
 };
 
+// The entry for an id that has been in use, but of which the members have never heard. It counts as
+// absent, and all its writes are unseen.
+constexpr MembershipInterval never_heard_of(MembershipInterval interval) {
+  interval.until = {};
+  interval.reason = RemovalReason::absent;
+  interval.newest = {1};  // Zero would mean that nothing is known.
+  return interval;
+}
+
 // Both intervals are true of one member, so only their intersection counts. Commutative,
 // associative, idempotent.
 constexpr MembershipInterval common_to(const MembershipInterval& a, const MembershipInterval& b) {

@@ -303,6 +303,54 @@ TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset of its disk is 
   wait_until([&] { return members() == 2 && roster().contains(fleet->host(kiosk).id()); });
 }
 
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that must join again keeps the writes of that boot") {
+  set_up(serial, 2min);
+  fleet->invite(twin);  // For a majority.
+  work_a_day("visit 1");
+  wait_until([&] { return members() == 3 && !roster().contains(image_id); });
+  fleet->run_for(30s);
+  switch_off();
+  wait_until([&] { return members() == 2; });
+  forget(fleet->host(twin).id(), true);
+  switch_off(twin);
+  purge("price");
+
+  check_is_locked_out();
+  fleet->rejoin(kiosk, office);
+  wait_for_return();
+  CHECK(has(office, "intruder"));
+  CHECK_FALSE(has(office, "price"));
+  switch_off();
+  work_a_day("visit 2");
+}
+
+TEST_CASE_FIXTURE(Kiosk,
+                  "a kiosk that saves its RAM disk keeps the writes of boots without a link") {
+  set_up(serial, 2min);
+  fleet->invite(twin);
+  work_a_day("visit 0");
+  wait_until([&] { return members() == 3 && !roster().contains(image_id); });
+  // The id in the image has ended, but another one keeps its key valid.
+  purge("price");
+  forget(fleet->host(twin).id(), true);
+  switch_off(twin);
+  int boots = 0;
+  SUBCASE("although another host was expelled meanwhile") { boots = 3; }
+  SUBCASE("although they are so many that it needs an invitation") { boots = 6; }
+  fleet->network().block(kiosk, office);
+  for (int day = 1; day <= boots; ++day) {
+    fleet->kill(kiosk);
+    if (day > 1) image = fleet->host(kiosk).image();
+    boot_and_write(kiosk, "visit " + std::to_string(day));
+    fleet->run_for(2s);
+  }
+  fleet->network().unblock(kiosk, office);
+  if (boots > 4) fleet->rejoin(kiosk, office);
+  wait_for_return();
+  for (int day = 1; day <= boots; ++day) CHECK(has(office, "visit " + std::to_string(day)));
+  CHECK_FALSE(has(office, "price"));
+}
+
 TEST_CASE_FIXTURE(Kiosk, "dead ids go after forget_after, although no boot lasts that long") {
   set_up(0, 10min);
   for (int day = 1; day <= 5; ++day) {

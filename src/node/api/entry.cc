@@ -77,6 +77,7 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   // A restored store has had an id in between, which the members have never seen.
   if (history.find(identity.id) || !history.find(identity.former_id))
     identity.former_id = identity.id;
+  for (const auto& id : entry.unheard_ids) history.add(stability::never_heard_of(id));
   history.add({.id = entry.id,
                .since = {core::holds(Guard::entry_since) ? 1U : 0U},
                .former = history.find(identity.former_id) ? identity.former_id : core::NodeId{}});

@@ -60,6 +60,8 @@ struct Entry {
   membership::Address inviter_address{};
   // The next start discards the keys that are dead at this reading. Zero: the store brings them.
   core::Hlc discard_dead_at{};
+  // Earlier ids of the store that the inviter has never heard of. They join the roster as absent.
+  std::vector<stability::MembershipInterval> unheard_ids{};
 };
 
 // Returns the metadata that makes a store a member of the entry's roster and marks it as behind.

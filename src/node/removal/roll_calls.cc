@@ -38,7 +38,8 @@ std::uint64_t version_of(const membership::Roster& roster) {
 // absences from zero at each boot, and veto those removals for good.
 membership::Absences absences_at_start(const Persisted& persisted) {
   const bool is_new_id = persisted.identity.phase == StoredIdentity::Phase::entered;
-  return membership::Absences{is_new_id ? core::BytesView{} : persisted.absences, persisted.clock_lease};
+  return membership::Absences{is_new_id ? core::BytesView{} : persisted.absences,
+                              persisted.clock_lease};
 }
 
 }

@@ -617,9 +617,18 @@ core::Result<void> Joining::forget_unvouched(core::NodeId peer, const membership
   const auto text = unvouched_text(unvouched, ours, theirs);
   // They are not expelled, because that would revoke the next token, which they have never seen.
   auto history = ours.membership_history();
+  auto earlier_ids = membership::ancestors_of(history, options_.id);
+  earlier_ids.merge(membership::ancestors_of(theirs.membership_history(), peer));
   for (const auto id : unvouched) {
     // If one side has never heard of it, no horizon has passed a record of its own.
     const bool is_known_to_both = ours.contains(id) && theirs.contains(id);
+    // The writes of earlier boots are as good as those of the id that has just proved its key.
+    const bool is_unheard =
+        !ours.membership_history().find(id) || !theirs.membership_history().find(id);
+    if (is_unheard && earlier_ids.contains(id) && ours.is_upgraded() && theirs.is_upgraded()) {
+      history.add(stability::never_heard_of({.id = id}));
+      continue;
+    }
     history.forget(id, is_known_to_both ? storage_.stability.known_to_all() : core::Hlc{});
   }
   STARLING_TRY(ours.follow(std::move(history)));

@@ -33,6 +33,27 @@ bool has_missed_other_expulsion(const membership::Roster& there, const membershi
   });
 }
 
+// `id` and the ids before it that the store has taken since the members last knew it. The members
+// have stored none of their writes, so they can merge those however old the stamps are.
+std::vector<stability::MembershipInterval> unheard_ids(const stability::MembershipHistory& ours,
+                                                       core::NodeId id,
+                                                       const membership::Roster& there) {
+  if (!there.is_upgraded()) return {};  // Release 0.4 cannot merge them.
+  const auto limit = membership::forgotten_max_for(RemovalReason::absent);
+  std::vector<stability::MembershipInterval> unheard;
+  // The limit also ends a forged cycle.
+  for (const auto* step = ours.find(id);
+       step != nullptr && there.forgotten_count() + unheard.size() <= limit;
+       step = ours.find(step->former)) {
+    if (const auto* const known = there.membership_history().find(step->id)) {
+      if (known->is_expelled()) return {};  // A thief may have made these writes.
+      return unheard;
+    }
+    unheard.push_back(*step);
+  }
+  return {};  // The store comes from another cluster.
+}
+
 }
 
 // ---- a new id -----------------------------------------------------------------------------------
@@ -388,6 +409,9 @@ void Joining::on_welcomed(Welcomed&& event) {
   if (event.is_return && core::holds(core::Guard::forgotten_stay))
     entry.roster = there.with(membership::Roster::of_forgotten(rosters_.newest(), there));
   if (!event.keeps_data) entry.discard_dead_at = std::max(clock_.hlc(), event.empty_at);
+  // Once a peer has listed this id, only the inviter may have missed it.
+  if (event.keeps_data && identity_.phase == Phase::entered)
+    entry.unheard_ids = unheard_ids(rosters_.newest().membership_history(), options_.id, there);
   const bool is_configured = !event.setting_hash.empty();
   auto stored = identity_;
   // In the same batch as the join, so that a crash cannot separate the two.
