@@ -36,6 +36,19 @@ bool repeats_join(const Roster& roster, const Contact& earlier, const Contact& m
          may_have_emptied_store(roster, member);
 }
 
+// The other ids that the host of `member` seems to have taken with the same former id.
+std::size_t count_sibling_ids(const Roster& roster, const Contact& member) {
+  const auto former = former_of(roster.membership_history(), member.id);
+  if (!former) return 0;
+  std::size_t count = 0;
+  for (const auto& interval : roster.membership_history().intervals()) {
+    if (interval.former != former || interval.id == member.id) continue;
+    const auto* const sibling = roster.find(interval.id);
+    if (sibling == nullptr || may_share_host(*sibling, member)) ++count;
+  }
+  return count;
+}
+
 std::size_t count_absent_namesakes(const Roster& roster, const Contact& member) {
   return static_cast<std::size_t>(
       std::ranges::count(roster.valid_return_keys(), member.name, &ReturnKey::name));
@@ -119,20 +132,19 @@ std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Cont
   return ids;
 }
 
+bool has_reused_store(const Roster& roster, const Contact& member) {
+  return count_sibling_ids(roster, member) > 0;
+}
+
 std::size_t count_earlier_ids(const Roster& roster, const Contact& member) {
   if (may_have_emptied_store(roster, member)) return count_absent_namesakes(roster, member);
   const auto former = former_of(roster.membership_history(), member.id);
   if (!former) return 0;
   // A host that copies its directory to RAM and back leaves a chain of ids.
-  std::size_t count =
+  const std::size_t chain =
       member.image.id == former ? ancestors_of(roster.membership_history(), member.id).size() : 1;
   // One that discards its changes leaves siblings.
-  for (const auto& interval : roster.membership_history().intervals()) {
-    if (interval.former != former || interval.id == member.id) continue;
-    const auto* const sibling = roster.find(interval.id);
-    if (sibling == nullptr || may_share_host(*sibling, member)) ++count;
-  }
-  return count;
+  return chain + count_sibling_ids(roster, member);
 }
 
 }

@@ -49,6 +49,9 @@ bool may_have_emptied_store(const Roster& roster, const Contact& member);
 // The other members that have joined in the same way, if that has happened more than once.
 std::vector<core::NodeId> ids_of_emptied_stores(const Roster& roster, const Contact& member);
 
+// Whether the host of this member has taken another id from the same store before.
+bool has_reused_store(const Roster& roster, const Contact& member);
+
 // How many ids the host of this member has left behind by starting from copies or empty stores.
 std::size_t count_earlier_ids(const Roster& roster, const Contact& member);
 

@@ -70,6 +70,9 @@ inline constexpr std::size_t key_reports_max = 16;
 inline constexpr std::size_t rescue_chunk_records = 64;
 // Jobs at the same time, each on a worker. The same limit holds for look-ups of single keys.
 inline constexpr std::size_t rescue_jobs_max = 64;
+// Records from peers whose stamps look like those of early writes: 3 MiB. With more, the node
+// leaves its early writes to the operator.
+inline constexpr std::size_t early_lookalikes_max = 64 * 1024;
 
 // ---- links ------------------------------------------------------------------------------------
 // After records have arrived or been lost outside of rumours, metered links compare roots for this

@@ -195,6 +195,7 @@ void Node::watch() {
   send_condition();
   sessions_.watch_sync_problems(members_);
   rescue_.watch_disk(storage_.disk.is_almost_full() || sessions_.needs_space());
+  rescue_.watch_early_writes(joining_.roster());
   metered_links_.poll();
   mark_metered_members();
   router_.try_datagrams();

@@ -303,6 +303,105 @@ TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset of its disk is 
   wait_until([&] { return members() == 2 && roster().contains(fleet->host(kiosk).id()); });
 }
 
+TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset keeps its early writes") {
+  is_reset_noticed = false;
+  before_imaging = [&] {
+    increment(kiosk, "visitors");
+    increment(kiosk, "cleared");
+    set(kiosk, "obsolete");
+    fleet->run_for(10s);
+  };
+  SUBCASE("after the id in its image was removed") { set_up(serial); }
+  SUBCASE("while that id is a member") { set_up(0); }
+  boot_and(kiosk, [] {});
+  fleet->run_for(2min);
+  set(kiosk, "first day");
+  purge("cleared");
+  purge("price");
+  // By then the members have seen two copies of the image.
+  for (int day = 2; day <= 3; ++day) {
+    switch_off();
+    boot_and(kiosk, [] {});
+    wait_for_return();
+  }
+
+  for (std::uint64_t day = 1; day <= 3; ++day) {
+    CAPTURE(day);
+    const auto today = std::to_string(day);
+    std::uint64_t shown = 0;
+    switch_off();
+    boot_and(kiosk, [&] {
+      // Simulated boots take equally long, and would issue the very same stamps.
+      fleet->run_for(std::chrono::seconds{day});
+      set(kiosk, "visit " + today);
+      increment(kiosk, "visitors");
+      increment(kiosk, "cleared");
+      call(kiosk, "obsolete", [](auto& records, const auto& key) { records.erase(key); });
+      call(kiosk, "price", [](auto& records, const auto& key) {
+        records.amend(key, records.now_ms() + 1'000'000'000);
+      });
+      call(kiosk, "stock " + today, [](auto& records, const auto& key) {
+        records.put(key, "10", records.now_ms() + 1'000'000'000);
+      });
+      increment(kiosk, "stock " + today);
+      edit(kiosk, "jobs", [](auto& jobs) { replica::List{jobs}.push(crdt::ListEnd::left, "job"); });
+      edit(kiosk, "log", [](auto& log) {
+        replica::Stream{log}.add(std::array<core::Bytes, 2>{"event", "boot"});
+      });
+    });
+    wait_until([&] { return has(office, "visit " + today); });
+    wait_for_return();
+    for (const auto host : {office, kiosk}) {
+      CAPTURE(host);
+      CHECK(has(host, "visit " + today));
+      CHECK(get(host, "visitors") == std::to_string(1 + day));
+      CHECK(get(host, "cleared") == today);
+      CHECK(get(host, "stock " + today) == "11");
+      CHECK(describe(host, "stock " + today).expiry_ms != 0);
+      CHECK(describe(host, "jobs").size == day);
+      edit(host, "log", [&](auto& log) { shown = log.entry().stream.shown; });
+      CHECK(shown == day);
+      CHECK_FALSE(has(host, "obsolete"));
+      CHECK_FALSE(has(host, "price"));
+    }
+  }
+  CHECK(fleet->host(office).status()->counters.lost_below_horizon == 0);
+}
+
+TEST_CASE_FIXTURE(Kiosk, "a deleted write of an earlier boot is not taken for an early write") {
+  is_reset_noticed = false;
+  set_up(serial, {}, 2);
+  fleet->invite(twin);
+  boot_and(kiosk, [&] {
+    fleet->run_for(5s);
+    set(kiosk, "deleted");
+  });
+  fleet->run_for(2min);
+  set(kiosk, "first day");
+  wait_until([&] { return has(twin, "deleted") && has(twin, "first day"); });
+  switch_off(twin);
+  forget(fleet->host(twin).id());
+  purge("deleted");
+  switch_off();
+  boot_and(kiosk, [] {});
+  wait_for_return();
+  switch_off();
+
+  boot_and(kiosk, [&] {
+    set(kiosk, "before");
+    fleet->run_for(10s);
+    set(kiosk, "after");
+    fleet->network().block(twin, office);
+    fleet->start(twin);
+    wait_until([&] { return has(kiosk, "deleted"); });
+    switch_off(twin);
+  });
+  wait_for_return();
+  CHECK(has(office, "before"));
+  CHECK(has(office, "after"));
+  CHECK_FALSE(has(office, "deleted"));
+}
+
 TEST_CASE_FIXTURE(Kiosk, "a kiosk that must join again keeps the writes of that boot") {
   set_up(serial, 2min);
   fleet->invite(twin);  // For a majority.

@@ -35,10 +35,14 @@ MetaFact StoredIdentity::fact() const {
                      voucher,
                      invitation};
   // Release 0.4 cannot read these fields, but only an upgraded cluster needs them to last.
-  if (removed_id || image.id) {
+  if (removed_id || image.id || early_writes.origin) {
     fields.insert(fields.end(),
                   {core::little_endian(removed_id.value), core::little_endian(image.id.value),
                    image.key, core::little_endian(std::to_underlying(image.kind))});
+  }
+  if (const auto& [origin, first, last] = early_writes; origin) {
+    for (const auto number : {origin.value, first.value, last.value})
+      fields.push_back(core::little_endian(number));
   }
   return {ports::Meta::identity, encode_meta_list(fields)};
 }
@@ -48,7 +52,8 @@ core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
   auto fields = decode_meta_list(bytes);
   const auto zero = core::little_endian(0);
   if (fields.size() == 6) fields.insert(fields.end(), {zero, zero, core::Bytes{}, zero});
-  if (fields.size() != 10 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
+  if (fields.size() == 10) fields.insert(fields.end(), 3, zero);
+  if (fields.size() != 13 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
     return core::fail(core::Errc::malformed, "the identity in the store is unreadable");
   }
   return StoredIdentity{
@@ -61,7 +66,10 @@ core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
       .removed_id = {decode_meta_number(fields[6])},
       .image = {{decode_meta_number(fields[7])},
                 fields[8],
-                static_cast<membership::Image::Kind>(decode_meta_number(fields[9]))}};
+                static_cast<membership::Image::Kind>(decode_meta_number(fields[9]))},
+      .early_writes = {.origin = {decode_meta_number(fields[10])},
+                       .first = {decode_meta_number(fields[11])},
+                       .last = {decode_meta_number(fields[12])}}};
 }
 
 // The reasons for each fact: "One way in" in stability/README.md.

@@ -24,6 +24,17 @@ namespace starling::node {
 
 using MetaFact = std::pair<ports::Meta, core::Bytes>;
 
+struct StampRange {
+  core::NodeId origin{};  // Zero: the range is empty.
+  core::Hlc first{};
+  core::Hlc last{};
+
+  bool contains(const core::Stamp& stamp) const {
+    return origin && stamp.origin == origin && first <= stamp.hlc && stamp.hlc <= last;
+  }
+  friend bool operator==(const StampRange&, const StampRange&) = default;
+};
+
 // The value of Meta::identity. While a node runs, only the node writes it.
 struct StoredIdentity {
   // The numbers are stored.
@@ -39,6 +50,8 @@ struct StoredIdentity {
   core::NodeId removed_id{};
   // What it was when it was last found to be a copy. A join or a key rotation ends that.
   membership::Image image{};
+  // A process that retires its id leaves these to the next one: see context/early_writes.h.
+  StampRange early_writes{};
 
   // The store is a copy, from which its host may start again. `roster` is that of the store.
   void remember_image(membership::Image::Kind kind, const membership::Roster& roster);

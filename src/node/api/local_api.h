@@ -416,7 +416,11 @@ struct LocalRescue {
     apply,    // Write each record again and remove it, unless a newer one is present.
     discard,  // Remove the records from the list.
   };
-  enum class Scope : std::uint8_t { all, unsent };
+  enum class Scope : std::uint8_t {
+    all,
+    unsent,
+    early,  // The node's own call, which gets no answer: see context/early_writes.h.
+  };
   ReplyTo reply_to;
   Act act = Act::list;
   core::Range range;                   // Of list keys: ports/rescue_list.h.

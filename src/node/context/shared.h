@@ -12,6 +12,7 @@
 #include "node/api/local_api.h"
 #include "node/api/options.h"
 #include "node/api/status.h"
+#include "node/context/early_writes.h"
 #include "node/context/gap_tracker.h"
 #include "node/context/key_changes.h"
 #include "node/context/links.h"
@@ -38,9 +39,14 @@ struct Shared {
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes,
                             core::Hlc withheld) { rumours.add_write(write, call_bytes, withheld); },
-                 .on_stored = [this](auto changes) { delta_log.on_stored(changes, clock.hlc()); },
+                 .on_stored =
+                     [this](auto changes) {
+                       delta_log.on_stored(changes, clock.hlc());
+                       early_writes.on_stored(changes, replica.storage.stability.horizon());
+                     },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
+        early_writes{persisted.identity.early_writes},
         is_frozen_{persisted.frozen} {}
   // The members refer to each other.
   Shared(const Shared&) = delete;
@@ -107,6 +113,7 @@ struct Shared {
   GapTracker gaps{replica.storage, replica.writer.heard(), clock, links};
   OutageTracker outages{replica.storage, clock, gaps};
   std::vector<history::Erasure> erasures;
+  EarlyWrites early_writes;
 
  private:
   bool is_frozen_;

@@ -12,6 +12,7 @@
 #include "core/little_endian.h"
 #include "crdt/stream.h"
 #include "crdt/stub.h"
+#include "membership/images.h"
 #include "node/limits.h"
 #include "replica/write/rewrite.h"
 
@@ -125,7 +126,7 @@ void Rescue::begin(LocalRescue call) {
 
 // Keeps the records in the scope of the call. The versions of a share have increments in common, so
 // they are applied as one record.
-void Rescue::select_records(Job& job) {
+void Rescue::select_records(Job& job) const {
   auto& listing = job.listing;
   const bool joins = job.call.act != LocalRescue::Act::discard;
   const auto is_left_out = [&job](core::BytesView list_key) {
@@ -144,9 +145,12 @@ void Rescue::select_records(Job& job) {
     }
     const bool may_have_more_versions =
         joins && next == listed.end() && !listing.rest.empty() && core::is_share(one.key);
+    const bool is_in_scope = job.call.scope == LocalRescue::Scope::early
+                                 ? shared_.early_writes.contains(one.key, one.record)
+                                 : !std::ranges::all_of(list_keys, is_left_out);
     if (may_have_more_versions && !is_first) {
       listing.rest = list_keys.front();
-    } else if (!std::ranges::all_of(list_keys, is_left_out)) {
+    } else if (is_in_scope) {
       listing.records.push_back(std::move(one));
       job.list_keys.push_back(std::move(list_keys));
     }
@@ -219,12 +223,18 @@ void Rescue::answer(Job job) {
                        .mark = ports::mark_at(list_key)});
   }
   left = storage_.records.rescued();
+  if (call.scope == LocalRescue::Scope::early) return on_early_chunk(job.chunk);
   Effect reply = Reply{call.reply_to.answer, std::move(job.chunk)};
   if (call.act != LocalRescue::Act::list) {
     out_.after_synced(std::move(reply));
   } else {
     out_.after_written(std::move(reply));
   }
+}
+
+void Rescue::refuse(const LocalRescue& call, Refusal why) {
+  if (call.scope != LocalRescue::Scope::early) return shared_.refuse(call.reply_to, why);
+  early_pass_->is_running = false;  // watch_early_writes() tries again.
 }
 
 std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kept& listed,
@@ -299,9 +309,12 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const bool is_marked_for_ttl =
       listed.mark == ports::Mark::unsent && deliveries.contains(record.head.made());
   // The cluster may have reset and purged increments that all members had received.
-  if (!is_marked_for_ttl && share.heard.count > share.taken.total().count &&
-      deliveries.has_witness({share.heard.last, key.owner()},
-                             storage_.stability.membership_history())) {
+  if (early_pass_ && shared_.early_writes.contains(listed.key, listed.record)) {
+    // An earlier boot has delivered the increments that were in the image.
+    share.take_up_to(shared_.early_writes.other_increments(share.added, key.owner()));
+  } else if (!is_marked_for_ttl && share.heard.count > share.taken.total().count &&
+             deliveries.has_witness({share.heard.last, key.owner()},
+                                    storage_.stability.membership_history())) {
     const auto all = share.added.total();
     share = crdt::Share::of(all.sum - share.heard.sum, all.last);
   }
@@ -476,6 +489,40 @@ void Rescue::end_eviction() {
       fmt::format("discarded {} unmarked records ({} bytes) from the rescue list to free disk "
                   "space; the members had probably deleted them. Unsent records are kept",
                   ended.records, ended.bytes));
+}
+
+void Rescue::watch_early_writes(const membership::Roster& roster) {
+  if (!early_pass_) {
+    // By then it has set everything aside, and has fetched what its early deletes must remove.
+    if (shared_.early_writes.is_empty() || !storage_.stability.is_current()) return;
+    const auto* const self = roster.find(shared_.options.id);
+    if (self == nullptr || !membership::has_reused_store(roster, *self))
+      return shared_.early_writes.clear();
+    early_pass_.emplace();
+  }
+  if (!early_pass_->is_running) continue_early_pass();
+}
+
+void Rescue::continue_early_pass() {
+  early_pass_->is_running = true;
+  on_local({.reply_to = {},
+            .act = LocalRescue::Act::apply,
+            .range = early_pass_->rest,
+            .scope = LocalRescue::Scope::early});
+}
+
+void Rescue::on_early_chunk(const RescueChunk& chunk) {
+  early_pass_->records += static_cast<std::uint64_t>(
+      std::ranges::count(chunk.entries, RescueOutcome::written, &RescueEntry::outcome));
+  early_pass_->rest = chunk.rest;
+  if (!chunk.rest.is_empty()) return continue_early_pass();
+  const auto records = std::exchange(early_pass_, std::nullopt)->records;
+  shared_.early_writes.clear();
+  if (records == 0) return;
+  out_.notice(core::Severity::info, "rescue",
+              fmt::format("applied {} records from the rescue list, which this node wrote before "
+                          "it learned that its disk had been reset",
+                          records));
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

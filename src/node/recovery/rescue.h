@@ -47,6 +47,9 @@ class Rescue {
   // Call it regularly. `is_short_of_space`: the disk is almost full, or too full for what the node
   // has missed.
   void watch_disk(bool is_short_of_space);
+  // Call it regularly. Once the node has caught up, it applies the early writes on the list if its
+  // host is likely to discard the list.
+  void watch_early_writes(const membership::Roster& roster);
 
  private:
   struct Job {
@@ -70,11 +73,18 @@ class Rescue {
     bool is_listing = false;
   };
 
+  // The pass that applies the early writes.
+  struct EarlyPass {
+    core::Range rest = ports::rescue_range(core::all_keys());
+    std::uint64_t records = 0;
+    bool is_running = false;
+  };
+
   // Changes whenever records are added to or removed from the list.
   std::uint64_t version() const { return storage_.records.set_aside_ever() + dropped_; }
   void begin(LocalRescue call);
   void on_listed(Job job);
-  static void select_records(Job& job);
+  void select_records(Job& job) const;
   void perform(Job job);
   void wait_for(replica::CacheMisses misses, Job job);
   void answer(Job job);
@@ -93,7 +103,9 @@ class Rescue {
   void continue_eviction();
   void evict(const KeptListing& listing);
   void end_eviction();
-  void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
+  void continue_early_pass();
+  void on_early_chunk(const RescueChunk& chunk);
+  void refuse(const LocalRescue& call, Refusal why);
 
   Shared& shared_;
   replica::Replica& replica_ = shared_.replica;
@@ -107,6 +119,7 @@ class Rescue {
   AppliedDeletes applied_deletes_;
   std::optional<std::uint64_t> evicted_version_;  // The version() that the last pass has left.
   std::optional<Eviction> eviction_;
+  std::optional<EarlyPass> early_pass_;
 };
 
 }

@@ -69,6 +69,8 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       last_addresses_{persisted.last_addresses} {}
 
 void Joining::start() {
+  // Only this process knows which records have come from peers since.
+  if (std::exchange(identity_.early_writes, {}).origin) save_identity();
   for (const auto& [id, member] : rosters_.committed().contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
@@ -109,6 +111,7 @@ void Joining::on_link_up(const LinkUp& link) {
 }
 
 void Joining::on_link_paused(core::NodeId peer) {
+  may_have_sent_writes_ = true;
   parts_of_peers_.erase(peer);
   whole_roster_due_at_.erase(peer);
   if (!rosters_.newest().contains(peer)) links_.forget(peer);
@@ -644,6 +647,7 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
   if (tracker_.shows_copy(met.horizon, since)) return renew_as_copy(copy_has_acknowledged);
+  may_have_sent_writes_ = true;
   if (!next && met.horizon == tracker_.horizon_to_be()) return;
   // A horizon is persisted with the roster under which it has moved. A forgotten member must not
   // get its key back by a restart.

@@ -213,6 +213,8 @@ class Joining {
   void renew_after_removal();
   // Returns false if the id was retired already.
   bool retire_id();
+  // Call it before the id is retired.
+  void remember_early_writes();
   void save_identity();
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // These complete the LocalMeet that waits for a link, with success or with an error.
@@ -232,6 +234,7 @@ class Joining {
   ReadinessTracker& readiness_;
   StoredIdentity identity_;
   const bool has_started_as_joiner_ = identity_.phase == Phase::entered;
+  bool may_have_sent_writes_ = false;  // By this process.
   RosterStore rosters_;
   UpgradeTracker upgrades_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.

@@ -94,7 +94,15 @@ bool Joining::retire_id() {
   return true;
 }
 
+void Joining::remember_early_writes() {
+  // Release 0.4 must be able to open the store.
+  if (may_have_sent_writes_ || !rosters_.newest().is_upgraded()) return;
+  if (const auto& first = clock_.first_stamp())
+    identity_.early_writes = {options_.id, *first, replica_.writer.last_stamp()};
+}
+
 void Joining::renew_after_removal() {
+  remember_early_writes();
   if (!retire_id()) return;
   identity_.removed_id = options_.id;
   save_identity();
@@ -107,6 +115,7 @@ void Joining::renew_after_removal() {
 void Joining::renew_as_copy(const std::string& why) {
   if (storage_.is_renewing()) return;
   identity_.remember_image(membership::Image::Kind::copied, rosters_.newest());
+  remember_early_writes();
   renew(why);
 }
 
