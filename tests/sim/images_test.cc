@@ -318,12 +318,6 @@ TEST_CASE_FIXTURE(Kiosk, "a kiosk that does not notice the reset keeps its early
   set(kiosk, "first day");
   purge("cleared");
   purge("price");
-  // By then the members have seen two copies of the image.
-  for (int day = 2; day <= 3; ++day) {
-    switch_off();
-    boot_and(kiosk, [] {});
-    wait_for_return();
-  }
 
   for (std::uint64_t day = 1; day <= 3; ++day) {
     CAPTURE(day);

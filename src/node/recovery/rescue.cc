@@ -496,8 +496,10 @@ void Rescue::watch_early_writes(const membership::Roster& roster) {
     // By then it has set everything aside, and has fetched what its early deletes must remove.
     if (shared_.early_writes.is_empty() || !storage_.stability.is_current()) return;
     const auto* const self = roster.find(shared_.options.id);
-    if (self == nullptr || !membership::has_reused_store(roster, *self))
-      return shared_.early_writes.clear();
+    // A host that has merely been absent keeps its list for the operator.
+    const bool is_copy =
+        self != nullptr && (self->image.id || membership::has_reused_store(roster, *self));
+    if (!is_copy) return shared_.early_writes.clear();
     early_pass_.emplace();
   }
   if (!early_pass_->is_running) continue_early_pass();
