@@ -1,7 +1,6 @@
 #include "gossip/link_load.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "gossip/limits.h"
 
@@ -40,13 +39,10 @@ void LinkLoad::on(const Event& event, core::Instant now) {
         if (load == Load::light || (load == Load::full && !is_slow)) return;
         saturated_until_ = now + limits::coalescing_max;
       },
-      [&](RepairTraffic repair) {
-        if (load != Load::draining) return;
-        drain_.on_repair_traffic();
-        // Beside the backlog, that repair could take minutes.
-        if (repair.will_be_partial) leave_to_repair(0, now);
+      [&](const RepairTraffic& repair) { on_repair_traffic(repair, now); },
+      [&](Sent sent) {
+        if (period_) period_->sent += sent.bytes;
       },
-      [&](Sent sent) { sent_since_repair_ += sent.bytes; },
       [&](const RepairEnded& repair) { on_repair_ended(repair, now); },
       [&](DeltasPossible) {
         const bool has_rounds = load == Load::saturated || load == Load::draining;
@@ -60,6 +56,7 @@ void LinkLoad::on(const Event& event, core::Instant now) {
       // The pause says nothing about the speed of the link.
       [&](Resumed) { drain_ = {}; },
       [&](const Tick& tick) {
+        if (load == Load::light) period_ = Period{.written_before = tick.written_bytes};
         const bool may_drain = load == Load::saturated || load == Load::draining;
         drain_.observe(may_drain ? tick.backlog : BacklogDrain::Backlog{}, now);
         if (left_to_repair_until_ && now >= *left_to_repair_until_) left_to_repair_until_.reset();
@@ -73,12 +70,25 @@ void LinkLoad::note_delivery(core::Instant now) {
   delivered_at_ = now;
 }
 
+bool LinkLoad::are_writes_outpacing(std::uint64_t written_bytes) const {
+  return period_ && written_bytes > period_->written_before + 2 * period_->sent;
+}
+
+void LinkLoad::on_repair_traffic(const RepairTraffic& repair, core::Instant now) {
+  const auto load = state(now);
+  if (load != Load::saturated && load != Load::draining) return;
+  if (load == Load::draining) drain_.on_repair_traffic();
+  // Beside the backlog, that repair could take minutes.
+  if (load == Load::draining && repair.will_be_partial) return leave_to_repair(0, now);
+  // Rumours cannot catch up. They would only halve the speed of the repair, with the same keys.
+  if (now < coalesces_until_ && are_writes_outpacing(repair.written_bytes)) leave_to_repair(0, now);
+}
+
 void LinkLoad::on_repair_ended(const RepairEnded& repair, core::Instant now) {
   // The peer holds what was written since the previous repair. If that took far fewer bytes than
   // the writes had, most of them were overwritten before they could leave.
-  const auto sent = std::exchange(sent_since_repair_, 0);
-  const auto before = std::exchange(written_at_repair_, repair.written_bytes);
-  const bool has_hot_keys = before && repair.written_bytes - *before > 2 * sent;
+  const bool has_hot_keys = are_writes_outpacing(repair.written_bytes);
+  period_ = Period{.written_before = repair.written_bytes};
 
   const auto load = state(now);
   if (load < Load::saturated) return;

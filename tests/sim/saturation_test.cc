@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "core/key.h"
 #include "sim/checkers.h"
 #include "sim/fleet.h"
 #include "sim/world.h"
@@ -111,7 +112,8 @@ TEST_CASE("keys that take 17 s to send and are always overwritten delay no purge
       fleet.run_for(20ms);
     }
   };
-  write_for(3min);
+  SUBCASE("from the start") { write_for(10s); }
+  SUBCASE("after three minutes") { write_for(3min); }
   fleet.erase(1, 1'000);
   std::uint64_t oldest_ms = 0;
   for (auto left = 150s; left > 0s; --left) {
@@ -169,6 +171,35 @@ TEST_CASE("no delta is a proof while one of the sender's records cannot be store
 
   damages = false;
   CHECK(write_until([&] { return held_deltas > 0; }));
+}
+
+TEST_CASE("distant hosts that keep filling and deleting the same hashes prove it within 45 s") {
+  Fleet fleet{{.hosts = 4, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    fleet.network().set_queue(host, true, 220ms);
+  core::Prng prng{1};
+  const auto write_for = [&](core::Duration time) {
+    for (std::size_t turn = 0; time > 0s; time -= 12'500us, ++turn) {
+      const auto key = core::encode_key(std::to_string(prng.below(4)));
+      const auto field = std::to_string(prng.below(10));
+      const bool erases = prng.below(4) == 0;
+      fleet.call(turn % fleet.size(), key, [=](node::RecordAccess& records) {
+        if (!erases) records.collection(key).put(crdt::Type::hash, {field, "v"});
+        if (erases) records.erase(key);
+      });
+      fleet.run_for(12'500us);
+    }
+  };
+  write_for(30s);
+  const auto cut = core::cut_of(fleet.host(1).status()->hlc);
+  for (auto left = 45s; left > 0s; --left) {
+    fleet.deliver(1, node::AwaitEquality{});
+    write_for(1s);
+  }
+  const auto status = fleet.host(1).status();
+  for (const auto& member : status->members) CHECK((member.is_self || member.equal_at >= cut));
 }
 
 // As through a proxy, the hosts' kernels report almost no round-trip time.
