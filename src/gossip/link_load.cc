@@ -39,7 +39,12 @@ void LinkLoad::on(const Event& event, core::Instant now) {
         if (load == Load::light || (load == Load::full && !is_slow)) return;
         saturated_until_ = now + limits::coalescing_max;
       },
-      [&](const RepairTraffic& repair) { on_repair_traffic(repair, now); },
+      [&](RepairTraffic repair) {
+        if (load != Load::draining) return;
+        drain_.on_repair_traffic();
+        // Beside the backlog, that repair could take minutes.
+        if (repair.will_be_partial) leave_to_repair(0, now);
+      },
       [&](Sent sent) {
         if (period_) period_->sent += sent.bytes;
       },
@@ -54,13 +59,7 @@ void LinkLoad::on(const Event& event, core::Instant now) {
       },
       [&](RumoursWanted) { left_to_repair_until_.reset(); },
       // The pause says nothing about the speed of the link.
-      [&](Resumed) { drain_ = {}; },
-      [&](const Tick& tick) {
-        if (load == Load::light) period_ = Period{.written_before = tick.written_bytes};
-        const bool may_drain = load == Load::saturated || load == Load::draining;
-        drain_.observe(may_drain ? tick.backlog : BacklogDrain::Backlog{}, now);
-        if (left_to_repair_until_ && now >= *left_to_repair_until_) left_to_repair_until_.reset();
-      }};
+      [&](Resumed) { drain_ = {}; }, [&](const Tick& tick) { on_tick(tick, now); }};
   std::visit(transition, event);
 }
 
@@ -74,14 +73,14 @@ bool LinkLoad::are_writes_outpacing(std::uint64_t written_bytes) const {
   return period_ && written_bytes > period_->written_before + 2 * period_->sent;
 }
 
-void LinkLoad::on_repair_traffic(const RepairTraffic& repair, core::Instant now) {
+void LinkLoad::on_tick(const Tick& tick, core::Instant now) {
   const auto load = state(now);
-  if (load != Load::saturated && load != Load::draining) return;
-  if (load == Load::draining) drain_.on_repair_traffic();
-  // Beside the backlog, that repair could take minutes.
-  if (load == Load::draining && repair.will_be_partial) return leave_to_repair(0, now);
-  // Rumours cannot catch up. They would only halve the speed of the repair, with the same keys.
-  if (now < coalesces_until_ && are_writes_outpacing(repair.written_bytes)) leave_to_repair(0, now);
+  if (load < Load::saturated) period_ = Period{.written_before = tick.written_bytes};
+  const bool may_drain = load == Load::saturated || load == Load::draining;
+  drain_.observe(may_drain ? tick.backlog : BacklogDrain::Backlog{}, now);
+  // The backlog cannot drain. Rumours would only halve the speed of the repair that must follow.
+  if (drain_.is_on() && are_writes_outpacing(tick.written_bytes)) leave_to_repair(0, now);
+  if (left_to_repair_until_ && now >= *left_to_repair_until_) left_to_repair_until_.reset();
 }
 
 void LinkLoad::on_repair_ended(const RepairEnded& repair, core::Instant now) {

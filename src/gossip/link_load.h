@@ -17,7 +17,8 @@
 //
 // A repair is *partial* if concurrent deletes or conflicts keep it from proving that the nodes are
 // in sync, so that it needs another one (stability/coverage.h). It is *costly* if it is partial, or
-// if it resends frequently written keys that rumours are sending, too.
+// if it is slow and resends the frequently written keys that rumours are sending, too. A link that
+// would be draining waits for no such repair if writes still come twice as fast as it sends them.
 //
 // The state affects only when messages are sent. What counts as a proof is the same on any link:
 // equal roots, or a repair or delta after which a node holds all that the other held at its cut.
@@ -63,7 +64,6 @@ class LinkLoad {
   // A message of a running repair has arrived.
   struct RepairTraffic {
     bool will_be_partial = false;
-    std::uint64_t written_bytes = 0;  // All that this node has ever logged for its peers.
   };
   // This node has sent records, as rumours or in a repair.
   struct Sent {
@@ -73,7 +73,7 @@ class LinkLoad {
   struct RepairEnded {
     std::uint64_t cuts = 0;
     bool is_partial = false;
-    std::uint64_t written_bytes = 0;
+    std::uint64_t written_bytes = 0;  // All that this node has ever logged for its peers.
   };
   // Deltas have carried this link before, and can continue without a repair.
   struct DeltasPossible {};
@@ -87,7 +87,7 @@ class LinkLoad {
   // At least once a second, with the rumours that wait for the link.
   struct Tick {
     BacklogDrain::Backlog backlog{};
-    std::uint64_t written_bytes = 0;
+    std::uint64_t written_bytes = 0;  // As above.
   };
   using Event =
       std::variant<Coalescing, PeerCoalesced, Delivered, RootsOverdue, RepairTraffic, Sent,
@@ -99,7 +99,7 @@ class LinkLoad {
  private:
   void note_delivery(core::Instant now);
   bool are_writes_outpacing(std::uint64_t written_bytes) const;
-  void on_repair_traffic(const RepairTraffic& repair, core::Instant now);
+  void on_tick(const Tick& tick, core::Instant now);
   void on_repair_ended(const RepairEnded& repair, core::Instant now);
   void leave_to_repair(std::uint64_t last_repair_cuts, core::Instant now);
 
@@ -110,7 +110,7 @@ class LinkLoad {
   core::Instant saturated_until_{};   // Counts only while the link is full.
   std::optional<core::Instant> left_to_repair_until_;
   BacklogDrain drain_;
-  // Since the last repair, or since the link was last light.
+  // Since the last repair, or since the link became saturated.
   struct Period {
     std::uint64_t written_before = 0;
     std::uint64_t sent = 0;

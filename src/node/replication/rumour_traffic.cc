@@ -79,10 +79,7 @@ void RumourTraffic::on_deltas_possible(core::NodeId peer) {
 void RumourTraffic::on_repair_traffic(core::NodeId peer) {
   // Recent removals will make this repair partial.
   const bool has_removed = storage_.index.has_removed_since(storage_.index.oldest_cut());
-  gossip::LinkLoad::RepairTraffic repair;
-  if (may_leave_to_repair())
-    repair = {.will_be_partial = has_removed, .written_bytes = sender_.added_bytes()};
-  loads_.on(peer, repair);
+  loads_.on(peer, gossip::LinkLoad::RepairTraffic{has_removed && may_leave_to_repair()});
 }
 
 void RumourTraffic::on_repair_sent(core::NodeId peer,
@@ -135,7 +132,8 @@ void RumourTraffic::poll() {
     sender_.drop_if_silent(peer);
     receiver_.poll(peer);
     sender_.poll(peer);
-    gossip::LinkLoad::Tick tick{.written_bytes = sender_.added_bytes()};
+    gossip::LinkLoad::Tick tick;
+    if (may_leave_to_repair()) tick.written_bytes = sender_.added_bytes();
     // Only a saturated link needs the backlog, which takes time to count.
     if (loads_.of(peer) >= gossip::Load::saturated) tick.backlog = sender_.backlog_of(peer);
     update_load(peer, tick);

@@ -28,7 +28,7 @@ LinkLoad link_that_is(Load load) {
   return link;
 }
 
-TEST_CASE("rumours that cannot catch up give way to a running repair") {
+TEST_CASE("a backlog that the writes outpace is left to repair") {
   const auto load_after = [](std::uint64_t sent_bytes) {
     LinkLoad link;
     link.on(L::Tick{.written_bytes = 1'000}, start - 9s);
@@ -36,10 +36,10 @@ TEST_CASE("rumours that cannot catch up give way to a running repair") {
     for (auto before = 8s; before >= 0s; --before) link.on(L::Delivered{}, start - before);
     link.on(L::RootsOverdue{}, start);
     link.on(L::Sent{sent_bytes}, start);
-    link.on(L::RepairTraffic{.written_bytes = 2'000}, start);
+    link.on(L::Tick{.backlog = long_backlog.backlog, .written_bytes = 2'000}, start);
     return link.state(start);
   };
-  CHECK(load_after(500) == saturated);
+  CHECK(load_after(500) == draining);
   CHECK(load_after(499) == left_to_repair);
 }
 
