@@ -15,7 +15,8 @@ KEYS = 1000
 # In seconds.
 MONTH = 30 * 86400
 IDLE = 120
-WARM_UP, WRITING = 4, 24
+WARM_UP = 4
+WRITING = 20  # One heartbeat of a metered link. A second one would add 5 % to the cost of a write.
 OUTAGE = 65  # Valkey gives a connection up after 60.
 AFTERMATH = 8  # Acknowledgements and comparisons that follow a transfer belong to its cost.
 SETTLING = 20
