@@ -40,10 +40,11 @@ void LinkLoad::on(const Event& event, core::Instant now) {
         saturated_until_ = now + limits::coalescing_max;
       },
       [&](RepairTraffic repair) {
-        if (load != Load::draining) return;
-        drain_.on_repair_traffic();
-        // Beside the backlog, that repair could take minutes.
-        if (repair.will_be_partial) leave_to_repair(0, now);
+        if (load == Load::draining) drain_.on_repair_traffic();
+        const bool lags =
+            load == Load::draining || (load == Load::saturated && now < coalesces_until_);
+        // Its end would have the same effect, and beside the rumours that could take minutes.
+        if (lags && repair.will_be_partial) leave_to_repair(0, now);
       },
       [&](Sent sent) {
         if (period_) period_->sent += sent.bytes;

@@ -53,7 +53,7 @@ TEST_CASE("a hub whose line is full in both directions proves and purges in time
   auto with_long_steps = steady(83610030);
   with_long_steps.knobs.horizon_step_seconds = 30;
   with_long_steps.steady->deprived.reset();
-  for (const auto& plan : {steady(946), with_long_steps}) {
+  for (const auto& plan : {steady(946), steady(83610030), with_long_steps}) {
     const auto outcome = World{plan, false}.run();
     INFO(plan.text(), outcome.text());
     CHECK(outcome.violations.empty());

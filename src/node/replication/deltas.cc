@@ -58,6 +58,9 @@ bool Deltas::replaces_repairs(core::NodeId peer) const {
   const auto& chain = found->second;
   const auto now = clock_.instant();
   if (now >= chain.repaired_at + gossip::limits::repair_beside_deltas_every) return false;
+  // The writes have paused. Roots can still differ, for example by the tombstone of an element that
+  // one side has overwritten and then removed with its collection.
+  if (chain.has_sent_nothing && chain.has_received_nothing) return false;
   if (chain.in_flight || rumours_.load_of(peer) == gossip::Load::left_to_repair) return true;
   return chain.used_at && now < *chain.used_at + gossip::limits::next_delta_expected_within;
 }
@@ -125,6 +128,7 @@ void Deltas::send_delta(core::NodeId peer, Chain& chain) {
   for (const auto& [key, record] : *records) shared_.replica.writer.on_sent_to_peer(record);
   rumours_.on_repair_sent(peer, *records);
   shared_.counters.exchanged_out += records->size();
+  chain.has_sent_nothing = records->empty();
 
   auto& held = chain.in_flight->held;
   held.until = clock_.hlc();
@@ -184,6 +188,7 @@ void Deltas::on_delta(core::NodeId peer, gossip::Delta delta, bool is_allowed) {
   auto* const chain = continued_by(peer, delta);
   if (chain != nullptr) {
     chain->used_at = clock_.instant();
+    chain->has_received_nothing = records.empty();
   } else {
     // The records are still of use, but the elements of a replacement may be in a missing delta.
     std::erase_if(records, [](const ports::KeyedRecord& one) {

@@ -74,6 +74,9 @@ class Deltas {
     std::optional<InFlight> in_flight{};
     std::optional<core::Instant> used_at{};  // When a delta last left or arrived.
     bool owes_answer = false;
+    // Whether the last delta in that direction had no records.
+    bool has_sent_nothing = false;
+    bool has_received_nothing = false;
 
     core::Cut in_sync_at() const { return std::min(ours.cut, theirs.cut); }
   };
