@@ -112,7 +112,8 @@ struct Checked {
   Verdict verdict;
   std::uint64_t cut;
   Milliseconds took;
-  std::string release;  // Of this node.
+  std::string release;   // Of this node.
+  bool is_second_round;  // All members were equal at an earlier cut.
 };
 
 // The moment from which members must be equal. By the node's clock, not by ours: the two may
@@ -176,7 +177,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     if (verdict.is_equal() || took >= command.within) {
       context.output.end_progress();
-      return Checked{roster, verdict, cut, took, status.version};
+      return Checked{roster, verdict, cut, took, status.version, cut != first.cut};
     }
     context.output.progress(
         fmt::format("in sync with {} of {}, {}; waiting for {}: {}", grouped(verdict.equal),
@@ -243,6 +244,11 @@ Outcome<Exit> run(const Check& command, Context context) {
   } else {
     command.skips_offline ? list_offline(checked.verdict, context.output)
                           : note_unchecked(checked.verdict, context.output);
+    if (checked.is_second_round && !checked.verdict.is_equal()) {
+      context.output.note(
+          "every member was in sync once, but new writes arrived and the second comparison did not "
+          "finish; on a busy link, use a longer --within");
+    }
     report(checked.verdict, checked.cut, checked.took, context.output);
   }
   return checked.verdict.is_equal() ? Exit::yes : Exit::no;
