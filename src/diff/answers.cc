@@ -82,7 +82,7 @@ bool is_well_formed(const Body& body) {
          std::ranges::adjacent_find(match->ranges, overlap) == match->ranges.end();
 }
 
-void answer(Host& host, Body question, std::move_only_function<void(Body)> done) {
+void answer(Host& host, Body question, Purpose purpose, std::move_only_function<void(Body)> done) {
   if (const auto* divide = std::get_if<Divide>(&question)) {
     return done(divide_pieces(host.index(), *divide));
   }
@@ -95,7 +95,8 @@ void answer(Host& host, Body question, std::move_only_function<void(Body)> done)
       .records_max = 2 * limits::chunk_records_max,
       .bytes_max = match.cells.empty() ? match.bytes_max : 2 * limits::chunk_bytes_max,
       .read_bytes_max = 2 * limits::chunk_read_bytes_max,
-      .has_values = match.has_values};
+      .has_values = match.has_values,
+      .purpose = purpose};
   read_chunk(host, match.ranges, options,
              [&host, match, reply = std::move(done)](Chunk chunk) mutable {
                reply(match_chunk(host.index().digest_key(), match, std::move(chunk)));

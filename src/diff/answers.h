@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "diff/excerpts.h"
 #include "diff/host.h"
 #include "diff/messages.h"
 
@@ -13,6 +14,6 @@ namespace starling::diff {
 bool is_well_formed(const Body& body);
 
 // Requires a well-formed Divide, Match or Look, and a ready `host`. `done` may run immediately.
-void answer(Host& host, Body question, std::move_only_function<void(Body)> done);
+void answer(Host& host, Body question, Purpose purpose, std::move_only_function<void(Body)> done);
 
 }

@@ -35,6 +35,7 @@ struct Conversation {
   Ask send;
   std::uint64_t salt;
   bool has_values;  // Cleared once no more entries will be shown.
+  Purpose purpose = Purpose::diff;
 
   NodeState theirs{};      // As of the last answer.
   bool is_broken = false;  // An answer did not fit its question.

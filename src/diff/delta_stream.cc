@@ -19,7 +19,11 @@ constexpr std::size_t first_cells = 12;
 
 DeltaStream::DeltaStream(Conversation& conversation, std::vector<core::Range> scope)
     : conversation_{conversation}, scope_{std::move(scope)} {
-  keep({core::all_keys(), core::limits::tree_levels - 1});
+  if (!is_download()) {
+    keep({core::all_keys(), core::limits::tree_levels - 1});
+    return;
+  }
+  for (const auto& range : scope_) keep_within(range);
 }
 
 bool DeltaStream::advance() {
@@ -40,6 +44,17 @@ void DeltaStream::pop() {
 }
 
 // ---- the tree -----------------------------------------------------------------------------------
+
+// The tree cannot summarise a range that ends inside a leaf, so the two ends are listed.
+void DeltaStream::keep_within(const core::Range& range) {
+  const auto& index = conversation_.host.index();
+  const core::Range middle{index.leaf_at(range.begin).first.end,
+                           index.leaf_at(range.end).first.begin};
+  if (middle.is_empty()) return keep({range, list_level});
+  keep({{range.begin, middle.begin}, list_level});
+  keep(reconcile::piece_below(index, middle, core::limits::tree_levels));
+  if (middle.end < range.end) keep({{middle.end, range.end}, list_level});
+}
 
 void DeltaStream::keep(reconcile::Piece piece) {
   const auto& [begin, end] = piece.range;
@@ -119,14 +134,16 @@ void DeltaStream::read() {
              {.records_max = limits::chunk_records_max,
               .bytes_max = limits::chunk_bytes_max,
               .read_bytes_max = limits::chunk_read_bytes_max,
-              .has_values = conversation_.has_values},
+              .has_values = conversation_.has_values && !is_download(),
+              .purpose = conversation_.purpose},
              conversation_.lifetime.guard(on_read));
 }
 
 void DeltaStream::match(std::size_t cells) {
+  // A download must not ask for large values that it may have already.
   Match question{.ranges = ranges_,
                  .bytes_max = conversation_.answer_bytes,
-                 .has_values = conversation_.has_values};
+                 .has_values = conversation_.has_values && (!is_download() || ours_.empty())};
   if (cells > 0) {
     auto sketch = sketch_of(conversation_.host.index().digest_key(), ours_, cells);
     question.cells = std::move(sketch.cells);
@@ -153,7 +170,7 @@ bool DeltaStream::on_matched(Matched matched, std::size_t cells) {
   conversation_.records += std::max(ours_.size(), matched.records.size());
   expected_ = matched.all_up_to.empty() ? matched.records.size() + matched.missing.size() : 0;
   pair_up(std::move(matched));
-  arrivals_.emplace(conversation_, deltas_, read_at_);
+  if (!is_download()) arrivals_.emplace(conversation_, deltas_, read_at_);
   is_waiting_ = false;
   return true;
 }
@@ -171,7 +188,9 @@ bool DeltaStream::fits(const Matched& matched) const {
       return false;
     }
   }
-  return bytes <= 4 * limits::chunk_bytes_max && std::ranges::is_sorted(matched.missing);
+  const auto largest_value = is_download() ? core::limits::value_bytes_max : 0;
+  return bytes <= 4 * limits::chunk_bytes_max + largest_value &&
+         std::ranges::is_sorted(matched.missing);
 }
 
 void DeltaStream::pair_up(Matched matched) {

@@ -10,6 +10,7 @@
 
 #include <deque>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "diff/arrivals.h"
@@ -20,7 +21,7 @@ namespace starling::diff {
 
 class DeltaStream {
  public:
-  // `scope` is in key order.
+  // `scope` is in key order. A download asks for nothing outside of it, and skips Arrivals.
   DeltaStream(Conversation& conversation, std::vector<core::Range> scope);
 
   // Does the next step, if one is due. Returns whether front() is known.
@@ -29,11 +30,15 @@ class DeltaStream {
   const Delta* front() const { return deltas_.empty() ? nullptr : &deltas_.front(); }
   // Requires that advance() has returned true, and that front() is not null.
   void pop();
+  // Pops all deltas that are buffered. Has the same requirements.
+  std::deque<Delta> take_chunk() { return std::exchange(deltas_, {}); }
   std::optional<core::Instant> next_deadline() const {
     return arrivals_ ? arrivals_->next_deadline() : std::nullopt;
   }
 
  private:
+  bool is_download() const { return conversation_.purpose == Purpose::download; }
+  void keep_within(const core::Range& range);
   // Appends the part of the piece that is in scope.
   void keep(reconcile::Piece piece);
   // Returns false if the next pieces should be listed instead of divided.

@@ -47,17 +47,30 @@ struct ChunkReader {
     });
   }
 
+  Excerpt for_diff(core::Bytes key, core::Record record) const {
+    const bool is_ruled = !core::is_element(key) &&
+                          host.conflict_rules().rule_for(core::key_for_users(key)) != nullptr;
+    if (!is_ruled) record.context = {};
+    const auto kept_bytes = is_ruled             ? limits::ruled_value_bytes_max
+                            : options.has_values ? limits::shown_value_bytes
+                                                 : 0;
+    return excerpt_of(std::move(key), std::move(record), kept_bytes);
+  }
+
+  Excerpt for_download(core::Bytes key, core::Record record) const {
+    if (options.has_values || record.value.size() <= limits::small_value_bytes)
+      return {std::move(key), std::move(record)};
+    return {std::move(key), {.head = record.head, .is_bare = true}};
+  }
+
   // Returns whether to read on.
   bool handle_listing(ports::Listing listing) {
     for (auto& [key, record, value_bytes] : listing.records) {
       read_bytes += key.size() + value_bytes;
-      const bool is_ruled = !core::is_element(key) &&
-                            host.conflict_rules().rule_for(core::key_for_users(key)) != nullptr;
-      if (!is_ruled) record.context = {};
-      const auto kept_bytes = is_ruled             ? limits::ruled_value_bytes_max
-                              : options.has_values ? limits::shown_value_bytes
-                                                   : 0;
-      chunk.records.push_back(excerpt_of(std::move(key), std::move(record), kept_bytes));
+      const bool is_download = options.purpose == Purpose::download;
+      if (is_download && host.index().has_passed(key, record.head)) continue;
+      chunk.records.push_back(is_download ? for_download(std::move(key), std::move(record))
+                                          : for_diff(std::move(key), std::move(record)));
       bytes += size_of(chunk.records.back());
     }
     auto& range = ranges[next_range];

@@ -29,11 +29,19 @@ std::size_t size_of(const Excerpt& excerpt);
 std::size_t size_of(const Entry& entry);
 std::size_t size_of(const Body& body);
 
+enum class Purpose : std::uint8_t {
+  diff,  // Values are shortened, as described above.
+  // A satellite stores the records, so they are whole or bare. Those that the horizon has passed
+  // are left out, as they are from the tree.
+  download,
+};
+
 struct ChunkOptions {
   std::size_t records_max;
   std::size_t bytes_max;       // Of the excerpts. One listing may exceed it.
   std::size_t read_bytes_max;  // Of the records.
-  bool has_values;
+  bool has_values;             // In a download, small values are there in any case.
+  Purpose purpose = Purpose::diff;
 };
 struct Chunk {
   std::vector<Excerpt> records{};

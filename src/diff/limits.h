@@ -38,6 +38,8 @@ inline constexpr std::size_t cells_max = 2048;
 inline constexpr std::size_t looked_keys_max = 512;
 // The longest context, and a share with the most runs and a shortened name.
 inline constexpr std::size_t looked_record_bytes_max = 24 * 1024;
+// A download sends such a value even if the other side may have it, to save a request.
+inline constexpr std::size_t small_value_bytes = 256;
 // Conflict rules do not combine larger values (reports/combine.h).
 inline constexpr std::size_t ruled_value_bytes_max = 256 * 1024;
 

@@ -35,6 +35,13 @@ DigestKey::DigestKey(core::BytesView secret) {
   }
 }
 
+DigestKey DigestKey::from_stored(core::BytesView stored) {
+  STARLING_ASSERT(stored.size() == bytes);
+  DigestKey key;
+  stored.copy(key.secret_.data(), bytes);
+  return key;
+}
+
 Digest DigestKey::item(core::BytesView key, const core::RecordHead& head) const {
   STARLING_ASSERT(key.size() <= core::limits::encoded_key_bytes_max);
   char buffer[core::limits::encoded_key_bytes_max + item_bytes_beside_key];

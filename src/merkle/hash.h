@@ -27,6 +27,9 @@ class DigestKey {
 
   // `secret` must not be empty.
   explicit DigestKey(core::BytesView secret);
+  // For satellites, which do not get the cluster's secret. `stored` has exactly `bytes` bytes.
+  static DigestKey from_stored(core::BytesView stored);
+  core::BytesView stored() const { return {secret_.data(), bytes}; }
 
   // The digest of one record. Covers the key and all fields of the head, but not how the record is
   // stored or sent.
@@ -41,6 +44,8 @@ class DigestKey {
   core::ClusterId cluster_id() const;
 
  private:
+  DigestKey() = default;
+
   std::array<char, bytes> secret_;
 };
 

@@ -79,6 +79,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                  local_calls_},
                 persisted},
       clock_guard_{shared_, joining_},
+      satellites_{shared_, readiness_, clock_guard_, persisted, prng.fork("satellites")},
       conflict_watch_{options.conflict_alarm} {
   shared_.links.set_observer(std::bind_front(&Node::on_link, this));
   tracker_.resume(persisted.purge_progress);
@@ -125,6 +126,7 @@ Effects Node::end_turn(core::Now now) {
   past_.resume();
   // Before the replica, which hands out the listings that comparisons ask for.
   compares_.end_turn();
+  satellites_.end_turn();
   joining_.publish_stored_writes();
   // Before the tracker: while a roster is uncommitted, completeness and horizon must not move.
   storage_.stability.wait_for_others(joining_.is_committing());
@@ -157,6 +159,7 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::keep_earlier(earliest, joining_.next_deadline());
   core::keep_earlier(earliest, sessions_.next_deadline());
   core::keep_earlier(earliest, compares_.next_deadline());
+  core::keep_earlier(earliest, satellites_.next_deadline());
   core::keep_earlier(earliest, rumours_.next_deadline());
   core::keep_earlier(earliest, local_calls_.next_deadline());
   core::keep_earlier(earliest, handover_.next_deadline());

@@ -52,6 +52,7 @@
 #include "node/replication/stuck_watch.h"
 #include "node/roster/joining.h"
 #include "node/roster/readiness_tracker.h"
+#include "node/satellites/satellite_links.h"
 
 namespace starling::node {
 
@@ -124,6 +125,13 @@ class Node {
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }
 
+  // The scope of a satellite, and what its clients may do with a key. Null on a member.
+  const satellite::Mirror* mirror() const { return satellites_.mirror(); }
+  // The satellites that are linked to this member. One whose `holds_up_to` has reached an earlier
+  // result of change_log_end() has all writes that this member had stored by then.
+  std::vector<satellite::LinkStatus> satellite_links() const { return satellites_.links(); }
+  satellite::LogPosition change_log_end() const { return shared_.change_log.end(); }
+
   // Aborts if the state of a part is inconsistent, which is always a bug. Changes nothing. Test
   // drivers call it between turns. The daemon does not: it visits every member and waiting call.
   void check_invariants() const;
@@ -181,6 +189,11 @@ class Node {
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
   void on(LocalToken&& event) { joining_.on_token(event); }
+  void on(SatelliteLinkUp&& event) { satellites_.on_link_up(std::move(event)); }
+  void on(SatelliteLinkDown&& event) { satellites_.on_link_down(event.link); }
+  void on(SatelliteMessageReceived&& event) {
+    satellites_.on_message(event.link, std::move(event.message));
+  }
 
   // An error ends the link. A handler that accepts every message returns nothing.
   core::Result<void> on_body(core::NodeId peer, membership::Introduction&& theirs);
@@ -309,6 +322,7 @@ class Node {
   Handover handover_;
   Past past_{shared_, local_calls_};
   ClockGuard clock_guard_;
+  SatelliteLinks satellites_;
   HorizonWatch horizon_watch_;
   ConflictWatch conflict_watch_;
   PreferredHosts preferred_hosts_{storage_};

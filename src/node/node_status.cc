@@ -47,6 +47,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::alone:
     case Refusal::unconfirmed:
     case Refusal::overloaded:
+    case Refusal::out_of_scope:
       break;  // These refuse single calls, not all writes.
   }
   return "overloaded";
@@ -76,6 +77,7 @@ Status Node::status(core::Now now, Members members) {
   if (status.is_ready() && clock_guard_.may_be_off()) status.readiness = Readiness::clock_off;
   // Only the verdict ends a catch-up: until then the node may still go back, and then repair.
   if (status.is_catching_up() && clock_guard_.is_off()) status.readiness = Readiness::clock_off;
+  if (mirror() != nullptr) status.satellite = mirror()->status();
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();

@@ -120,6 +120,11 @@ inline constexpr std::size_t expiry_missed_bytes_max = 1024 * 1024;
 // more. This leaves time to notice a wrong horizon.
 inline constexpr std::uint64_t purge_pass_records_min = 10'000;
 inline constexpr std::size_t purge_batch_records_max = 512;
+// A satellite keeps the dead records of its own keys for this long, so that expiry events and
+// sweeps can still read them, and purges them in steps of the second length.
+inline constexpr std::uint64_t local_purge_delay_ms = 60'000;
+inline constexpr auto local_purge_interval = 10s;
+inline constexpr auto local_purge_pause = 10ms;  // While the disk or the sweeps are behind.
 
 // ---- stubs ------------------------------------------------------------------------------------
 // Expired strings keep their values for this long. Under heavy load the purge removes them sooner,

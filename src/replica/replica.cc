@@ -53,6 +53,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
       expiry_counter_{storage, clock, writer, sweeper, persisted.next_end_ms},
       purger_{storage, clock, sweeper, expiry_watch_},
+      local_purger_{storage, clock, sweeper},
       stub_job_{storage, clock, transaction, sweeper},
       max_ttl_job_{
           storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
@@ -112,6 +113,7 @@ Requests Replica::end_turn() {
   expiry_watch_.end_turn(in_flight_since_ms_);
   expiry_counter_.end_turn();
   purger_.end_turn();
+  local_purger_.end_turn();
   stub_job_.end_turn();
   sweeper.set_has_backlog(expiry_counter_.has_backlog() || stub_job_.has_backlog());
   max_ttl_job_.end_turn();
@@ -197,7 +199,8 @@ std::optional<core::Instant> Replica::next_deadline() const {
   for (const auto& one :
        {storage.outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
         merger.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline(),
-        max_ttl_job_.next_deadline(), prefix_waits.next_deadline()}) {
+        max_ttl_job_.next_deadline(), prefix_waits.next_deadline(),
+        local_purger_.next_deadline()}) {
     core::keep_earlier(first, one);
   }
   return first;

@@ -17,6 +17,7 @@
 #include "replica/jobs/expiry_watch.h"
 #include "replica/jobs/leaf_saver.h"
 #include "replica/jobs/loader.h"
+#include "replica/jobs/local_purger.h"
 #include "replica/jobs/max_ttl_job.h"
 #include "replica/jobs/prefix_waits.h"
 #include "replica/jobs/purger.h"
@@ -134,6 +135,7 @@ class Replica {
   ExpiryWatch expiry_watch_;
   ExpiryCounter expiry_counter_;
   Purger purger_;  // Before `leaf_saver_`, whose constructor loads the index.
+  LocalPurger local_purger_;
   StubJob stub_job_;
   MaxTtlJob max_ttl_job_;
   Loader loader_;

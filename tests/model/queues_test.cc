@@ -164,7 +164,7 @@ TEST_CASE(
   stability.set_membership_history(members);
   const replica::HeardWrites heard{us, stability, {}};
   replica::Clock clock{replica::Persisted{}};
-  replica::WriterWaits waits{us, stability, heard, clock};
+  replica::WriterWaits waits{{.id = us, .cluster_secret = {}, .disk = {}}, stability, heard, clock};
   const auto due_at = [&](core::Duration time) {
     clock.set_now({core::Instant{time}, {}});
     return waits.on_time().keys.size();
@@ -195,7 +195,7 @@ TEST_CASE("the wait for a host that was removed as absent lasts until its return
   stability.set_membership_history(members);
   const replica::HeardWrites heard{us, stability, {}};
   replica::Clock clock{replica::Persisted{}};
-  replica::WriterWaits waits{us, stability, heard, clock};
+  replica::WriterWaits waits{{.id = us, .cluster_secret = {}, .disk = {}}, stability, heard, clock};
   const auto due_at = [&](core::Duration time) {
     clock.set_now({core::Instant{time}, {}});
     return waits.on_time().keys.size();
@@ -217,7 +217,7 @@ TEST_CASE("waiting streams that did not fit are searched for as soon as most wai
   const stability::Stability stability{us, {}, {}};
   const replica::HeardWrites heard{us, stability, {}};
   replica::Clock clock{replica::Persisted{}};
-  replica::WriterWaits waits{us, stability, heard, clock};
+  replica::WriterWaits waits{{.id = us, .cluster_secret = {}, .disk = {}}, stability, heard, clock};
   const auto searches_at = [&](core::Duration time) {
     clock.set_now({core::Instant{time}, {}});
     return waits.on_time().has_unlisted;

@@ -134,6 +134,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.handed_over_to = {facts.number(ports::Meta::handed_over)};
   persisted.left_as = {facts.number(ports::Meta::left_as)};
   persisted.ledger = facts.bytes(ports::Meta::history);
+  persisted.satellite = facts.bytes(ports::Meta::satellite);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));

@@ -57,6 +57,18 @@ struct SetMetered {
   bool is_metered = false;
 };
 
+// The driver ignores these two if the link has ended.
+struct SendOnSatelliteLink {
+  satellite::LinkId link;
+  satellite::Message message;
+};
+// The node has already forgotten the link. `reason` is a clause that calls the other end "it". A
+// satellite then backs off from that address, as after a refusal.
+struct DropSatelliteLink {
+  satellite::LinkId link;
+  std::string reason;
+};
+
 // Requests to the store.
 using replica::FetchRecords;
 using replica::ListKept;
@@ -132,11 +144,10 @@ struct Reply {
   LocalReply reply;
 };
 
-using Effect =
-    LargeVariant<std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink,
-                              SetMetered, WriteBatch, SyncStore, FetchRecords, ListRange,
-                              ListPurgeable, ListKept, ListPast, RestartProcess, KeyInForce, Reply,
-                              AnswersDue, Published, KeysChanged, core::Notice>>;
+using Effect = LargeVariant<std::variant<
+    SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, SetMetered, WriteBatch, SyncStore,
+    FetchRecords, ListRange, ListPurgeable, ListKept, ListPast, RestartProcess, KeyInForce, Reply,
+    AnswersDue, Published, KeysChanged, SendOnSatelliteLink, DropSatelliteLink, core::Notice>>;
 using Effects = std::vector<Effect>;
 
 }

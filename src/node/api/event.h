@@ -16,6 +16,8 @@
 #include "node/api/messages.h"
 #include "node/api/status.h"
 #include "replica/state/request.h"
+#include "satellite/messages.h"
+#include "satellite/scope.h"
 
 namespace starling::node {
 
@@ -214,6 +216,21 @@ struct Listen {
   friend bool operator==(const Listen&, const Listen&) = default;
 };
 
+// Both ends of a link between a satellite and its upstream are authenticated.
+struct SatelliteLinkUp {
+  satellite::LinkId link;
+  std::shared_ptr<const satellite::Scope> scope;  // Not null. A member has checked its own.
+  std::uint64_t process = 0;  // On a satellite: a random number of the upstream's process.
+};
+struct SatelliteLinkDown {
+  satellite::LinkId link;
+};
+// A request on a member, or a reply on a satellite. The codec has checked only its sizes.
+struct SatelliteMessageReceived {
+  satellite::LinkId link;
+  satellite::Message message;
+};
+
 // Answers of the store.
 using replica::DiskMeasured;
 using replica::StoreRead;
@@ -227,6 +244,7 @@ using Event = LargeVariant<std::variant<
     LocalSurvey, LocalWait, LocalAwait, LocalRescue, LocalVerify, LocalCancel, LocalAdmin,
     LocalForget, InvitationRevoked, LocalLeave, LocalToken, LocalMeet, LocalFollowClock,
     WallClockChecked, Welcomed, KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality,
-    Restrict, Combine, Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>>;
+    Restrict, Combine, Publish, Listen, LocalPast, HistoryRules, ApprovedTtls, SatelliteLinkUp,
+    SatelliteLinkDown, SatelliteMessageReceived>>;
 
 }

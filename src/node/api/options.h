@@ -92,6 +92,7 @@ struct Persisted : replica::Persisted {
   core::NodeId left_as{};      // See Meta::left_as.
   CoherenceHours coherence{};  // From the audit log.
   core::Bytes purge_progress{};
+  core::Bytes satellite{};  // See Meta::satellite.
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

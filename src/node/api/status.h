@@ -21,6 +21,7 @@
 #include "node/api/pairing.h"
 #include "replica/state/counters.h"
 #include "replica/state/refusal.h"
+#include "satellite/status.h"
 #include "stability/ttl_schedule.h"
 
 namespace starling::node {
@@ -348,6 +349,7 @@ struct Status {
   std::string denying_seed{};
   core::NodeId forgotten_by{};  // The member that says that this node was forgotten; zero: none.
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
+  std::optional<satellite::MirrorStatus> satellite{};  // None on a member.
   Counters counters;
 
   bool is_ready() const { return readiness == Readiness::ready; }

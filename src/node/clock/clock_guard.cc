@@ -35,6 +35,10 @@ stability::NodeTime ClockGuard::Heard::time_at(core::Instant now) const {
   return {time.after(passed_ms), time.date_ms + passed_ms};
 }
 
+bool ClockGuard::hears(core::NodeId peer) const {
+  return shared_.options.is_satellite ? peer == upstream : joining_.hears(peer);
+}
+
 stability::OwnClock ClockGuard::own_clock() const {
   const auto& stability = shared_.replica.storage.stability;
   auto floor = std::max(clock_.committed(), stability.horizon());
@@ -47,7 +51,7 @@ stability::OwnClock ClockGuard::own_clock() const {
           .floor = floor.signed_ms(),
           .confirmed_at = clock_.confirmed_at().signed_ms(),
           .is_confirmed = clock_.is_confirmed(),
-          .is_joiner = joining_.is_joiner(),
+          .is_joiner = joining_.is_joiner() || shared_.options.is_satellite,
           .follows_ntp = clock_.follows_ntp(),
           .expects_source = clock_.expects_source()};
 }
@@ -87,7 +91,7 @@ void ClockGuard::go_back_to(std::int64_t time_ms) {
 // ---- the clocks of members ----------------------------------------------------------------------
 
 void ClockGuard::on_heard(core::NodeId peer, core::Hlc timestamp, const ClockState& state) {
-  if (!joining_.hears(peer)) return;
+  if (!hears(peer)) return;
   remember(peer, timestamp, state);
   const auto theirs = clock_of(peer);
   if (!theirs) {
@@ -162,7 +166,7 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
   const auto time = heard.time_at(clock_.instant());
   stability::HeardClock theirs{
       .time = time.ms,
-      .is_inviter = peer == shared_.options.inviter,
+      .is_inviter = peer == shared_.options.inviter || shared_.options.is_satellite,
       .steady_for = (heard.at - heard.steady_since) / 1ms,
       .apart_for = (heard.at - heard.apart_since.value_or(heard.at)) / 1ms};
   if (!heard.state.has_date) {
@@ -187,9 +191,9 @@ std::optional<stability::HeardClock> ClockGuard::clock_of(core::NodeId peer) con
 void ClockGuard::adopt_date(core::NodeId peer, const stability::Date& date, DateRule rule) {
   const auto later_by = date.ms - clock_.date().ms;
   if (std::abs(later_by) > clock_jump_ms) {
-    auto text =
-        fmt::format("this node now uses the date of {}, which is {}{}", joining_.name_of(peer),
-                    span_text(std::abs(later_by)), later_by > 0 ? " later" : " earlier");
+    auto text = fmt::format("this node now uses the date of {}, which is {}{}",
+                            shared_.options.is_satellite ? "its upstream" : joining_.name_of(peer),
+                            span_text(std::abs(later_by)), later_by > 0 ? " later" : " earlier");
     const bool is_contradicted = clock_.follows_ntp() && rule != DateRule::pause;
     if (is_contradicted) text += ", although NTP disagrees; existing TTLs end that much earlier";
     shared_.out.immediately(
@@ -217,17 +221,16 @@ void ClockGuard::confirm_if_in_step(core::NodeId peer, const stability::HeardClo
 void ClockGuard::poll() {
   const auto now = clock_.instant();
   heard_.erase_if([&](const auto& one) {
-    return now - one.second.at > limits::clock_timestamp_counts_for || !joining_.hears(one.first);
+    return now - one.second.at > limits::clock_timestamp_counts_for || !hears(one.first);
   });
-  evidence_.erase_if([this](const auto& one) {
-    return !joining_.hears(one.first) && !shared_.links.is_up(one.first);
-  });
+  evidence_.erase_if(
+      [this](const auto& one) { return !hears(one.first) && !shared_.links.is_up(one.first); });
   told_.erase_if(
       [&](const auto& one) { return now - one.second.at > limits::clock_evidence_pause; });
   rewind_if_due();
 
   const auto ours = clock_.node_time();
-  const bool has_members = joining_.roster().size() > 1;
+  const bool has_members = joining_.roster().size() > 1 || shared_.options.is_satellite;
   const bool awaits_members =
       has_members && clock_.uptime() < limits::clock_first_timestamp_timeout;
   const bool is_ahead = has_members && ours.lead_ms() > clock_in_step_ms;
@@ -270,6 +273,8 @@ void ClockGuard::ask_for_timestamp(core::NodeId peer) {
 
 bool ClockGuard::may_be_off() const {
   if (is_off()) return true;
+  // Its stamps never leave it, so its time cannot keep it from replicating.
+  if (shared_.options.is_satellite) return false;
   if (clock_.is_confirmed()) return false;
   const auto ours = own_clock();
   return std::ranges::any_of(heard_, [&](const auto& one) {
@@ -301,7 +306,7 @@ std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {
 
 void ClockGuard::update_verdict() {
   // The restart ends the lead, so an alarm would announce a wait that does not come.
-  if (shared_.replica.storage.is_renewing()) return;
+  if (shared_.replica.storage.is_renewing() || shared_.options.is_satellite) return;
   auto verdict = Verdict::in_step;
   std::string text = "this node's clock no longer disagrees with any member's";
   for (const auto& [peer, heard] : heard_) {

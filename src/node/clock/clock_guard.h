@@ -19,6 +19,10 @@ namespace starling::node {
 
 class ClockGuard {
  public:
+  // Stands for the upstream of a satellite, whichever member that is. It is the only member that a
+  // satellite hears, and is followed as an inviter is.
+  static constexpr core::NodeId upstream{~std::uint64_t{0}};
+
   // The references outlive this.
   ClockGuard(Shared& shared, Joining& joining) : shared_{shared}, joining_{joining} {}
 
@@ -71,6 +75,7 @@ class ClockGuard {
     bool has_source = false;
   };
 
+  bool hears(core::NodeId peer) const;
   stability::OwnClock own_clock() const;
   void remember(core::NodeId peer, core::Hlc timestamp, const ClockState& state);
   // As the peer's clock reads now. None if this node lacks the evidence for its date.

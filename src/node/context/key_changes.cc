@@ -205,6 +205,15 @@ void KeyChanges::on_expired(const core::Bytes& key) {
                          [this, key, record, writes] { note_end_of_one(key, record, writes); });
 }
 
+void KeyChanges::on_dropped(const core::Bytes& key) {
+  touch(key);
+  if (!wanted_.to_changes) return;
+  const bool is_plain_element = core::is_element(key) && core::split_element(key).suffix.empty();
+  if (is_plain_element) return add_of_element(core::split_element(key), How::element_removed);
+  // The key may live on in its siblings, shares or elements, so the lookup chooses the event.
+  checks_[core::Bytes{core::key_for_users(key)}].add(Seems::either);
+}
+
 KeysChanged KeyChanges::take() {
   changed_.has_more |= replica_.take_missed_changes();
   changed_.has_late_expiries = replica_.take_late_expiries() && wanted_.to_touched;

@@ -24,6 +24,8 @@ class KeyChanges {
   // The store has this change of a record.
   void on_changed(const ports::Change& change);
   void on_expired(const core::Bytes& key);
+  // The store has removed this record, which clients could read, and no other one replaces it.
+  void on_dropped(const core::Bytes& key);
   // The visible value of any key may have changed.
   void on_rules_changed() { changed_.has_more = true; }
 

@@ -1,6 +1,6 @@
 #pragma once
 // The state that all of a node's components share: the clock, the storage engine, the outgoing
-// effects, the logs of rumours and deltas, and the counters.
+// effects, the logs of rumours, deltas and changes, and the counters.
 
 #include <utility>
 #include <variant>
@@ -19,6 +19,7 @@
 #include "node/context/outage_tracker.h"
 #include "node/context/outgoing.h"
 #include "replica/replica.h"
+#include "satellite/change_log.h"
 
 namespace starling::node {
 
@@ -42,6 +43,7 @@ struct Shared {
                  .on_stored =
                      [this](auto changes) {
                        delta_log.on_stored(changes, clock.hlc());
+                       change_log.on_stored(changes);
                        early_writes.on_stored(changes, replica.storage.stability.horizon());
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
@@ -104,6 +106,7 @@ struct Shared {
   const NodeOptions options;
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   gossip::DeltaLog delta_log;
+  satellite::ChangeLog change_log;
   Counters counters;
   replica::Clock clock;
   replica::Replica replica;

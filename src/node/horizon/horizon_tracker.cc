@@ -134,7 +134,8 @@ bool HorizonTracker::has_use() const {
 }
 
 bool HorizonTracker::has_use_of_its_own() const {
-  if (!storage_.is_loaded()) return false;
+  // Its horizon would purge mirrored records that only the members know to be safe to remove.
+  if (!storage_.is_loaded() || options_.is_satellite) return false;
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
   if (is_spreading()) return true;

@@ -210,10 +210,11 @@ core::Result<void> Compares::on_message(core::NodeId link, diff::Message message
     answer(requester, diff::Declined{not_ready});
   } else {
     ++answering_;
-    diff::answer(host_, std::move(message.body), [this, requester](diff::Body body) {
-      --answering_;
-      answer(requester, std::move(body));
-    });
+    diff::answer(host_, std::move(message.body), diff::Purpose::diff,
+                 [this, requester](diff::Body body) {
+                   --answering_;
+                   answer(requester, std::move(body));
+                 });
   }
   return {};
 }

@@ -56,7 +56,7 @@ void PrefixWaits::end_turn() {
   const bool may_have_early = !writer_.knows_stored_writers() || heard_.has_gaps();
   for (auto next = waits_.begin(); next != waits_.end();) {
     auto& wait = next->second;
-    if (may_have_early && (!wait.unlisted.empty() || awaited_writer(wait))) {
+    if (is_paused_ || (may_have_early && (!wait.unlisted.empty() || awaited_writer(wait)))) {
       ++next;
       continue;
     }

@@ -45,6 +45,9 @@ class PrefixWaits {
   // The store has taken this record of a peer.
   void on_stored(core::BytesView key, const core::RecordHead& head);
 
+  // While paused, no wait completes. A satellite may be missing changes that have no stamp.
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
+
   void end_turn();
   void on_time();
   std::optional<core::Instant> next_deadline() const;
@@ -69,6 +72,7 @@ class PrefixWaits {
   std::uint64_t arrivals_ = 0;
   std::uint64_t listed_last_ = 0;
   bool is_listing_ = false;
+  bool is_paused_ = false;
 };
 
 }

@@ -275,15 +275,26 @@ void journal_if_withdrawn(Storage& storage, const core::Bytes& sibling_key,
   if (!winner) return;
   auto lost = incoming;
   lost.head = head;
-  records.journal({core::Bytes{base},
+  storage.journal({core::Bytes{base},
                    std::move(lost),
                    {{.stamp = *winner}, {}, true},
                    now,
                    incoming.value.size()});
-  ++storage.counters.conflicts;
+}
+
+// Call it after the merge of a record with this head: see Merged::differs_up_to.
+void note_difference(Merger::Merged& merged, const RecordTable& records, core::BytesView key,
+                     const core::RecordHead& head) {
+  const auto& stored = records.pinned(key);
+  const bool is_found = stored.presence == ports::Presence::found;
+  if (is_found && stored.record.head == head) return;
+  const auto& winner = is_found ? stored : records.pinned(core::key_for_users(key));
+  merged.differs_up_to =
+      std::max({merged.differs_up_to, head.made().hlc, winner.record.head.made().hlc});
 }
 
 void report_rollback(Storage& storage, const core::ElementKey& share) {
+  if (storage.options.is_satellite) return;  // The members report it.
   if (++storage.counters.counter_rollbacks > limits::rollbacks_logged_max) return;
   const auto owner =
       share.owner() == storage.options.id ? "this node" : "node " + core::to_text(share.owner());
@@ -388,8 +399,15 @@ void Merger::merge_loaded_slice(Work work) {
     }
     const auto collection = collection_of(record);
     const auto refused_before = work.merged.refused;
+    const auto put_back_before = work.records.size();
+    const auto key = storage_.options.is_satellite ? record.key : core::Bytes{};
+    const auto head = record.record.head;
     merge_one(work, std::move(record));
-    if (work.merged.refused > refused_before) work.merged.incomplete.add(collection);
+    if (work.merged.refused > refused_before) {
+      work.merged.incomplete.add(collection);
+    } else if (!key.empty() && work.records.size() == put_back_before) {
+      note_difference(work.merged, storage_.records, key, head);
+    }
   }
   if (must_wait) return sliced_.push_back(std::move(work));
   // Heads are enough for most records. The others were put back, and now get the stored values.
@@ -608,7 +626,8 @@ void Merger::merge_element(Work& work, ports::KeyedRecord&& incoming) {
   if (decision.withdrawn && !collection.is_hidden(element, stored->record))
     collection.journal_withdrawn(key, *std::move(decision.withdrawn), record.head);
   const auto waiting_before = collection.entry().stream.waiting;
-  auto reinstated = decision.wins ? collection.reinstate_ttl_of(key, record.head) : std::nullopt;
+  const bool may_reinstate = decision.wins && !storage_.options.is_satellite;
+  auto reinstated = may_reinstate ? collection.reinstate_ttl_of(key, record.head) : std::nullopt;
   if (decision.wins) collection.stage(key, record);
   if (!transaction_.finish()) return requeue(work, std::move(incoming));
 
@@ -645,7 +664,9 @@ Merger::ElementDecision Merger::decide_element(Work& work, Collection& collectio
   ElementDecision decision;
 
   // A TTL record must not retire while increments here still depend on it.
-  if (record.head.is_retired() && core::holds(core::Guard::merge_reinstates_ttl) &&
+  // A satellite leaves that to the members, or its record would win against theirs.
+  if (record.head.is_retired() && !storage_.options.is_satellite &&
+      core::holds(core::Guard::merge_reinstates_ttl) &&
       collection.generations().has_gain_under(key))
     record.head = crdt::reinstated(record.head);
 
@@ -958,8 +979,7 @@ void Merger::journal_loser(const ports::KeyedRecord& incoming, const ports::Read
     conflict.winner.value = {};
     conflict.winner.is_bare = true;
   }
-  storage_.records.journal(std::move(conflict));
-  ++(decision.keeps_loser ? storage_.counters.conflicts_combined : storage_.counters.conflicts);
+  storage_.journal(std::move(conflict), decision.keeps_loser);
 }
 
 // Hands the record to the record table, which keeps the greater version.
@@ -1014,8 +1034,7 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
                            clock_.hlc(),
                            stored.value_bytes()};
       conflict.record.is_bare = stored.bytes_left_out > 0;
-      records.journal(std::move(conflict));
-      ++storage_.counters.conflicts;
+      storage_.journal(std::move(conflict));
     }
     records.remove_pinned(key, record.head.stamp);
   }

@@ -76,6 +76,9 @@ class Merger {
     bool is_locked_out = false;        // Some records belong to Storage::isolated_keys.
     bool is_short_of_space = false;    // Some records did not fit on the disk.
     bool has_freed_space = false;  // A full disk has taken a smaller value or an earlier expiry.
+    // On a satellite: the store does not hold some records as they were sent, because of changes
+    // that were made up to here. Zero: it holds all that were not refused.
+    core::Hlc differs_up_to{};
 
     bool has_passed_winners() const { return has_outdated_winner || !passed_winners.empty(); }
   };

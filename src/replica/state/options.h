@@ -29,6 +29,10 @@ namespace starling::replica {
 struct Options {
   core::NodeId id;             // The origin in all stamps that this node issues.
   core::Bytes cluster_secret;  // The key of digests and of leaf boundaries; never empty.
+  // A satellite mirrors records that only members write. It changes none of them by itself, keeps
+  // no conflict journal, and never moves its horizon. See satellite/README.md.
+  bool is_satellite = false;
+  core::Bytes digest_key{};  // merkle::DigestKey::stored(). Empty: derived from `cluster_secret`.
   std::size_t cut_sums_bytes_max = limits::cut_sums_bytes_max;
   std::size_t recent_records_bytes = 0;  // Size of the record cache; 0: no cache.
   std::size_t stored_keys_bytes = 0;  // The filter of stored keys may take this much of the cache.

@@ -13,7 +13,8 @@ namespace starling::replica {
 Storage::Storage(const Options& options_, const Persisted& persisted, const ports::StoreView& store,
                  const Clock& clock, Outbox::Emit emit, OnRecountNeeded on_recount_needed)
     : options{options_},
-      index{merkle::DigestKey{options.cluster_secret},
+      index{options.digest_key.empty() ? merkle::DigestKey{options.cluster_secret}
+                                       : merkle::DigestKey::from_stored(options.digest_key),
             options.cut_sums_bytes_max,
             {.cells = options.sketch_cells}},
       records{store, index, persisted, options},
@@ -38,6 +39,37 @@ core::BySpace Storage::keys() const {
   auto keys = records.dead().without_expired(records.live_records());
   std::ranges::transform(keys, records.metadata_filter().keys(), keys.begin(), std::plus{});
   return keys;
+}
+
+void Storage::journal(ports::Kept conflict, bool is_combined) {
+  if (options.is_satellite) return;
+  records.journal(std::move(conflict));
+  ++(is_combined ? counters.conflicts_combined : counters.conflicts);
+}
+
+bool Storage::may_be_visible(core::BytesView key) const {
+  const auto& stored = records.pinned(key);
+  if (stored.presence != ports::Presence::found) return false;
+  if (!stored.record.head.is_live(clock_.hlc().ms())) return false;
+  if (!core::is_element(key)) return true;
+  const auto& metadata = records.pinned(core::metadata_key(core::key_for_users(key)));
+  if (metadata.presence != ports::Presence::found || metadata.bytes_left_out > 0) return true;
+  const auto entry = crdt::KeyMetadata::decode(metadata.record.value);
+  return !entry.is_empty() || !entry.sweep.has_exact_counts();
+}
+
+void Storage::discard(const core::Bytes& key) {
+  STARLING_ASSERT(options.is_satellite);
+  const auto& stored = records.pinned(key);
+  if (stored.presence == ports::Presence::absent) return;
+  const auto head = stored.record.head;
+  if (may_be_visible(key)) records.client_watches().on_write(key);
+  records.remove_pinned(key);
+  // Like a purge, this changes no count. Streams and queues lose many such tombstones.
+  const auto base = core::key_for_users(key);
+  const bool is_uncounted = core::is_element(key) && head.tombstone && !core::is_ttl_record(key);
+  if (!is_uncounted) return request_recount(base);
+  if (records.metadata_filter().may_have(base)) on_recount_needed_(base);
 }
 
 void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done,

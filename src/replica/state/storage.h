@@ -5,6 +5,7 @@
 //
 //   list, read, when_readable ─▶ outbox ─▶ request to the driver ─▶ callback, in a later turn
 
+#include <bitset>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -35,7 +36,7 @@ namespace starling::replica {
 
 class Storage {
  public:
-  // Receives the base record's key when request_recount() has invalidated its metadata.
+  // Receives the base record's key when its metadata needs a sweep, as after request_recount().
   using OnRecountNeeded = std::move_only_function<void(core::BytesView base)>;
 
   // `store` and `clock` must outlive this object.
@@ -67,6 +68,26 @@ class Storage {
   // can describe that, so observers must read all keys again.
   void note_dropped(core::BytesView key) { has_dropped_ |= core::space_of(key) != core::documents; }
   bool take_dropped() { return std::exchange(has_dropped_, false); }
+
+  // Adds the loser of a conflict to the journal, and counts it. `is_combined`: a conflict rule
+  // keeps it, too. A satellite does neither: it cannot tell a conflict from a missed version.
+  void journal(ports::Kept conflict, bool is_combined = false);
+
+  // ---- satellites -------------------------------------------------------------------------------
+  // Whether the record belongs to a key that never leaves this satellite. False on a member.
+  bool is_local(core::BytesView key) const {
+    const auto space = core::space_of(core::key_for_users(key));
+    return space < core::databases && own_databases[space];
+  }
+  // The horizon that applies to the key with this base record.
+  core::Hlc horizon_of(core::BytesView base) const {
+    return options.is_satellite && is_local(base) ? local_horizon : stability.horizon();
+  }
+  // These two require that the record and the metadata of its key are pinned.
+  // False if the record is absent or dead, or its key has nothing that clients can read.
+  bool may_be_visible(core::BytesView key) const;
+  // Removes a mirrored record without a tombstone, and has its key recounted if necessary.
+  void discard(const core::Bytes& key);
 
   // ---- listing ranges ---------------------------------------------------------------------------
   // Lists a snapshot that holds exactly the records of the index: it is taken when the store has
@@ -155,6 +176,9 @@ class Storage {
   core::Hlc last_placeholder_at{};
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
+  // On a satellite: the local databases, and up to where LocalPurger removes their dead records.
+  std::bitset<core::databases> own_databases;
+  core::Hlc local_horizon{};
 
  private:
   void fetch(std::vector<core::Bytes> keys, ports::Want want);

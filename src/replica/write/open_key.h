@@ -54,7 +54,7 @@ class OpenKey {
   Transaction& transaction() const { return transaction_; }
   const core::Bytes& key() const { return key_; }
   std::uint64_t now_ms() const { return now_ms_; }
-  core::Hlc horizon() const { return storage_.stability.horizon(); }
+  core::Hlc horizon() const { return storage_.horizon_of(key_); }
   // A new write must be stamped above this, or it could lose to what it has seen.
   core::Hlc stamps_above() const;
 

@@ -178,7 +178,9 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   // Amending shares is a write of this node.
   const bool is_refused = collection.entry().sweep.is_clearing() && !may_write();
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
-  const auto conflict = conflict_in(collection.entry());
+  // A satellite's own keys have one writer, and the members decide about all others.
+  const auto conflict =
+      storage_.options.is_satellite ? std::nullopt : conflict_in(collection.entry());
   progress.may_withdraw = conflict && may_write() && withdrawal_waits_.is_over(*conflict);
   progress.has_timed_out = conflict && withdrawal_waits_.has_timed_out(conflict->hlc);
   KeySweep sweep{collection, progress};
@@ -203,8 +205,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (entry.stream.waiting == 0) progress.awaited.clear();
   if (progress.has_released || is_done) writer_waits_.set(base, progress.awaited);
   if (is_done) plan_withdrawal(base, conflict, progress);
-  const bool is_late = entry.sweep.removes_passed ||
-                       entry.floor.hlc <= storage_.stability.horizon() ||
+  const bool is_late = entry.sweep.removes_passed || entry.floor.hlc <= storage_.horizon_of(base) ||
                        clock_.instant() - job.since > limits::sweep_timeout;
   // It is the count that finds revived stubs.
   const bool may_find_stubs = job.is_overdue && !entry.sweep.has_exact_counts();
@@ -265,11 +266,10 @@ void Sweeper::search() {
                   {ports::Want::values, searched_entries_max, core::limits::batch_bytes_max},
                   [this](const ports::Listing& listing) {
                     is_listing_ = false;
-                    const auto horizon = storage_.stability.horizon();
                     for (const auto& [key, record, bytes] : listing.records) {
                       const auto entry = crdt::KeyMetadata::decode(record.value);
                       // It counts as overdue until its first step has looked.
-                      if (entry.may_need_sweep(horizon)) {
+                      if (entry.may_need_sweep(storage_.horizon_of(core::base_of_derived(key)))) {
                         visit(core::base_of_derived(key), true);
                       } else if (entry.needs_stubs(stub_bound_ms_)) {
                         visit(core::base_of_derived(key));

@@ -40,8 +40,8 @@ class Sweeper {
         writer_{writer},
         range_loader_{range_loader},
         transaction_{transaction},
-        writer_waits_{storage.options.id, storage.stability, writer.heard(), clock},
-        withdrawal_waits_{storage.options.id, storage.stability, writer.heard(), clock,
+        writer_waits_{storage.options, storage.stability, writer.heard(), clock},
+        withdrawal_waits_{storage.options, storage.stability, writer.heard(), clock,
                           WriterWaits::Purpose::withdrawal},
         must_search_{has_work} {}
 

@@ -491,6 +491,9 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   std::erase_if(emptied_, [&](const core::Range& one) { return one.contains(key); });
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
+  // The commands check this, too. A mirrored record with a local stamp would hide the members' one.
+  if (storage_.options.is_satellite && is_own(how) && !storage_.is_local(key))
+    refuse(Refusal::out_of_scope);
   if (slot.how == How::unchanged && (core::is_element(key) || how == How::derived)) {
     ++elements_changed_;
     element_memory_ += memory_for(key) - memory_to_hold(key);
@@ -698,10 +701,7 @@ core::Hlc Transaction::apply() {
       if (how == How::derived) records_.write_derived(pin, std::move(after));
     }
   }
-  for (auto& conflict : conflicts_) {
-    ++storage_.counters.conflicts;
-    records_.journal(std::move(conflict));
-  }
+  for (auto& conflict : conflicts_) storage_.journal(std::move(conflict));
   for (const auto& [base, collection] : collections_) {
     const auto& open = collection->open_key();
     storage_.counters.stream_entries_dropped += collection->stream_state().entries_dropped;

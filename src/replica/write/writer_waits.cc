@@ -67,6 +67,7 @@ bool WriterWaits::is_over(const core::Stamp& awaited) const {
   if (heard == heard_at_.end() || !core::holds(core::Guard::silence_ends_wait)) return false;
   const auto silence = clock_.instant() - heard->second;
   if (silence >= limits::writer_silence) return true;
+  if (is_satellite_) return false;  // It cannot tell whether the writer is still a member.
   // A returning host sends its newest entries first, and the older ones may take a while.
   if (stability_.is_of_absent(awaited) && stability_.is_join_open()) return false;
   return !is_peer && stability_.has_caught_up() && silence >= limits::former_writer_silence;

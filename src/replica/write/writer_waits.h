@@ -13,6 +13,7 @@
 #include "core/time.h"
 #include "replica/state/clock.h"
 #include "replica/state/heard_writes.h"
+#include "replica/state/options.h"
 #include "stability/stability.h"
 
 namespace starling::replica {
@@ -32,9 +33,14 @@ class WriterWaits {
   };
 
   // The references must outlive this object.
-  WriterWaits(core::NodeId self, const stability::Stability& stability, const HeardWrites& heard,
-              const Clock& clock, Purpose purpose = Purpose::release)
-      : self_{self}, stability_{stability}, heard_{heard}, clock_{clock}, purpose_{purpose} {}
+  WriterWaits(const Options& options, const stability::Stability& stability,
+              const HeardWrites& heard, const Clock& clock, Purpose purpose = Purpose::release)
+      : self_{options.id},
+        is_satellite_{options.is_satellite},
+        stability_{stability},
+        heard_{heard},
+        clock_{clock},
+        purpose_{purpose} {}
 
   // Replaces the waits of the key with this base record.
   void set(const core::Bytes& base, const std::vector<core::Stamp>& awaited);
@@ -58,6 +64,7 @@ class WriterWaits {
   bool covers(const core::Stamp& awaited) const;
 
   core::NodeId self_;
+  bool is_satellite_;
   const stability::Stability& stability_;
   const HeardWrites& heard_;
   const Clock& clock_;

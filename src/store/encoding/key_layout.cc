@@ -63,8 +63,9 @@ constexpr MetaName meta_names[] = {
     {ports::Meta::ballot, "ballot"},
     {ports::Meta::followed, "followed"},
     {ports::Meta::history, "history"},
+    {ports::Meta::satellite, "satellite"},
 };
-static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::history) + 1);
+static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::satellite) + 1);
 static_assert(std::ranges::is_sorted(meta_names, {}, &MetaName::meta));
 
 }

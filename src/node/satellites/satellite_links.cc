@@ -1,0 +1,97 @@
+#include "node/satellites/satellite_links.h"
+
+#include <utility>
+
+namespace starling::node {
+
+SatelliteLinks::SatelliteLinks(Shared& shared, const ReadinessTracker& readiness,
+                               ClockGuard& clock_guard, const Persisted& persisted, core::Prng prng)
+    : shared_{shared}, readiness_{readiness}, clock_guard_{clock_guard} {
+  if (shared.options.is_satellite) {
+    mirror_.emplace(shared.replica, shared.clock, host_, persisted.satellite, prng,
+                    mirror_callbacks());
+  } else {
+    upstream_.emplace(shared.replica, shared.clock, host_, shared.change_log,
+                      shared.options.repair_bytes_per_second, upstream_callbacks());
+  }
+}
+
+satellite::Upstream::Callbacks SatelliteLinks::upstream_callbacks() {
+  return {.send =
+              [this](satellite::LinkId link, satellite::Reply reply) {
+                shared_.out.immediately(SendOnSatelliteLink{link, std::move(reply)});
+              },
+          .drop =
+              [this](satellite::LinkId link, std::string reason) {
+                ++shared_.counters.protocol_errors;
+                shared_.out.immediately(DropSatelliteLink{link, std::move(reason)});
+              },
+          .refusal = [this] { return refusal(); }};
+}
+
+satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
+  return {.send =
+              [this](satellite::LinkId link, satellite::Request request) {
+                shared_.out.immediately(SendOnSatelliteLink{link, std::move(request)});
+              },
+          .drop =
+              [this](satellite::LinkId link, satellite::LinkProblem problem) {
+                if (problem == satellite::LinkProblem::protocol) ++shared_.counters.protocol_errors;
+                shared_.out.immediately(
+                    DropSatelliteLink{link, std::string{satellite::text_of(problem)}});
+              },
+          .on_time =
+              [this](core::Hlc timestamp, const satellite::Standing& standing) {
+                clock_guard_.on_heard(ClockGuard::upstream, timestamp,
+                                      {.lead_ms = standing.lead_ms,
+                                       .vouched_ms = standing.vouched_ms,
+                                       .epoch_ms = std::max<std::uint64_t>(standing.epoch_ms, 1),
+                                       .has_date = true,
+                                       .has_source = standing.vouched_ms != 0});
+              },
+          .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); }};
+}
+
+std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
+  using enum satellite::Declined::Reason;
+  const auto& storage = shared_.replica.storage;
+  const bool is_serving = storage.lifecycle() == replica::Lifecycle::serving &&
+                          storage.is_loaded() && !shared_.replica.writer.departure();
+  if (!is_serving || readiness_.readiness() != Readiness::ready) return not_ready;
+  if (!storage.stability.is_current()) return behind;
+  // It would report a satellite as in sync while it receives no writes itself.
+  if (shared_.is_frozen()) return frozen;
+  if (clock_guard_.may_be_off()) return clock_off;
+  return std::nullopt;
+}
+
+void SatelliteLinks::on_link_up(SatelliteLinkUp event) {
+  if (mirror_) return mirror_->on_link_up(event.link, std::move(event.scope), event.process);
+  upstream_->on_link_up(event.link, std::move(event.scope));
+}
+
+void SatelliteLinks::on_link_down(satellite::LinkId link) {
+  mirror_ ? mirror_->on_link_down(link) : upstream_->on_link_down(link);
+}
+
+void SatelliteLinks::on_message(satellite::LinkId link, satellite::Message message) {
+  if (auto* const reply = std::get_if<satellite::Reply>(&message); reply != nullptr && mirror_)
+    return mirror_->on_reply(link, std::move(*reply));
+  if (auto* const request = std::get_if<satellite::Request>(&message); request && upstream_)
+    return upstream_->on_request(link, std::move(*request));
+  on_link_down(link);
+  ++shared_.counters.protocol_errors;
+  shared_.out.immediately(DropSatelliteLink{link, "it sent a message of the wrong direction"});
+}
+
+void SatelliteLinks::end_turn() { mirror_ ? mirror_->end_turn() : upstream_->end_turn(); }
+
+std::optional<core::Instant> SatelliteLinks::next_deadline() const {
+  return mirror_ ? mirror_->next_deadline() : upstream_->next_deadline();
+}
+
+std::vector<satellite::LinkStatus> SatelliteLinks::links() const {
+  return upstream_ ? upstream_->links() : std::vector<satellite::LinkStatus>{};
+}
+
+}

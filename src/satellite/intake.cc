@@ -1,0 +1,295 @@
+#include "satellite/intake.h"
+
+#include <algorithm>
+#include <iterator>
+#include <ranges>
+#include <utility>
+
+#include "core/key.h"
+#include "crdt/key_metadata.h"
+#include "satellite/comparison.h"
+#include "satellite/limits.h"
+#include "stability/replacement.h"
+
+namespace starling::satellite {
+namespace {
+
+// A satellite's horizon is always zero, so these terms accept every record.
+constexpr stability::RepairTerms terms_of_upstream{.is_peer_current = true};
+
+// The join of two versions of a share has the stamps of the later one, so only those can tell
+// whether the upstream has something new.
+bool is_newer(core::BytesView key, const core::RecordHead& theirs,
+              const std::optional<core::RecordHead>& ours) {
+  if (!ours) return true;
+  return theirs > *ours && (!core::is_share(key) || theirs.made() != ours->made());
+}
+
+bool is_guard(core::BytesView key) {
+  return core::space_of(key) < core::databases || core::is_ttl_record(key);
+}
+
+// Whether a base record with this stamp ends the record. Shares are reset one by one instead.
+bool is_ended_by(const core::Stamp& floor, core::BytesView key, const core::RecordHead& head) {
+  if (!core::is_element(key) || head.tombstone) return false;
+  return core::split_element(key).suffix.empty() && head.stamp <= floor;
+}
+
+}
+
+Intake::Intake(Download& download, HeldKeys* outer) : download_{download}, outer_{outer} {}
+Intake::~Intake() = default;
+
+// ---- sorting ------------------------------------------------------------------------------------
+
+void Intake::add(diff::Delta delta) {
+  auto key = delta.key();
+  const auto ours = delta.a ? std::optional{delta.a->record.head} : std::nullopt;
+  if (delta.b && is_newer(key, delta.b->record.head, ours)) {
+    if (!delta.b->record.is_bare) return add({std::move(key), std::move(delta.b->record)});
+    // A new large value would only be downloaded to be refused.
+    if (!ours && download_.findings.shortfall == Shortfall::disk_full)
+      return fall_short(Shortfall::disk_full);
+    return to_fetch_.push_back({std::move(key), ours});
+  }
+  if (outer_ != nullptr) {
+    // The outer comparison finds this record, too, and only that one can hold it back.
+    if (is_guard(key)) return;
+    const auto held = outer_->by_base.find(core::key_for_users(key));
+    if (held != outer_->by_base.end() && is_ended_by(held->second.replaced_up_to, key, *ours))
+      return;
+  }
+  if (!delta.b && ours->made().hlc > download_.removable_up_to) return keep(key, *ours);
+  to_fetch_.push_back({std::move(key), ours});
+}
+
+void Intake::add(ports::KeyedRecord record, bool has_elements) {
+  if (has_elements || !stability::is_replacement(record.key, record.record.head))
+    return to_merge_.push_back(std::move(record));
+  held_.by_base[record.key].replaced_up_to = record.record.head.stamp;
+  held_replacements_.push_back(std::move(record));
+}
+
+// The guard's absence was seen first. The elements that the upstream still has after that need it
+// no longer, and all others are removed before it.
+void Intake::add(Removal removal) {
+  const auto base = core::key_for_users(removal.key);
+  const auto& records = storage_.records;
+  const bool may_hide_some =
+      records.metadata_filter().may_have(base) || !records.siblings().of(base).empty();
+  if (!is_guard(removal.key) || !may_hide_some) return to_remove_.push_back(std::move(removal));
+  if (outer_ != nullptr) return;
+  held_.by_base.try_emplace(core::Bytes{base});
+  held_removals_.push_back(std::move(removal));
+}
+
+bool Intake::advance() {
+  while (!is_waiting_) {
+    if (!to_merge_.empty()) {
+      merge();
+    } else if (!to_remove_.empty()) {
+      // A field's shares sort after it, and must not outlast it.
+      std::ranges::reverse(to_remove_);
+      remove(std::exchange(to_remove_, {}), ports::Want::heads);
+    } else if (!to_fetch_.empty()) {
+      fetch();
+    } else if (held_.by_base.empty()) {
+      return true;
+    } else {
+      if (!comparison_) compare_held();
+      if (!comparison_->advance()) return false;
+      release_held();
+    }
+  }
+  return false;
+}
+
+// ---- merging ------------------------------------------------------------------------------------
+
+void Intake::merge() {
+  is_waiting_ = true;
+  download_.replica.merger.merge(std::exchange(to_merge_, {}), terms_of_upstream,
+                                 lifetime_.guard(std::bind_front(&Intake::on_merged, this)));
+}
+
+void Intake::on_merged(const replica::Merger::Merged& merged) {
+  is_waiting_ = false;
+  download_.is_awake = true;
+  download_.findings.stored += merged.taken;
+  download_.findings.keep(merged.differs_up_to);
+  if (merged.refused == 0) return;
+  fall_short(merged.is_short_of_space          ? Shortfall::disk_full
+             : merged.too_early != core::Hlc{} ? Shortfall::early_records
+                                               : Shortfall::refused);
+}
+
+void Intake::fall_short(Shortfall shortfall) {
+  auto& known = download_.findings.shortfall;
+  if (known != Shortfall::disk_full) known = shortfall;
+  if (shortfall == Shortfall::disk_full) download_.conversation.has_values = false;
+  if (outer_ == nullptr) return;
+  for (auto& held : std::views::values(outer_->by_base)) held.is_incomplete = true;
+}
+
+// ---- fetching -----------------------------------------------------------------------------------
+
+void Intake::fetch() {
+  Fetch request;
+  std::size_t bytes = 0;
+  for (const auto& wanted : std::views::take(to_fetch_, limits::fetched_keys_max)) {
+    request.keys.push_back(wanted.key);
+    bytes += wanted.key.size();
+    if (bytes >= limits::fetched_key_bytes_max) break;
+  }
+  is_waiting_ = true;
+  const auto asked = request.keys.size();
+  download_.ask<Fetched>(std::move(request), [this, asked](Fetched fetched) {
+    return on_fetched(asked, std::move(fetched));
+  });
+}
+
+bool Intake::on_fetched(std::size_t asked, Fetched fetched) {
+  if (fetched.keys == 0 || fetched.keys > asked) return false;
+  std::map<core::Bytes, core::Record, std::less<>> records;
+  for (auto& [key, record] : fetched.records) {
+    if (record.is_bare) return false;
+    records.emplace(std::move(key), std::move(record));
+  }
+  std::map<core::BytesView, core::RecordHead> bases;
+  for (const auto& [key, record] : fetched.bases) bases.emplace(key, record.head);
+
+  is_waiting_ = false;
+  for (auto left = fetched.keys; left > 0; --left, to_fetch_.pop_front()) {
+    const auto& [key, ours] = to_fetch_.front();
+    if (std::ranges::contains(fetched.unreadable, key)) {
+      fall_short(Shortfall::refused);
+      continue;
+    }
+    auto theirs = records.extract(key);
+    if (theirs && is_newer(key, theirs.mapped().head, ours)) {
+      add({key, std::move(theirs.mapped())});
+      continue;
+    }
+    if (!ours || (theirs && theirs.mapped().head == *ours)) continue;
+
+    Removal removal{key, *ours, std::nullopt, download_.removable_up_to, {}};
+    if (const auto base = bases.find(core::key_for_users(key)); base != bases.end())
+      removal.their_base = base->second;
+    if (theirs) removal.instead.push_back({key, std::move(theirs.mapped())});
+    const auto siblings = core::siblings_of(core::range_beginning(key));
+    for (auto at = records.lower_bound(siblings.begin); at != records.end(); ++at) {
+      if (!siblings.contains(at->first)) break;
+      removal.instead.push_back({at->first, at->second});
+    }
+    add(std::move(removal));
+  }
+  return true;
+}
+
+// ---- removing -----------------------------------------------------------------------------------
+
+void Intake::remove(std::vector<Removal> removals, ports::Want want) {
+  is_waiting_ = true;
+  std::set<core::Bytes> keys;
+  std::vector<core::Bytes> metadata_keys;
+  for (const auto& removal : removals) {
+    const auto base = core::key_for_users(removal.key);
+    keys.insert(removal.key);
+    keys.emplace(base);
+    if (keys.insert(core::metadata_key(base)).second)
+      metadata_keys.push_back(core::metadata_key(base));
+  }
+  auto on_pinned = [this, removals = std::move(removals), metadata_keys]() mutable {
+    // The metadata must change in the same batch as the elements.
+    const auto is_whole = [this](const auto& key) {
+      return storage_.records.is_at_hand(key, ports::Want::values);
+    };
+    if (std::ranges::all_of(metadata_keys, is_whole)) return remove_pinned(std::move(removals));
+    remove(std::move(removals), ports::Want::values);
+  };
+  storage_.when_readable({keys.begin(), keys.end()}, want, limits::fetched_key_bytes_max,
+                         lifetime_.guard(std::move(on_pinned)));
+}
+
+void Intake::remove_pinned(std::vector<Removal> removals) {
+  // The first removal changes the metadata of its key, so all decisions come first.
+  std::vector<std::pair<core::Bytes, bool>> leaving;
+  for (auto& removal : removals) {
+    const auto& stored = storage_.records.pinned(removal.key);
+    const bool is_unchanged =
+        stored.presence == ports::Presence::found && stored.record.head == removal.ours;
+    if (is_unchanged && must_keep(removal)) {
+      keep(removal.key, removal.ours);
+    } else if (is_unchanged) {
+      leaving.emplace_back(removal.key, storage_.may_be_visible(removal.key));
+    }
+    std::ranges::move(removal.instead, std::back_inserter(to_merge_));
+  }
+  for (const auto& [key, was_visible] : leaving) {
+    storage_.discard(key);
+    download_.on_removed(key, was_visible);
+  }
+  if (!to_merge_.empty()) return merge();
+  storage_.outbox.after_written(lifetime_.guard([this] {
+    is_waiting_ = false;
+    download_.is_awake = true;
+  }));
+}
+
+bool Intake::must_keep(const Removal& removal) const {
+  const auto& [key, ours, their_base, removable_up_to, instead] = removal;
+  // The upstream may simply not have received it yet.
+  if (ours.made().hlc > removable_up_to) return true;
+  if (is_guard(key)) return false;
+  const auto& stored = storage_.records.pinned(core::key_for_users(key));
+  const auto our_base =
+      stored.presence == ports::Presence::found ? std::optional{stored.record.head} : std::nullopt;
+  const bool is_sibling = core::space_of(key) == core::siblings;
+  // A newer base record has ended it. Without that record, another member could bring it back.
+  if (their_base > our_base) return is_sibling || is_ended_by(their_base->stamp, key, ours);
+  // Our base record has made it a sibling. The upstream may still hold it as its base record.
+  return is_sibling && our_base != their_base && our_base->made().hlc > removable_up_to;
+}
+
+void Intake::keep(const core::Bytes& key, const core::RecordHead& ours) {
+  auto& findings = download_.findings;
+  findings.keep(ours.made().hlc);
+  const bool is_purged_there =
+      ours.made().hlc <= download_.horizon && ours.made().hlc > download_.removable_up_to;
+  if (is_purged_there && !core::purgeable_from(ours) && findings.shortfall == Shortfall::none)
+    findings.shortfall = Shortfall::unconfirmed_deletes;
+  if (outer_ == nullptr) return;
+  const auto held = outer_->by_base.find(core::key_for_users(key));
+  if (held != outer_->by_base.end()) held->second.has_kept = true;
+}
+
+// ---- held records -------------------------------------------------------------------------------
+
+// One range for each prefix is enough, because the tree skips the keys in between if they are
+// equal.
+void Intake::compare_held() {
+  std::vector<core::Range> spans;
+  std::optional<std::size_t> last_prefix;
+  for (const auto& base : std::views::keys(held_.by_base)) {
+    const auto prefix = download_.scope->prefix_of(base);
+    if (std::exchange(last_prefix, prefix) != prefix) spans.push_back({base, {}});
+    spans.back().end = core::end_of_prefix(base);
+  }
+  comparison_ = std::make_unique<Comparison>(download_, spans, &held_);
+}
+
+void Intake::release_held() {
+  comparison_.reset();
+  const auto held = std::exchange(held_.by_base, {});
+  // A replacement that is left out comes with the comparison that the shortfall causes.
+  for (auto& replacement : std::exchange(held_replacements_, {})) {
+    if (!held.at(replacement.key).is_incomplete) to_merge_.push_back(std::move(replacement));
+  }
+  for (auto& removal : std::exchange(held_removals_, {})) {
+    const auto& key = held.find(core::key_for_users(removal.key))->second;
+    if (key.has_kept || key.is_incomplete) removal.removable_up_to = {};
+    to_remove_.push_back(std::move(removal));
+  }
+}
+
+}

@@ -1,0 +1,66 @@
+#pragma once
+// Limits on satellites and their links, and the reason for each.
+
+#include <chrono>
+#include <cstddef>
+
+#include "core/limits.h"
+
+namespace starling::satellite::limits {
+
+using namespace std::chrono_literals;
+
+// ---- scopes -------------------------------------------------------------------------------------
+// An upstream keeps a link, and up to `prefixes_max` topics of its change log, for each satellite.
+inline constexpr std::size_t satellites_max = 5000;
+inline constexpr std::size_t scopes_max = 64;
+inline constexpr std::size_t prefixes_max = 16;
+// With the satellite's name filled in. Each comparison sends a prefix about twelve times.
+inline constexpr std::size_t prefix_bytes_max = 512;
+// Of scopes and satellites: as for a label of a host name.
+inline constexpr std::size_t name_bytes_max = 63;
+
+// ---- the change log -----------------------------------------------------------------------------
+inline constexpr std::size_t log_bytes_max = 8 * 1024 * 1024;
+// Beyond this backlog, a comparison is cheaper than a log that names the same keys many times.
+inline constexpr std::size_t topic_entries_max = 16 * 1024;
+// The entries that one reply covers.
+inline constexpr std::size_t changes_per_reply_max = 1024;
+// A poll is answered at most this often, so that writes share their packets,
+inline constexpr auto poll_pause = 1s;
+// and at least this often. An idle link then costs about 40 MB a month, and keeps its NAT mapping.
+inline constexpr auto poll_timeout = 20s;
+// How often an upstream looks at the polls that wait. A write therefore never visits links.
+inline constexpr auto poll_scan_pause = 50ms;
+// The replies to polls repeat the upstream's Standing this often.
+inline constexpr auto standing_pause = 60s;
+// The writers whose bounds one request or reply names. The others follow in later polls.
+inline constexpr std::size_t bounds_max = 64;
+
+// ---- requests and replies -----------------------------------------------------------------------
+// Client calls on these keys wait until all of them have been read.
+inline constexpr std::size_t fetched_keys_max = 512;
+inline constexpr std::size_t fetched_key_bytes_max = 64 * 1024;
+// The records of Fetched and Changed, unless there is only one. 16 s at 64 kbit/s.
+inline constexpr std::size_t reply_record_bytes = 128 * 1024;
+// The largest encoded messages. A reply has at most one large value.
+inline constexpr std::size_t request_bytes_max = 256 * 1024;
+inline constexpr std::size_t reply_bytes_max = core::limits::value_bytes_max + 8 * 1024 * 1024;
+// The requests that an upstream works on concurrently. One of a comparison holds up to a megabyte.
+inline constexpr std::size_t comparisons_served_max = 4;
+inline constexpr std::size_t polls_served_max = 32;
+// How often either side checks whether its replica can be read again.
+inline constexpr auto busy_pause = 20ms;
+
+// ---- a satellite's comparisons ------------------------------------------------------------------
+// Only a comparison removes the dead records that the members have purged.
+inline constexpr auto comparison_interval = 6h;
+// The pauses before a comparison that has left something to do is repeated.
+inline constexpr auto repeat_pause_least = 5s;
+inline constexpr auto repeat_pause_most = 3h;
+// A satellite is in sync for this long after a poll has shown that. It spans two idle polls.
+inline constexpr auto in_sync_for = 45s;
+// The age of the data survives a restart, but saving it more often would wear the disk.
+inline constexpr auto save_pause = 10min;
+
+}

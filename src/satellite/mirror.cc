@@ -1,0 +1,376 @@
+#include "satellite/mirror.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "core/assert.h"
+#include "satellite/limits.h"
+
+namespace starling::satellite {
+namespace {
+
+LinkProblem problem_of(Declined::Reason reason) {
+  switch (reason) {
+    case Declined::Reason::behind:
+      return LinkProblem::behind;
+    case Declined::Reason::frozen:
+      return LinkProblem::frozen;
+    case Declined::Reason::clock_off:
+      return LinkProblem::clock_off;
+    case Declined::Reason::not_ready:
+      break;
+  }
+  return LinkProblem::not_ready;
+}
+
+}
+
+Mirror::Mirror(replica::Replica& replica, const replica::Clock& clock, diff::Host& host,
+               core::BytesView saved, core::Prng prng, Callbacks callbacks)
+    : replica_{replica},
+      clock_{clock},
+      host_{host},
+      prng_{prng},
+      callbacks_{std::move(callbacks)},
+      state_{SavedState::decode(saved)},
+      repeat_backoff_{{limits::repeat_pause_least, limits::repeat_pause_most},
+                      prng.fork("repeats")} {
+  STARLING_ASSERT(storage_.options.is_satellite);
+  storage_.own_databases = state_.own_databases;
+}
+
+// ---- the link -----------------------------------------------------------------------------------
+
+void Mirror::on_link_up(LinkId id, std::shared_ptr<const Scope> scope, std::uint64_t process) {
+  if (link_) on_link_down(link_->id);
+  if (const auto problem = problem_with(*scope); problem != LinkProblem::none) {
+    reported_.problem = problem;
+    return callbacks_.drop(id, problem);
+  }
+  if (!state_.scope || scope->version >= state_.scope->version) adopt(std::move(scope));
+  if (std::exchange(process_, process) != process) position_ = 0;
+  Download::Callbacks of_download{
+      .send = [this, id](Request request) { callbacks_.send(id, std::move(request)); },
+      .on_removed = std::bind_front(&Mirror::on_removed, this)};
+  link_.reset(new Link{id, {replica_, host_, state_.scope, prng_.next(), std::move(of_download)}});
+}
+
+void Mirror::on_link_down(LinkId id) {
+  if (!link_ || link_->id != id) return;
+  take_findings(*link_);
+  link_.reset();
+}
+
+void Mirror::drop_link(LinkProblem problem) {
+  const auto id = link_->id;
+  on_link_down(id);
+  reported_.problem = problem;
+  callbacks_.drop(id, problem);
+}
+
+void Mirror::on_reply(LinkId id, Reply reply) {
+  if (!link_ || link_->id != id) return;
+  auto& link = *link_;
+  if (const auto* const declined = std::get_if<Declined>(&reply.body))
+    return drop_link(problem_of(declined->reason));
+  if (reply.standing) link.standing = reply.standing;
+  if (!link.standing) return drop_link(LinkProblem::protocol);
+  callbacks_.on_time(reply.hlc, *link.standing);
+  reported_.clock_ahead_ms = clock_.hlc().signed_ms() - reply.hlc.signed_ms();
+  if (const auto problem = on_standing(link, *link.standing); problem != LinkProblem::none)
+    return drop_link(problem);
+  if (!link.download.on_reply(std::move(reply.body))) return drop_link(LinkProblem::protocol);
+  reported_.problem = LinkProblem::none;
+}
+
+LinkProblem Mirror::on_standing(Link& link, const Standing& standing) {
+  // Such a member may hold values that were deleted and purged.
+  if (standing.completeness < state_.horizon) return LinkProblem::rolled_back;
+  // A member with a wrong date must not lock out all others.
+  const auto now = clock_.hlc();
+  const auto remember = [&](core::Hlc& highest, core::Hlc reported) {
+    if (reported <= highest || reported > now) return;
+    highest = reported;
+    has_unsaved_standing_ = true;
+  };
+  remember(state_.horizon, standing.horizon);
+  remember(state_.latest_join, standing.latest_join);
+  // A host that joins or returns brings records with old stamps. This satellite may have got them
+  // from another member, and the upstream's completeness says nothing about them yet.
+  const bool has_all_brought = standing.completeness > state_.latest_join;
+  link.download.horizon = standing.horizon;
+  link.download.removable_up_to = has_all_brought ? standing.removable_up_to : core::Hlc{};
+  return LinkProblem::none;
+}
+
+// ---- the scope ----------------------------------------------------------------------------------
+
+LinkProblem Mirror::problem_with(const Scope& scope) const {
+  if (!check(scope)) return LinkProblem::protocol;
+  if (!state_.scope) return LinkProblem::none;
+  if (state_.own_databases[scope.database]) return LinkProblem::local_database;
+  const bool is_older = scope.version < state_.scope->version;
+  if (is_older && scope.ranges() != state_.scope->ranges()) return LinkProblem::older_scope;
+  return LinkProblem::none;
+}
+
+void Mirror::adopt(std::shared_ptr<const Scope> scope) {
+  const auto before = std::exchange(state_.scope, std::move(scope));
+  if (before && *before == *state_.scope) return;
+  const auto ranges = state_.scope->ranges();
+  if (!before || before->ranges() != ranges) {
+    const auto was_loaded = std::exchange(state_.loaded, {});
+    for (const auto& range : ranges) {
+      const auto has_it = [&](const auto& prefix) { return range.begin.starts_with(prefix); };
+      if (std::ranges::any_of(was_loaded, has_it)) state_.loaded.insert(range.begin);
+    }
+    for (const auto& range : before ? before->ranges() : std::vector<core::Range>{}) {
+      if (!state_.scope->reads(range)) state_.erasing.insert(range.begin);
+    }
+    // The position says nothing about a new prefix, and the others have new numbers.
+    position_ = 0;
+    to_compare_ = 0;
+  }
+  state_.own_databases |= state_.scope->local_databases;
+  storage_.own_databases = state_.own_databases;
+  save();
+}
+
+Access Mirror::access_to(core::Space database, core::BytesView user_key) const {
+  if (!state_.scope) return Access::no_scope;
+  const auto& scope = *state_.scope;
+  if (state_.own_databases[database]) return Access::full;
+  if (database != scope.database) return Access::none;
+  for (std::size_t prefix = 0; prefix < scope.read.size(); ++prefix) {
+    if (user_key.starts_with(scope.read[prefix]))
+      return is_loaded(prefix) ? Access::read_only : Access::loading;
+  }
+  return Access::none;
+}
+
+Mirror::Prefixes Mirror::all_prefixes() const {
+  return static_cast<Prefixes>((1U << state_.scope->read.size()) - 1);
+}
+
+bool Mirror::is_loaded(std::size_t prefix) const {
+  const auto& scope = *state_.scope;
+  return !is_loading() ||
+         state_.loaded.contains(core::begin_of_user_keys(scope.read[prefix], scope.database));
+}
+
+bool Mirror::is_loading() const {
+  return !state_.scope || state_.loaded.size() < state_.scope->read.size();
+}
+
+// ---- a turn -------------------------------------------------------------------------------------
+
+void Mirror::end_turn() {
+  if (may_work()) {
+    erase();
+    if (link_) advance(*link_);
+  }
+  replica_.prefix_waits.set_paused(is_loading() || has_open_removals_);
+}
+
+std::optional<core::Instant> Mirror::next_deadline() const {
+  const bool can_erase = !state_.erasing.empty() && !(eraser_ && eraser_->is_waiting());
+  if (!may_work())
+    return link_ || can_erase ? std::optional{clock_.instant() + limits::busy_pause} : std::nullopt;
+  if (can_erase || (link_ && link_->download.is_awake)) return clock_.next_turn();
+  return std::nullopt;
+}
+
+// Removals take space, too, until the store has been compacted.
+bool Mirror::may_work() const {
+  return storage_.lifecycle() == replica::Lifecycle::serving && host_.is_ready() &&
+         !storage_.outbox.is_congested(clock_.instant()) && !storage_.is_disk_used_up_for_cleanup();
+}
+
+void Mirror::advance(Link& link) {
+  link.download.is_awake = false;
+  while (!link.is_polling) {
+    if (link.intake) {
+      if (!link.intake->advance()) return;
+      end_poll(link);
+    } else if (link.comparison) {
+      if (!link.comparison->advance()) return;
+      end_comparison(link);
+      poll(link);
+    } else if (link.standing && position_ != 0 && is_comparison_due(link)) {
+      begin_comparison(link);
+    } else {
+      poll(link);
+    }
+  }
+}
+
+// ---- polls --------------------------------------------------------------------------------------
+
+void Mirror::poll(Link& link) {
+  Poll request{.after = position_, .wants_reply = !link.at_end_at, .is_incomplete = !is_complete()};
+  if (is_complete()) request.bounds = replica_.writer.heard().gaps(limits::bounds_max);
+  link.is_polling = true;
+  link.download.ask<Changed>(std::move(request), [this, &link](Changed changed) {
+    return on_changed(link, std::move(changed));
+  });
+}
+
+bool Mirror::on_changed(Link& link, Changed changed) {
+  const auto is_valid = [this](const ports::KeyedRecord& one) {
+    return !one.record.is_bare && state_.scope->reads(one.key);
+  };
+  if (changed.position == 0 || (changed.gaps & ~all_prefixes()) != 0) return false;
+  if (!std::ranges::all_of(changed.records, is_valid)) return false;
+  link.is_polling = false;
+  link.intake.emplace(link.download, nullptr);
+  to_compare_ |= changed.gaps;
+  // The upstream stores a replacement after its elements, so they are in the log before it.
+  const bool has_elements = changed.is_at_end && is_complete();
+  for (auto& record : std::exchange(changed.records, {}))
+    link.intake->add(std::move(record), has_elements);
+  link.changed = std::move(changed);
+  return true;
+}
+
+void Mirror::end_poll(Link& link) {
+  link.intake.reset();
+  take_findings(link);
+  position_ = link.changed.position;
+  if (!link.changed.is_at_end || to_compare_ != 0) return link.at_end_at.reset();
+  link.at_end_at = clock_.instant();
+  if (!is_complete()) return;
+  for (const auto& bound : link.changed.bounds) replica_.writer.heard().on_proven(bound);
+  has_open_removals_ = false;
+  state_.in_sync_at = clock_.hlc();
+  if (!saved_at_ || clock_.instant() >= *saved_at_ + limits::save_pause) save();
+}
+
+// ---- comparisons --------------------------------------------------------------------------------
+
+std::pair<std::uint64_t, core::Hlc> Mirror::losses() const {
+  return {storage_.counters.corrupt_records, storage_.last_placeholder_at};
+}
+
+bool Mirror::is_comparison_due(const Link& link) const {
+  if (to_compare_ != 0) return true;
+  const auto now = clock_.instant();
+  if (now >= compared_at_ + limits::comparison_interval) return true;
+  const bool has_space_again = was_disk_low_ && !storage_.disk.is_low_on_space();
+  if (shortfall_ == Shortfall::disk_full && has_space_again) return true;
+  const auto removable = link.download.removable_up_to;
+  const bool can_decide = kept_up_to_ != core::Hlc{} && kept_up_to_ <= removable;
+  if (now < may_repeat_at_) return false;
+  if (shortfall_ == Shortfall::unconfirmed_deletes) return removable >= link.download.horizon;
+  return shortfall_ != Shortfall::none || losses() != losses_ || can_decide;
+}
+
+void Mirror::begin_comparison(Link& link) {
+  link.compared = to_compare_ != 0 ? to_compare_ : all_prefixes();
+  std::vector<core::Range> ranges;
+  Prefixes bit = 1;
+  for (auto& range : state_.scope->ranges()) {
+    if ((link.compared & bit) != 0) ranges.push_back(std::move(range));
+    bit = static_cast<Prefixes>(bit << 1);
+  }
+  if (link.compared == all_prefixes()) losses_ = losses();
+  link.download.conversation.has_values = true;
+  link.comparison.emplace(link.download, ranges);
+}
+
+void Mirror::end_comparison(Link& link) {
+  link.comparison.reset();
+  link.at_end_at.reset();
+  ++reported_.comparisons;
+  const auto found = link.download.findings;
+  if (link.compared == all_prefixes()) {
+    // It has looked at everything that earlier ones had left.
+    kept_up_to_ = {};
+    shortfall_ = Shortfall::none;
+    compared_at_ = clock_.instant();
+    const bool has_left_some =
+        found.shortfall != Shortfall::none || found.kept_up_to != core::Hlc{};
+    if (!has_left_some) repeat_backoff_.reset();
+    may_repeat_at_ = clock_.instant() + repeat_backoff_.next();
+    was_disk_low_ = false;
+  }
+  take_findings(link);
+  to_compare_ = 0;
+
+  const bool has_all =
+      found.shortfall == Shortfall::none || found.shortfall == Shortfall::unconfirmed_deletes;
+  const auto loaded_before = state_.loaded.size();
+  Prefixes bit = 1;
+  for (auto& range : state_.scope->ranges()) {
+    if (has_all && (link.compared & bit) != 0) state_.loaded.insert(std::move(range.begin));
+    bit = static_cast<Prefixes>(bit << 1);
+  }
+  if (has_unsaved_standing_ || state_.loaded.size() > loaded_before) save();
+}
+
+void Mirror::take_findings(Link& link) {
+  const auto found = std::exchange(link.download.findings, {});
+  kept_up_to_ = std::max(kept_up_to_, found.kept_up_to);
+  if (found.shortfall != Shortfall::none) shortfall_ = found.shortfall;
+  if (found.shortfall == Shortfall::disk_full) was_disk_low_ = storage_.disk.is_low_on_space();
+  reported_.records_stored += found.stored;
+  reported_.records_removed += found.removed;
+}
+
+// ---- removals -----------------------------------------------------------------------------------
+
+void Mirror::on_removed(const core::Bytes& key, bool was_visible) {
+  // From now on, a member that is not complete up to that horizon could bring the record back.
+  if (has_unsaved_standing_) save();
+  if (!was_visible) return;
+  has_open_removals_ |= state_.scope->reads(key);
+  storage_.outbox.after_written([this, key] { callbacks_.on_dropped(key); });
+}
+
+void Mirror::erase() {
+  while (!state_.erasing.empty()) {
+    if (!eraser_) {
+      eraser_.emplace(
+          storage_, *state_.erasing.begin(),
+          Eraser::Callbacks{.is_in_scope = [this](auto key) { return state_.scope->reads(key); },
+                            .on_removed = std::bind_front(&Mirror::on_removed, this)});
+    }
+    if (!eraser_->advance()) return;
+    state_.erasing.erase(eraser_->prefix());
+    eraser_.reset();
+    save();
+  }
+}
+
+// ---- state --------------------------------------------------------------------------------------
+
+void Mirror::save() {
+  storage_.records.write_meta(ports::Meta::satellite, state_.encode());
+  saved_at_ = clock_.instant();
+  has_unsaved_standing_ = false;
+}
+
+MirrorStatus Mirror::status() const {
+  using enum MirrorStatus::State;
+  auto status = reported_;
+  status.scope = state_.scope;
+  status.is_erasing = !state_.erasing.empty();
+  status.shortfall = shortfall_;
+  for (std::size_t prefix = 0; state_.scope && prefix < state_.scope->read.size(); ++prefix) {
+    if (!is_loaded(prefix)) status.loading.push_back(state_.scope->read[prefix]);
+  }
+  if (state_.in_sync_at != core::Hlc{}) {
+    const auto age_ms = clock_.hlc().signed_ms() - state_.in_sync_at.signed_ms();
+    status.data_age = std::chrono::milliseconds{std::max<std::int64_t>(age_ms, 0)};
+  }
+  if (!link_) return status;
+  status.records_stored += link_->download.findings.stored;
+  status.records_removed += link_->download.findings.removed;
+  const auto& at_end_at = link_->at_end_at;
+  const bool is_recent = at_end_at && clock_.instant() < *at_end_at + limits::in_sync_for;
+  const bool has_all = is_recent && to_compare_ == 0 && losses() == losses_;
+  status.state = shortfall_ != Shortfall::none ? incomplete : has_all ? in_sync : catching_up;
+  return status;
+}
+
+}

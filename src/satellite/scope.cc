@@ -1,0 +1,75 @@
+#include "satellite/scope.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "satellite/limits.h"
+
+namespace starling::satellite {
+
+std::vector<core::Range> Scope::ranges() const {
+  std::vector<core::Range> ranges;
+  for (const auto& prefix : read) ranges.push_back(core::range_of_prefix(prefix, database));
+  return ranges;
+}
+
+std::optional<std::size_t> Scope::prefix_of(core::BytesView record) const {
+  const auto base = core::key_for_users(record);
+  for (std::size_t index = 0; index < read.size(); ++index) {
+    if (base.starts_with(core::begin_of_user_keys(read[index], database))) return index;
+  }
+  return std::nullopt;
+}
+
+bool Scope::reads(const core::Range& range) const {
+  if (range.is_empty()) return false;
+  for (const auto& keys : ranges()) {
+    for (const auto& [begin, end] : record_ranges_of(keys)) {
+      if (begin <= range.begin && range.end <= end) return true;
+    }
+  }
+  return false;
+}
+
+core::Result<void> check(const Scope& scope) {
+  const auto refuse = [](std::string why) {
+    return core::fail(core::Errc::malformed, std::move(why));
+  };
+  if (!is_name(scope.name)) {
+    return refuse(fmt::format("the name of a scope must have 1 to {} characters of a-z, 0-9 and -",
+                              limits::name_bytes_max));
+  }
+  if (scope.database >= core::databases)
+    return refuse(fmt::format("the database must be from 0 to {}", core::databases - 1));
+  if (scope.local_databases[scope.database]) {
+    return refuse(fmt::format("database {} holds the scope's prefixes, so it cannot be local",
+                              scope.database));
+  }
+  if (scope.read.size() > limits::prefixes_max)
+    return refuse(fmt::format("a scope may have at most {} prefixes", limits::prefixes_max));
+  for (const auto& prefix : scope.read) {
+    if (prefix.size() > limits::prefix_bytes_max)
+      return refuse(fmt::format("a prefix may have at most {} bytes", limits::prefix_bytes_max));
+  }
+  if (!std::ranges::is_sorted(scope.read)) return refuse("the prefixes are not sorted");
+  const auto overlap = std::ranges::adjacent_find(
+      scope.read, [](const auto& one, const auto& next) { return next.starts_with(one); });
+  if (overlap != scope.read.end()) {
+    return refuse(
+        fmt::format("the prefix '{}' is already part of '{}'", *std::next(overlap), *overlap));
+  }
+  return {};
+}
+
+bool is_name(core::BytesView name) {
+  return !name.empty() && name.size() <= limits::name_bytes_max &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == name.npos;
+}
+
+std::array<core::Range, 3> record_ranges_of(const core::Range& keys) {
+  return {keys, core::siblings_of(keys), core::elements_of(keys)};
+}
+
+}

@@ -1,0 +1,92 @@
+#pragma once
+// What a satellite and its upstream report about their link.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/stamp.h"
+#include "core/time.h"
+#include "satellite/messages.h"
+#include "satellite/scope.h"
+
+namespace starling::satellite {
+
+// What a satellite's clients may do with a key.
+enum class Access : std::uint8_t {
+  none,       // The key is outside the scope.
+  no_scope,   // The satellite has never reached an upstream, so it does not know its scope.
+  loading,    // The key may be read once the first download of its prefix has ended.
+  read_only,  // It is under a read prefix.
+  full,       // It is in a local database.
+};
+
+// Why a satellite does not use an upstream that it has reached.
+enum class LinkProblem : std::uint8_t {
+  none,
+  // The upstream has declined: see Declined::Reason.
+  not_ready,
+  behind,
+  frozen,
+  clock_off,
+  rolled_back,     // It is not complete up to a horizon that the satellite has seen.
+  older_scope,     // It has other prefixes, in an older version of the scope.
+  local_database,  // Its scope would mirror a database that holds the satellite's own keys.
+  protocol,        // Its reply was invalid.
+};
+
+// A clause that calls the upstream "it"; empty for `none`.
+std::string_view text_of(LinkProblem problem);
+
+// Why a satellite differs from its upstream after a comparison. It compares again by itself.
+enum class Shortfall : std::uint8_t {
+  none,
+  disk_full,
+  early_records,  // They are stamped in this host's future.
+  refused,        // A record is corrupt on either side, or lacks its value.
+  // Keys were deleted while the satellite was away, but a member has joined since, and the upstream
+  // cannot confirm the deletes until it has compared its data with all members.
+  unconfirmed_deletes,
+};
+
+struct MirrorStatus {
+  enum class State : std::uint8_t {
+    offline,      // There is no link.
+    catching_up,  // Also if no poll has reached the end of the change log lately.
+    incomplete,   // See `shortfall`.
+    in_sync,
+  };
+
+  State state = State::offline;
+  std::shared_ptr<const Scope> scope{};  // Null until the first link.
+  std::vector<core::Bytes> loading{};    // The prefixes whose first download has not ended.
+  bool is_erasing = false;               // Keys that have left the scope are being removed.
+  // The time since the data was last known to equal the upstream's. After a restart, it may be up
+  // to limits::save_pause too long. None: that has never been known.
+  std::optional<core::Duration> data_age{};
+  LinkProblem problem = LinkProblem::none;  // Of the last link. A link that works resets it.
+  Shortfall shortfall = Shortfall::none;
+  // This node's time minus the upstream's, at the last reply of this process.
+  std::optional<std::int64_t> clock_ahead_ms{};
+  // Since the start.
+  std::uint64_t comparisons = 0;
+  std::uint64_t records_stored = 0;
+  std::uint64_t records_removed = 0;
+
+  bool is_loading() const { return !scope || !loading.empty(); }
+};
+
+// A satellite, as its upstream sees it.
+struct LinkStatus {
+  LinkId link;
+  // The satellite has reported that it holds all changes up to here. Zero while it is comparing for
+  // the first time on this link, or after a gap.
+  LogPosition holds_up_to = 0;
+  bool is_in_sync = false;  // It has lately held everything.
+  core::Duration heard_ago{};
+};
+
+}
