@@ -500,7 +500,7 @@ void Rescue::watch_early_writes(const membership::Roster& roster) {
     const bool is_copy =
         self != nullptr && (self->image.id || membership::has_reused_store(roster, *self));
     if (!is_copy) return shared_.early_writes.clear();
-    early_pass_.emplace();
+    early_pass_ = EarlyPass{};
   }
   if (!early_pass_->is_running) continue_early_pass();
 }
