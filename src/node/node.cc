@@ -334,6 +334,7 @@ void Node::on_equal_heartbeat(core::NodeId peer) {
 }
 
 void Node::on(AwaitEquality&&) {
+  satellites_.on_someone_waits();
   if (!neighbours_.is_large()) exchange_.on_someone_waits();
   // The proof of one repair with a host on a full link can serve all its peers.
   const auto needs_repairs = [this](core::NodeId peer) {

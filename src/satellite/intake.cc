@@ -256,7 +256,8 @@ void Intake::keep(const core::Bytes& key, const core::RecordHead& ours) {
   findings.keep(ours.made().hlc);
   const bool is_purged_there =
       ours.made().hlc <= download_.horizon && ours.made().hlc > download_.removable_up_to;
-  if (is_purged_there && !core::purgeable_from(ours) && findings.shortfall == Shortfall::none)
+  const bool is_live = ours.is_live(download_.conversation.host.now_ms());
+  if (is_purged_there && is_live && findings.shortfall == Shortfall::none)
     findings.shortfall = Shortfall::unconfirmed_deletes;
   if (outer_ == nullptr) return;
   const auto held = outer_->by_base.find(core::key_for_users(key));

@@ -51,7 +51,13 @@ struct Poll {
   friend bool operator==(const Poll&, const Poll&) = default;
 };
 
-using Request = std::variant<Divide, Match, Fetch, Poll>;
+// Sets `wants_reply` in the open Poll. It has no reply of its own, and is ignored if the poll has
+// been answered meanwhile.
+struct Hurry {
+  friend bool operator==(const Hurry&, const Hurry&) = default;
+};
+
+using Request = std::variant<Divide, Match, Fetch, Poll, Hurry>;
 
 // ---- replies ------------------------------------------------------------------------------------
 

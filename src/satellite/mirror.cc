@@ -211,9 +211,15 @@ void Mirror::poll(Link& link) {
   Poll request{.after = position_, .wants_reply = !link.at_end_at, .is_incomplete = !is_complete()};
   if (is_complete()) request.bounds = replica_.writer.heard().gaps(limits::bounds_max);
   link.is_polling = true;
+  link.is_hurried = request.wants_reply;
   link.download.ask<Changed>(std::move(request), [this, &link](Changed changed) {
     return on_changed(link, std::move(changed));
   });
+}
+
+void Mirror::hurry() {
+  if (!link_ || !link_->is_polling || std::exchange(link_->is_hurried, true)) return;
+  callbacks_.send(link_->id, Hurry{});
 }
 
 bool Mirror::on_changed(Link& link, Changed changed) {
@@ -243,7 +249,9 @@ void Mirror::end_poll(Link& link) {
   for (const auto& bound : link.changed.bounds) replica_.writer.heard().on_proven(bound);
   has_open_removals_ = false;
   state_.in_sync_at = clock_.hlc();
-  if (!saved_at_ || clock_.instant() >= *saved_at_ + limits::save_pause) save();
+  if (age_saved_at_ && clock_.instant() < *age_saved_at_ + limits::save_pause) return;
+  age_saved_at_ = clock_.instant();
+  save();
 }
 
 // ---- comparisons --------------------------------------------------------------------------------
@@ -346,7 +354,6 @@ void Mirror::erase() {
 
 void Mirror::save() {
   storage_.records.write_meta(ports::Meta::satellite, state_.encode());
-  saved_at_ = clock_.instant();
   has_unsaved_standing_ = false;
 }
 

@@ -51,6 +51,8 @@ class Mirror {
   // These two ignore an unknown link.
   void on_link_down(LinkId id);
   void on_reply(LinkId id, Reply reply);
+  // An operator waits for proof that this satellite is in sync.
+  void hurry();
 
   // Call it before Replica::end_turn, which hands out the listings.
   void end_turn();
@@ -73,7 +75,8 @@ class Mirror {
     bool is_polling = false;
     std::optional<Intake> intake{};  // Of `changed`.
     std::optional<Comparison> comparison{};
-    Changed changed{};  // Without its records.
+    Changed changed{};        // Without its records.
+    bool is_hurried = false;  // The open poll needs a reply even if nothing has changed.
     Prefixes compared = 0;
     std::optional<core::Instant> at_end_at{};  // None: the next poll needs a reply immediately.
   };
@@ -110,7 +113,7 @@ class Mirror {
   core::Prng prng_;
   Callbacks callbacks_;
   SavedState state_;
-  std::optional<core::Instant> saved_at_;
+  std::optional<core::Instant> age_saved_at_;
   bool has_unsaved_standing_ = false;
   std::unique_ptr<Link> link_;
   std::optional<Eraser> eraser_;

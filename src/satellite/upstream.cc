@@ -30,7 +30,7 @@ bool is_allowed(const Scope& scope, const Fetch& fetch) {
   });
 }
 
-bool is_allowed(const Scope&, const Poll&) { return true; }
+bool is_allowed(const Scope&, const auto&) { return true; }
 
 Reply::Body reply_of(diff::Body answer) {
   if (auto* const divided = std::get_if<Divided>(&answer)) return std::move(*divided);
@@ -111,6 +111,11 @@ void Upstream::on_request(LinkId id, Request request) {
   const auto found = links_.find(id);
   if (found == links_.end()) return;
   auto& link = found->second;
+  if (std::holds_alternative<Hurry>(request)) {
+    if (link.stage != Stage::waiting) return;
+    std::get<Poll>(link.request).wants_reply = true;
+    return scan_soon();
+  }
   const auto drop = [&](std::string reason) {
     on_link_down(id);
     callbacks_.drop(id, std::move(reason));
@@ -132,6 +137,10 @@ void Upstream::on_poll(Link& link, const Poll& poll) {
   link.holds_up_to = poll.is_incomplete ? 0 : link.was_at_end ? poll.after : link.holds_up_to;
   if (poll.is_incomplete) link.in_sync_at.reset();
   if (!poll.is_incomplete && link.was_at_end) link.in_sync_at = clock_.instant();
+  scan_soon();
+}
+
+void Upstream::scan_soon() {
   next_scan_at_ = std::max(scanned_at_ + limits::poll_scan_pause, clock_.next_turn());
 }
 

@@ -77,6 +77,7 @@ class Upstream {
   };
 
   void on_poll(Link& link, const Poll& poll);
+  void scan_soon();
   void scan_polls();
   bool has_news_for(const Link& link, const Poll& poll) const;
   bool may_serve_poll() const;

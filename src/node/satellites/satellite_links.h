@@ -24,6 +24,9 @@ class SatelliteLinks {
   void on_link_up(SatelliteLinkUp event);
   void on_link_down(satellite::LinkId link);
   void on_message(satellite::LinkId link, satellite::Message message);
+  void on_someone_waits() {
+    if (mirror_) mirror_->hurry();
+  }
 
   // Call it before Replica::end_turn.
   void end_turn();

@@ -91,6 +91,8 @@ class FakeHost {
   int beacons = 0;
   bool is_metered = false;  // As in the last SetMetered.
   std::vector<DropLink> dropped;
+  std::deque<SendOnSatelliteLink> satellite_messages;
+  std::vector<DropSatelliteLink> dropped_satellite_links;
   std::vector<RestartProcess> starts_anew;
   std::deque<WriteBatch> stalled;
   std::deque<SyncStore> unsynced;
@@ -118,6 +120,8 @@ class FakeHost {
   void perform(SetMetered& effect) { is_metered = effect.is_metered; }
   void perform(KeyInForce&) { ++keys_in_force; }
   void perform(RestartProcess& effect) { starts_anew.push_back(std::move(effect)); }
+  void perform(SendOnSatelliteLink& effect) { satellite_messages.push_back(std::move(effect)); }
+  void perform(DropSatelliteLink& effect) { dropped_satellite_links.push_back(std::move(effect)); }
   void perform(WriteBatch& effect);
   void perform(SyncStore& effect);
   void perform(FetchRecords& effect);

@@ -1,0 +1,578 @@
+// Two offices and a satellite that reads the prefix "p:". Each rule of src/satellite/README.md has
+// a story here. tests/model searches for histories that break them, and tests/sim adds the faults.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/little_endian.h"
+#include "fake_pair.h"
+#include "satellite/limits.h"
+
+namespace starling::node::satellites_test {
+namespace {
+
+using namespace std::chrono_literals;
+using crdt::Type;
+using satellite::Access;
+using satellite::LinkProblem;
+using satellite::Scope;
+using testing::answer;
+using testing::FakeHost;
+using State = satellite::MirrorStatus::State;
+
+constexpr core::Space local = 1;
+constexpr auto until_purged = 3min;
+
+NodeOptions options_of_satellite() {
+  auto options = FakeHost::options_of(9);
+  options.is_satellite = true;
+  options.digest_key = merkle::DigestKey{std::exchange(options.cluster_secret, "its own")}.stored();
+  return options;
+}
+
+core::Bytes run(FakeHost& host, const core::Bytes& key, bool is_write,
+                const std::function<core::Bytes(Collection&)>& body) {
+  host.call({key}, is_write, [&](RecordAccess& records) { return body(records.collection(key)); });
+  for (int turn = 0; turn < 1000 && !host.reply_to(host.tickets); ++turn) host.pass(0ms);
+  const auto reply = host.reply_to(host.tickets);
+  host.replies.pop_back();
+  return answer(reply);
+}
+
+void change(FakeHost& host, const std::string& name, const std::function<void(Collection&)>& how,
+            core::Space database = 0) {
+  REQUIRE(run(host, core::encode_key(name, database), true, [&](Collection& key) {
+            how(key);
+            return "OK";
+          }) == "OK");
+}
+
+void add(FakeHost& host, const std::string& name, const std::string& member) {
+  change(host, name, [&](Collection& set) { set.put(Type::set, {.name = member}); });
+}
+
+std::string members_of(FakeHost& host, const std::string& name) {
+  return run(host, core::encode_key(name), false, [](Collection& set) {
+    std::string members;
+    set.each(Type::set, {}, 0, [&](const replica::Element& one) {
+      members += one.name;
+      return true;
+    });
+    return members;
+  });
+}
+
+void replace(FakeHost& host, const std::string& name, const std::vector<std::string>& members) {
+  const auto key = core::encode_key(name);
+  REQUIRE(answer(host.call({key}, true, [&](RecordAccess& records) {
+            records.erase(key);
+            for (const auto& member : members) records.collection(key).put(Type::set, {member});
+            return "OK";
+          })) == "OK");
+}
+
+std::uint64_t in(FakeHost& host, core::Duration duration) {
+  return static_cast<std::uint64_t>(host.node.time(host.now).ms + core::ms_of(duration));
+}
+
+// Kills the host, and starts it again on `store`.
+void restart(FakeHost& host, const NodeOptions& options, testing::FakeStore store) {
+  const auto timestamp = [&](ports::Meta name) {
+    return core::Hlc{core::from_little_endian(store.meta[name])};
+  };
+  Persisted persisted;
+  static_cast<replica::Persisted&>(persisted) = store.tree(timestamp(ports::Meta::horizon));
+  persisted.clock_lease = timestamp(ports::Meta::clock_lease);
+  persisted.horizon = timestamp(ports::Meta::horizon);
+  persisted.completeness = persisted.acknowledged = timestamp(ports::Meta::completeness);
+  persisted.roster = store.meta.at(ports::Meta::roster);
+  persisted.satellite = store.meta[ports::Meta::satellite];
+  const auto now = host.now;
+  std::destroy_at(&host);
+  std::construct_at(&host, options, persisted);
+  host.store = std::move(store);
+  host.now = now;
+  host.start();
+}
+
+struct Fleet : testing::FakePair {
+  FakeHost shop{options_of_satellite()};
+  Scope scope{.name = "shops", .version = {1}, .read = {"p:"}, .local_databases = 1 << local};
+  FakeHost* upstream = nullptr;
+  satellite::LinkId id;
+  std::uint64_t restarts = 0;
+  std::vector<satellite::Request> requests;
+  std::size_t value_bytes_received = 0;
+  // Runs before the upstream gets a request, and after the satellite has got its reply.
+  std::function<void(const satellite::Request&)> before_request = [](const auto&) {};
+  std::function<void()> after_reply = [] {};
+
+  Fleet() {
+    start();
+    shop.start();
+    wait(10s);
+  }
+
+  void connect(FakeHost& office) {
+    disconnect();
+    upstream = &office;
+    ++id.value;
+    const auto shared = std::make_shared<const Scope>(scope);
+    office.deliver(SatelliteLinkUp{id, shared});
+    shop.deliver(SatelliteLinkUp{id, shared, 2 * restarts + (&office == &a ? 1 : 2)});
+  }
+  void disconnect() {
+    if (auto* const office = std::exchange(upstream, nullptr)) {
+      office->deliver(SatelliteLinkDown{id});
+      office->satellite_messages.clear();
+    }
+    shop.deliver(SatelliteLinkDown{id});
+    shop.satellite_messages.clear();
+  }
+  // The upstream's next process has an empty change log.
+  void lose_log() {
+    disconnect();
+    ++restarts;
+  }
+
+  void exchange() {
+    while (upstream != nullptr) {
+      if (!shop.satellite_messages.empty()) {
+        auto message = std::move(shop.satellite_messages.front().message);
+        shop.satellite_messages.pop_front();
+        requests.push_back(std::get<satellite::Request>(message));
+        before_request(satellite::Request{requests.back()});
+        if (upstream != nullptr)
+          upstream->deliver(SatelliteMessageReceived{id, std::move(message)});
+      } else if (!upstream->satellite_messages.empty()) {
+        auto message = std::move(upstream->satellite_messages.front().message);
+        upstream->satellite_messages.pop_front();
+        count(std::get<satellite::Reply>(message));
+        shop.deliver(SatelliteMessageReceived{id, std::move(message)});
+        after_reply();
+      } else {
+        return;
+      }
+    }
+  }
+  void count(const satellite::Reply& reply) {
+    std::visit(
+        [this](const auto& body) {
+          if constexpr (requires { body.records; }) {
+            for (const auto& one : body.records) value_bytes_received += one.record.value.size();
+          }
+        },
+        reply.body);
+  }
+  void wait(core::Duration duration, core::Duration step = 250ms) {
+    for (core::Duration gone{}; gone < duration; gone += step) {
+      pass(step, step);
+      shop.pass(step);
+      exchange();
+    }
+  }
+
+  satellite::MirrorStatus status() const { return shop.node.mirror()->status(); }
+  void catch_up_with(FakeHost& office) {
+    connect(office);
+    for (int step = 0; step < 2000 && status().state != State::in_sync; ++step) wait(10ms, 10ms);
+    REQUIRE(status().state == State::in_sync);
+  }
+  bool holds_the_same_records() const {
+    auto theirs = upstream->store.records;
+    auto ours = shop.store.records;
+    std::erase_if(theirs, [this](const auto& one) {
+      return core::is_derived(one.first) || !scope.reads(one.first);
+    });
+    std::erase_if(ours, [](const auto& one) { return core::is_derived(one.first); });
+    return ours == theirs;
+  }
+  template <typename Kind>
+  std::ptrdiff_t sent() const {
+    return std::ranges::count_if(requests,
+                                 [](const auto& one) { return std::holds_alternative<Kind>(one); });
+  }
+};
+
+// ---- downloads ----------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "a satellite downloads its prefixes, and then follows their changes") {
+  for (int i = 0; i < 600; ++i) a.set("p:" + std::to_string(i), "old");
+  a.set("p:large", std::string(300'000, 'v'));
+  add(a, "p:set", "x");
+  a.set("secret", "v");
+  CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::no_scope);
+  connect(a);
+  CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::loading);
+
+  catch_up_with(a);
+  CHECK(holds_the_same_records());
+  CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::read_only);
+  CHECK(shop.node.mirror()->access_to(0, "secret") == Access::none);
+  CHECK(shop.node.mirror()->access_to(local, "secret") == Access::full);
+
+  b.set("p:1", "new");
+  b.del("p:2");
+  change(b, "p:count", [](Collection& number) { number.add(crdt::Decimal::from_integer(5)); });
+  wait(2s);
+  CHECK(answer(shop.get("p:1")) == "new");
+  CHECK(holds_the_same_records());
+  CHECK(status().comparisons == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "an idle link carries one poll every 20 seconds") {
+  a.set("p:1", "v");
+  catch_up_with(a);
+  wait(5s);
+  requests.clear();
+  for (int i = 0; i < 100; ++i) {
+    a.set("other", std::to_string(i));
+    wait(1s);
+  }
+  CHECK(requests.size() == 5);
+  CHECK(status().state == State::in_sync);
+
+  // An operator need not wait for the next one.
+  REQUIRE(status().data_age > 2s);
+  shop.deliver(AwaitEquality{});
+  wait(500ms);
+  CHECK(status().data_age < 1s);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a new link to the same process resumes the log without a comparison") {
+  catch_up_with(a);
+  disconnect();
+  a.set("p:1", "v");
+  CHECK(status().state == State::offline);
+  catch_up_with(a);
+  CHECK(answer(shop.get("p:1")) == "v");
+  CHECK(status().comparisons == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a comparison does not send large values that are equal") {
+  for (const auto* const name : {"p:1", "p:2", "p:3"}) a.set(name, std::string(100'000, 'v'));
+  catch_up_with(a);
+  wait(2s);
+  value_bytes_received = 0;
+  catch_up_with(b);
+  CHECK(status().comparisons == 2);
+  CHECK(value_bytes_received == 0);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a write behind a running comparison comes through the log") {
+  before_request = [this](const satellite::Request& request) {
+    const auto* const match = std::get_if<satellite::Match>(&request);
+    if (match != nullptr && core::is_element(match->ranges.front().begin)) a.set("p:late", "v");
+  };
+  catch_up_with(a);
+  CHECK(answer(shop.get("p:late")) == "v");
+}
+
+TEST_CASE_FIXTURE(Fleet,
+                  "a backlog of several replies arrives, and so does a key that never rests") {
+  catch_up_with(a);
+  for (int i = 0; i < 2500; ++i) a.set("p:" + std::to_string(i % 1500), std::to_string(i));
+  before_request = [this](const auto&) { a.set("p:busy", std::to_string(requests.size())); };
+  wait(3s, 50ms);
+  CHECK(answer(shop.get("p:999")) == "2499");
+  CHECK(answer(shop.get("p:busy")) != "(none)");
+  CHECK(status().comparisons == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a reply leaves only when its records are durable") {
+  catch_up_with(a);
+  a.answers_syncs = false;
+  a.set("p:1", "v");
+  wait(2s);
+  CHECK(answer(shop.get("p:1")) == "(none)");
+  a.answers_syncs = true;
+  a.deliver(Synced{a.unsynced.front().sync});
+  wait(1s);
+  CHECK(answer(shop.get("p:1")) == "v");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a member of a replaced set that is in both versions is never missing") {
+  replace(a, "p:set", {"1", "z"});
+  catch_up_with(a);
+  SUBCASE("through a comparison") { lose_log(); }
+  SUBCASE("through the log") { disconnect(); }
+  replace(a, "p:set", {"2", "z"});
+  after_reply = [this] { CHECK(members_of(shop, "p:set").contains('z')); };
+  catch_up_with(a);
+  CHECK(members_of(shop, "p:set") == "2z");
+}
+
+// ---- deletes that the members have purged -------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "deletes that were purged during an absence arrive, with their events") {
+  a.set("p:gone", "v");
+  a.set("p:stays", "v");
+  for (const auto* const member : {"x", "y"}) add(a, "p:set", member);
+  add(a, "p:deleted", "x");
+  catch_up_with(a);
+  SUBCASE("the log still names them") { disconnect(); }
+  SUBCASE("the upstream has restarted") { lose_log(); }
+  a.del("p:gone");
+  a.del("p:deleted");
+  change(a, "p:set", [](Collection& set) { set.erase(Type::set, "x"); });
+  wait(until_purged, 1s);
+  REQUIRE(a.node.status(a.now).tombstones == 0);
+
+  shop.deliver(Listen{.to_changes = true});
+  catch_up_with(a);
+  wait(1s);
+  CHECK(holds_the_same_records());
+  CHECK(members_of(shop, "p:set") == "y");
+  CHECK(shop.node.status(shop.now).keys[0] == 2);
+  std::set<std::string> deleted;
+  for (const auto& batch : shop.changed) {
+    for (const auto& [key, how, expiry_ms, type] : batch.changes) {
+      if (how == KeysChanged::How::deleted) deleted.insert(core::decode_key(key).value());
+    }
+  }
+  CHECK(deleted == std::set<std::string>{"p:deleted", "p:gone"});
+}
+
+TEST_CASE_FIXTURE(Fleet, "an expired set never shows again while its records are removed") {
+  for (const auto* const member : {"x", "y"}) add(a, "p:set", member);
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 30s)); });
+  catch_up_with(a);
+  lose_log();
+  wait(30s + until_purged, 1s);
+  after_reply = [this] { CHECK(members_of(shop, "p:set") == ""); };
+  catch_up_with(a);
+  wait(1s);
+  CHECK(shop.store.records.empty());
+}
+
+TEST_CASE_FIXTURE(Fleet, "a TTL that was extended during an absence keeps its key") {
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 30s)); });
+  catch_up_with(a);
+  disconnect();
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 1h)); });
+  wait(until_purged, 1s);
+  CHECK(members_of(shop, "p:set") == "");
+  catch_up_with(a);
+  CHECK(members_of(shop, "p:set") == "x");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a member that lags removes no new key, and is compared again later") {
+  partition();
+  a.set("p:new", "v");
+  catch_up_with(a);
+  catch_up_with(b);
+  CHECK(answer(shop.get("p:new")) == "v");
+
+  // The satellite's upstream never gets the value, and its log only has the tombstone.
+  a.del("p:new");
+  link();
+  wait(2min);
+  CHECK(answer(shop.get("p:new")) == "(none)");
+  CHECK(status().comparisons == 3);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a member that was rolled back behind a purge is not used") {
+  a.set("p:gone", "v");
+  wait(5s);
+  const auto old_disk = b.store;
+  catch_up_with(a);
+  lose_log();
+  a.del("p:gone");
+  wait(until_purged, 1s);
+  catch_up_with(a);
+  disconnect();
+
+  restart(shop, options_of_satellite(), shop.store);
+  partition();
+  restart(b, FakeHost::options_of(2), old_disk);
+  wait(30s);
+  connect(b);
+  wait(1s);
+  CHECK(status().problem == LinkProblem::rolled_back);
+  CHECK(status().state == State::offline);
+  CHECK(answer(shop.get("p:gone")) == "(none)");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a record that is unreadable at the upstream is kept") {
+  a.set("p:1", "v");
+  catch_up_with(a);
+  wait(10s);
+  lose_log();
+  partition();
+  a.store.corrupt.insert(core::encode_key("p:1"));
+  connect(a);
+  wait(3s);
+  CHECK(answer(shop.get("p:1")) == "v");
+  CHECK(status().state != State::in_sync);
+}
+
+// ---- refusals -----------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "a full satellite is not in sync, and catches up when it has space") {
+  constexpr std::uint64_t disk_bytes = 1 << 30;
+  catch_up_with(a);
+  shop.deliver(DiskMeasured{disk_bytes / 1000, disk_bytes});
+  a.set("p:1", "v");
+  wait(2min);
+  CHECK(status().state == State::incomplete);
+  CHECK(status().shortfall == satellite::Shortfall::disk_full);
+  CHECK_FALSE(a.node.satellite_links().front().is_in_sync);
+
+  shop.deliver(DiskMeasured{disk_bytes / 2, disk_bytes});
+  wait(25s);
+  CHECK(status().state == State::in_sync);
+  CHECK(answer(shop.get("p:1")) == "v");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a frozen member declines, because it receives no writes") {
+  catch_up_with(a);
+  a.deliver(LocalAdmin{a.make_reply_to(900), LocalAdmin::Act::freeze});
+  wait(satellite::limits::poll_timeout + 1s);
+  CHECK(status().problem == LinkProblem::frozen);
+  CHECK(shop.dropped_satellite_links.size() == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a request outside the scope ends the link without a reply") {
+  a.set("secret", "v");
+  const auto secret = core::encode_key("secret");
+  const auto inside = core::range_of_prefix("p:");
+  const core::Range too_long{inside.begin, core::end_of_prefix(secret)};
+  const std::vector<satellite::Request> forbidden{
+      satellite::Fetch{{secret}},
+      satellite::Fetch{{core::encode_key("p:1"), core::encode_sibling(secret, {1})}},
+      satellite::Fetch{{inside.begin}},
+      satellite::Match{.ranges = {too_long}},
+      satellite::Match{.ranges = {inside, core::elements_of(core::all_databases())}},
+      satellite::Divide{.pieces = {{core::all_keys(), 3}}},
+      satellite::Poll{.after = ~satellite::LogPosition{0}}};
+  for (const auto& request : forbidden) {
+    a.deliver(SatelliteLinkUp{{++id.value}, std::make_shared<const Scope>(scope)});
+    a.deliver(SatelliteMessageReceived{id, request});
+  }
+  wait(1s);
+  CHECK(a.dropped_satellite_links.size() == forbidden.size());
+  CHECK(a.satellite_messages.empty());
+  CHECK(a.node.satellite_links().empty());
+}
+
+// ---- scopes -------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "a satellite gets a new prefix, and erases one that was removed") {
+  a.set("p:1", "v");
+  add(a, "p:set", "x");
+  a.set("p:eu:1", "v");
+  a.set("q:1", "v");
+  catch_up_with(a);
+  disconnect();
+  const auto old_scope = scope;
+  scope.version = {2};
+  scope.read = {"p:eu:", "q:"};
+  connect(a);
+  CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::none);
+  CHECK(shop.node.mirror()->access_to(0, "p:eu:1") == Access::read_only);
+  CHECK(shop.node.mirror()->access_to(0, "q:1") == Access::loading);
+  catch_up_with(a);
+  wait(1s);
+  CHECK(holds_the_same_records());
+  CHECK(shop.node.status(shop.now).keys[0] == 2);
+
+  // A member that has not heard of the change must not undo it.
+  scope = old_scope;
+  connect(b);
+  wait(1s);
+  CHECK(status().problem == LinkProblem::older_scope);
+  CHECK(answer(shop.get("q:1")) == "v");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a satellite serves its scope after an offline start") {
+  a.set("p:1", "v");
+  catch_up_with(a);
+  disconnect();
+  wait(1min);
+  restart(shop, options_of_satellite(), shop.store);
+  CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::read_only);
+  CHECK(answer(shop.get("p:1")) == "v");
+  CHECK(status().data_age >= 1min);
+}
+
+// ---- the satellite's own node -------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "a satellite writes only to its local databases") {
+  catch_up_with(a);
+  const auto refused = answer(LocalReply{Refused{Refusal::out_of_scope}});
+  CHECK(answer(shop.set("p:1", "v")) == refused);
+  CHECK(answer(shop.set("other", "v")) == refused);
+  change(shop, "cache", [](Collection& set) { set.put(Type::set, {.name = "x"}); }, local);
+
+  disconnect();
+  scope = {.name = "shops", .version = {2}, .database = local, .read = {""}};
+  connect(a);
+  CHECK(status().problem == LinkProblem::local_database);
+}
+
+TEST_CASE_FIXTURE(Fleet, "an offline satellite purges its own dead keys, but no mirrored ones") {
+  a.set("p:1", "v");
+  a.del("p:1");
+  catch_up_with(a);
+  disconnect();
+  const auto mirrored = shop.store.records;
+  for (int i = 0; i < 50; ++i) {
+    const auto write = [&](Collection& set) {
+      set.put(Type::set, {.name = "x"});
+      set.amend(in(shop, 5s));
+    };
+    change(shop, "session:" + std::to_string(i), write, local);
+  }
+  wait(90s);
+  CHECK(shop.store.records == mirrored);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a satellite without a time source takes its upstream's date") {
+  restart(shop, options_of_satellite(), shop.store);
+  for (auto* const office : {&a, &b}) office->now.wall.ms += core::ms_of(1000h);
+  wait(2min);
+  a.set("p:1", "v");
+  catch_up_with(a);
+  CHECK(answer(shop.get("p:1")) == "v");
+  CHECK(std::abs(status().clock_ahead_ms.value()) < 1000);
+}
+
+TEST_CASE_FIXTURE(Fleet, "AWAIT waits for the first download, and then for one poll at most") {
+  const auto is_complete = [this] {
+    shop.deliver(LocalAwait{shop.make_reply_to(++shop.tickets), core::range_of_prefix("p:")});
+    return shop.reply_to(shop.tickets).has_value();
+  };
+  b.set("p:1", "v");
+  wait(1s);
+  CHECK_FALSE(is_complete());
+  catch_up_with(a);
+  wait(2s);
+  CHECK(is_complete());
+
+  partition();
+  a.set("p:2", "v");
+  after_reply = [&] { CHECK(is_complete()); };
+  wait(2s);
+  CHECK(answer(shop.get("p:2")) == "v");
+}
+
+TEST_CASE_FIXTURE(Fleet, "a member knows when a satellite holds its writes") {
+  catch_up_with(a);
+  wait(1s);
+  a.set("p:1", "v");
+  const auto written = a.node.change_log_end();
+  CHECK(a.node.satellite_links().front().holds_up_to < written);
+  wait(2s);
+  CHECK(a.node.satellite_links().front().holds_up_to >= written);
+  CHECK(a.node.satellite_links().front().is_in_sync);
+}
+
+}
+}
