@@ -30,9 +30,11 @@
 #include "app/peers/secure_peers.h"
 #include "app/peers/seed_service.h"
 #include "app/peers/token_service.h"
+#include "app/peers/upstream_service.h"
 #include "app/runtime/disk_monitor.h"
 #include "app/runtime/driver.h"
 #include "app/runtime/process.h"
+#include "app/satellite_office.h"
 #include "app/secret_links.h"
 #include "app/shutdown.h"
 #include "http/admin_pages.h"
@@ -45,6 +47,7 @@
 #include "node/node.h"
 #include "reports/findings.h"
 #include "reports/pairs.h"
+#include "reports/satellites/own_state.h"
 #include "resp/resp_server.h"
 #include "store/takeover.h"
 #include "telemetry/metrics_page.h"
@@ -69,6 +72,16 @@ bool is_start_over(const node::Status& status) {
   return status.is_running() || (status.is_index_loaded && status.uptime >= roster_wait_max);
 }
 
+// What `systemctl status` shows.
+std::string status_line(const reports::Measurements& measured) {
+  const auto& status = measured.node;
+  if (measured.is_satellite() && status.is_running())
+    return reports::sync_text(status, *measured.daemon.upstream);
+  if (!status.is_ready()) return status.why_not_ready();
+  const auto equal = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
+  return fmt::format("in sync with {} of {} peers", equal, status.members.size() - 1);
+}
+
 }
 
 struct Assembly::Impl final : resp::World {
@@ -90,7 +103,15 @@ struct Assembly::Impl final : resp::World {
     return node->run(call, loop.now());
   }
   bool is_loading() const override { return node->is_loading(); }
+  bool is_satellite() const override { return node->mirror() != nullptr; }
+  const satellite::Scope* scope() const override { return node->mirror()->scope().get(); }
+  satellite::Access access_to(core::Space database, core::BytesView key) const override {
+    return node->mirror()->access_to(database, key);
+  }
   std::vector<policy::PopPermissions> pop_permissions_of_others() const override;
+  std::optional<std::string> scope_in(core::Space database) const override {
+    return office ? office->scope_in(database) : std::nullopt;
+  }
   bool has_caught_up() const override {
     return node->has_caught_up() && !secure_peers->credentials().restored_from;
   }
@@ -98,6 +119,7 @@ struct Assembly::Impl final : resp::World {
   core::Result<void> open();
   core::Result<void> recall();
   void make_node();
+  void make_upstream_service();
   core::Result<void> begin_rules();
   void make_services();
   core::Result<void> listen_for_clients();
@@ -109,6 +131,7 @@ struct Assembly::Impl final : resp::World {
   void report_joining();
 
   void housekeep();
+  void housekeep_as_member(const reports::Measurements& measured);
   void announce_address();
   void write_audit();
   void on_signal();
@@ -155,7 +178,9 @@ struct Assembly::Impl final : resp::World {
   std::optional<ConfiguredInvitation> invitation;
   std::optional<core::Error> join_error;
   Identity identity;
+  SatelliteEnrolment enrolment;  // As it was at the start.
   std::unique_ptr<node::Node> node;
+  std::unique_ptr<UpstreamService> upstream;
   std::unique_ptr<Driver> driver;
   std::unique_ptr<DiskMonitor> disk;
   std::unique_ptr<PeerNetwork> network;
@@ -171,6 +196,7 @@ struct Assembly::Impl final : resp::World {
   std::unique_ptr<SeedService> seeds;
   std::unique_ptr<Auditor> auditor;
   std::unique_ptr<TokenService> tokens;
+  std::unique_ptr<SatelliteOffice> office;  // Null on a satellite.
   std::unique_ptr<OperatorService> operators;
   ClientTls client_tls{loop, settings, notifier()};
   std::unique_ptr<resp::RespServer> clients;
@@ -192,8 +218,12 @@ core::Result<void> Assembly::Impl::open() {
       loop, net::WorkerOptions{limits::worker_threads, limits::worker_jobs_max});
   make_node();
   STARLING_TRY(
-      network->open(*driver, hello(), configuration.silent_connections_max(), prng.fork("links")));
-  STARLING_TRY(begin_rules());
+      network->open(*driver, hello(),
+                    {configuration.silent_connections_max(), configuration.satellite_links_max()},
+                    prng.fork("links")));
+  if (!is_satellite()) {
+    STARLING_TRY(begin_rules());
+  }
   make_services();
   if (invitation) return {};
   STARLING_TRY(listen_for_clients());
@@ -205,9 +235,12 @@ core::Result<void> Assembly::Impl::recall() {
   secure_peers = STARLING_TRY(SecurePeers::make(loop, std::move(credentials), settings.data_dir));
   secure_peers->use_proxy(proxy_options_of(settings.peers));
   secure_peers->dial_seeds_from(settings.peers.listen);
-  invitation =
-      STARLING_TRY(unused_invitation(settings.peers.join, data_dir.store(),
-                                     secure_peers->cluster_of_data(), loop.now().wall, notifier()));
+  enrolment = STARLING_TRY(read_enrolment(settings.data_dir));
+  if (!data_dir.is_satellite()) {
+    invitation = STARLING_TRY(unused_invitation(settings.peers.join, data_dir.store(),
+                                                secure_peers->cluster_of_data(), loop.now().wall,
+                                                notifier()));
+  }
   if (invitation) secure_peers->accept_only_inviter();
   identity = STARLING_TRY(recall_identity(data_dir.store()));
   identity.persisted.coherence = STARLING_TRY(coherence_log.load(*data_dir.store().snapshot()));
@@ -217,6 +250,7 @@ core::Result<void> Assembly::Impl::recall() {
 void Assembly::Impl::announce_address() {
   client_tls.check_address(address.announced());
   network->links().move(address.announced());
+  upstream->retry_now();
   driver->deliver(node::AddressChanged{address.announced()});
 }
 
@@ -235,12 +269,18 @@ void Assembly::Impl::make_node() {
   options.run_seed = prng.fork("runs").next();
   options.mark_seed = draw_entropy();
   options.address = address.announced();
+  if (data_dir.is_satellite()) {
+    options.is_satellite = true;
+    options.history.is_on = false;
+    if (enrolment.answer) options.digest_key = enrolment.answer->digest_key;
+  }
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, data_dir.store(),
                                       prng.fork("node"));
   identity.persisted = {};  // The node has copied it; free the memory.
   secure_peers->follow(*node, notifier());
   network = std::make_unique<PeerNetwork>(
-      PeerNetwork::Parts{loop, settings.peers, *secure_peers, notifier()});
+      PeerNetwork::Parts{loop, settings.peers, *secure_peers, notifier(), is_satellite()});
+  make_upstream_service();
   driver = std::make_unique<Driver>(loop, *workers, data_dir.store(), *node, outlets());
   audit = std::make_unique<AuditLog>(*workers, data_dir.store(), on_store_error());
   rules = std::make_unique<FleetPolicy>(
@@ -271,6 +311,24 @@ void Assembly::Impl::make_node() {
       loop, data_dir.store(), *node, *secure_peers, settings, *audit, to_node(), on_store_error()});
 }
 
+void Assembly::Impl::make_upstream_service() {
+  upstream = std::make_unique<UpstreamService>(
+      UpstreamService::Parts{
+          .loop = loop,
+          .workers = secure_peers->security().workers,
+          .settings = settings,
+          .node = *node,
+          .deliver = to_node(),
+          .hello = {.digest_version = merkle::digest_version, .run = run_id, .release = version},
+          .check_lone_and_empty = [this] { return joins->check_lone_and_empty(); },
+          .notice = notifier(),
+          .restart =
+              [this](const std::string& why) {
+                restart_process("upstream", why, core::Severity::info);
+              }},
+      enrolment, prng.fork("upstream"));
+}
+
 core::Result<void> Assembly::Impl::begin_rules() {
   const auto welcomed = STARLING_TRY(next_decision(settings.data_dir));
   STARLING_TRY(rules->begin(node_now(), identity.id, welcomed));
@@ -290,6 +348,12 @@ void Assembly::Impl::submit(node::Event event) {
 }
 
 void Assembly::Impl::make_services() {
+  if (!is_satellite()) {
+    office = std::make_unique<SatelliteOffice>(SatelliteOffice::Parts{
+        identity.id, loop, *workers, data_dir.store(), *node, *driver, *secure_peers, address,
+        network->satellites(), rules->documents(), notifier()});
+    if (!invitation) office->begin();
+  }
   operators = std::make_unique<OperatorService>(
       OperatorService::Parts{identity.id,
                              loop,
@@ -307,7 +371,9 @@ void Assembly::Impl::make_services() {
                              *rules,
                              *anchoring,
                              *joins,
+                             *upstream,
                              *tokens,
+                             office.get(),
                              [this] { return measure(); },
                              [this] { return reload_users(); },
                              notifier(),
@@ -350,6 +416,7 @@ core::Result<void> Assembly::Impl::open_admin() {
 
 Outlets Assembly::Impl::outlets() {
   auto outlets = network->outlets();
+  if (is_satellite()) upstream->connect(outlets);
   if (invitation) {
     outlets.dial = [](node::Dial&&) {};
     outlets.beacon = [] {};
@@ -425,6 +492,7 @@ void Assembly::Impl::introduce() {
     give_up(begun.error());
   driver->start();
   disk->start();
+  if (is_satellite()) upstream->start();
   housekeep();
 }
 
@@ -459,7 +527,7 @@ core::Result<void> Assembly::Impl::reload_users() {
 void Assembly::Impl::retry_refused(core::Duration period) {
   network->links().retry_all_refused(period);
   secure_peers->retry_refused();
-  seeds->retry_now();
+  is_satellite() ? upstream->retry_now() : seeds->retry_now();
 }
 
 void Assembly::Impl::reload() {
@@ -523,13 +591,8 @@ void Assembly::Impl::housekeep() {
     secure_peers->invitations().on_roster_changed();
   const auto measured = measure();
   const auto& status = measured.node;
-  seeds->on_status(status);
-  network->count_traffic(status);
-  network->review_paths(status);
   monitor.on_time(measured, loop.now());
-  rules->on_time(measured, node_now());
-  rules->publish_pops(settings.resp.allow_pops, status, node_now());
-  tokens->on_time(loop.now().wall);
+  if (!is_satellite()) housekeep_as_member(measured);
   secret_links.poll(*workers);
   auditor->on_time(measured, loop.now());
   write_audit();
@@ -542,17 +605,26 @@ void Assembly::Impl::housekeep() {
   }
   if (status.is_ready() && !std::exchange(was_ready, true))
     notice({core::Severity::info, "start", "ready to serve clients"});
-  const auto equal = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
-  anchoring->on_time(rules->enforcer(), status);
   load_meter->on_time();
-  supervisor.status(!status.is_ready() ? status.why_not_ready()
-                                       : fmt::format("in sync with {} of {} peers", equal,
-                                                     status.members.size() - 1));
+  supervisor.status(status_line(measured));
   if (disk->is_alive()) {
     has_started ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }
   housekeeping.arm(loop.now().instant +
                    (status.is_running() ? housekeeping_interval : starting_interval));
+}
+
+// A satellite has no peers, seeds, tokens, rules, votes or anchors.
+void Assembly::Impl::housekeep_as_member(const reports::Measurements& measured) {
+  const auto& status = measured.node;
+  seeds->on_status(status);
+  network->count_traffic(status);
+  network->review_paths(status);
+  rules->on_time(measured, node_now());
+  rules->publish_pops(settings.resp.allow_pops, status, node_now());
+  tokens->on_time(loop.now().wall);
+  office->on_time(status);
+  anchoring->on_time(rules->enforcer(), status);
 }
 
 void Assembly::Impl::write_audit() {
@@ -615,6 +687,10 @@ reports::Measurements Assembly::Impl::measure() const {
   rules->votes().fill(measured, rules->documents());
   daemon.precedents = &rules->documents().precedents;
   network->measure(daemon);
+  if (is_satellite()) {
+    daemon.upstream = upstream->status();
+    daemon.peer_bytes = daemon.upstream->traffic;
+  }
   const auto store_memory = data_dir.store().memory_use();
   daemon.store_stalls = driver->stalls();
   daemon.store_cache_bytes = store_memory.cache_bytes;
@@ -625,6 +701,7 @@ reports::Measurements Assembly::Impl::measure() const {
   daemon.memory_parts = configuration.memory().parts();
   daemon.log_lines_dropped = log.dropped();
   anchoring->measure(daemon);
+  if (office) daemon.satellites = office->metrics();
   daemon.is_repair_rate_set = settings.peers.repair_bytes_per_second > 0;
   daemon.is_repair_slowed = rules->enforcer().must_slow_repair();
   daemon.turn_in_repair = load_meter->turn_in_repair();

@@ -122,6 +122,8 @@ Outlets BackupReader::outlets() {
           .beacon = ignore,
           .drop_link = ignore,
           .set_metered = ignore,
+          .satellite_message = ignore,
+          .drop_satellite_link = ignore,
           .restart_process = on_error,
           .key_in_force = ignore,
           .answers_due = [this](node::AnswersDue&& effect) { clients_->on_due(effect); },

@@ -36,6 +36,7 @@ class Configuration {
   node::NodeOptions node_options(const Credentials& credentials) const;
   resp::RespSettings resp_settings() const;
   std::size_t silent_connections_max() const;
+  std::size_t satellite_links_max() const { return descriptors_.satellites; }
   // Returns notices to log about mismatches between the settings and this host.
   std::vector<core::Notice> check_against_host() const;
 

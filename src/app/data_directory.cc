@@ -7,6 +7,7 @@
 #include "app/data_dir/identity.h"
 #include "app/data_dir/identity_copy.h"
 #include "app/data_dir/permissions.h"
+#include "app/data_dir/satellite_enrolment.h"
 #include "app/runtime/process.h"
 #include "config/text_file.h"
 #include "store/takeover.h"
@@ -78,12 +79,16 @@ core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
 }
 
 core::Result<void> DataDirectory::prepare_identity() {
+  is_satellite_ = STARLING_TRY(prepare_satellite(
+      *store_, settings_, loop_.now().wall, [this](const core::Notice& what) { notice(what); }));
+  if (is_satellite_) return {};
   if (settings_.peers.await_join) {
     STARLING_TRY(await_join_if_new(*store_));
   }
   const auto is_waiting =
       STARLING_TRY(settings_.peers.has_token() ? await_join_if_unused(*store_) : false);
   return check_host(settings_.data_dir, settings_.host_id, [&](const Move& move) {
+    discard_enrolment(settings_.data_dir);
     // Each copy of a waiting store gets its own id when it joins.
     if (is_waiting) return core::Result<void>{};
     const auto stored = read_identity(*store_);

@@ -35,6 +35,9 @@ class DataDirectory {
   // old.
   bool copy_identity(const membership::Roster& roster, net::WorkerPool& workers);
 
+  // Valid from the call of the Reader on. See prepare_satellite().
+  bool is_satellite() const { return is_satellite_; }
+
  private:
   core::Result<void> open_once(const store::RocksOptions& options, const Reader& read);
   core::Result<void> note_salvage(const store::Salvage& salvage);
@@ -46,6 +49,7 @@ class DataDirectory {
   telemetry::Log& log_;
   std::unique_ptr<store::RocksStore> store_;
   bool was_exposed_ = false;  // At the start.
+  bool is_satellite_ = false;
   bool is_mended_ = false;    // This start has repaired the store.
   std::size_t files_in_quarantine_ = 0;
   std::pair<std::uint64_t, std::uint32_t> roster_seen_;  // Its two hashes, at the last copy.

@@ -252,6 +252,10 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::JoinRequest&
   parts_.retry_refused({});  // If this node is still a member, it only needs a link.
 }
 
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::SatelliteJoinRequest& request) {
+  parts_.upstream.join(reply_to.answer, request.invitation);
+}
+
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::TokenCommand& request) {
   parts_.tokens.carry_out(reply_to, request);
 }
@@ -260,6 +264,13 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::DocumentRequ
   parts_.rules.carry_out(request.action, request.text,
                          {parts_.loop.now().instant, parts_.node.time(parts_.loop.now())},
                          reply_to.answer);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::SatelliteOrder& request) {
+  if (parts_.satellites == nullptr)
+    return reply_to.answer(node::AdminResult{false, "run this command on a member"});
+  if (request.can_admit() && is_missing_permit("invite", reply_to.answer)) return;
+  parts_.satellites->carry_out(request, reply_to.answer);
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const policy::VoteOrder& request) {

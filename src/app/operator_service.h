@@ -14,6 +14,8 @@
 #include "app/peers/join_service.h"
 #include "app/peers/own_address.h"
 #include "app/peers/token_service.h"
+#include "app/peers/upstream_service.h"
+#include "app/satellite_office.h"
 #include "resp/dispatch/world.h"
 #include "transport/link_pool.h"
 
@@ -39,7 +41,9 @@ class OperatorService final : public resp::Administration {
     FleetPolicy& rules;
     AnchorService& anchoring;
     JoinService& joins;
+    UpstreamService& upstream;
     TokenService& tokens;
+    SatelliteOffice* satellites;  // Null on a satellite.
     std::function<reports::Measurements()> measure;
     std::function<core::Result<void>()> load_users;
     std::function<void(const core::Notice&)> notice;
@@ -65,10 +69,12 @@ class OperatorService final : public resp::Administration {
   void on(const node::ReplyTo& reply_to, const resp::BackupRequest& request);
   void on(const node::ReplyTo& reply_to, const resp::ReportRequest& request);
   void on(const node::ReplyTo& reply_to, const resp::JoinRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::SatelliteJoinRequest& request);
   void on(const node::ReplyTo& reply_to, const resp::TokenCommand& request);
   void on(const node::ReplyTo& reply_to, const resp::DocumentRequest& request);
   void on(const node::ReplyTo& reply_to, const policy::VoteOrder& request);
   void on(const node::ReplyTo& reply_to, const policy::AnchorRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::SatelliteOrder& request);
   void meet(node::LocalMeet request);
   void remove_unclaimed_backup();
   std::string monitor(reports::KeyNames names);

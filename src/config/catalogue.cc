@@ -9,8 +9,10 @@
 #include "config/values.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
+#include "identity/satellite_invitation.h"
 #include "membership/founding.h"
 #include "net/host_addresses.h"
+#include "satellite/admission.h"
 #include "text/words.h"
 
 namespace starling::config {
@@ -371,13 +373,25 @@ constexpr std::array table{
               to.peers.advertise = value.text;
               return value.text.empty() || is_reachable(value.text);
             }},
-    secret(Setting{"peers", "join", Shape::text, "", "an invitation printed by starling invite",
-                   "Invitation that this node uses to join a cluster the first time it starts",
+    secret(Setting{"peers", "join", Shape::text, "",
+                   "an invitation printed by starling invite, or by starling satellites invite",
+                   "Invitation that this node uses to join a cluster the first time it starts, as "
+                   "a member or as a satellite",
                    [](const Written& value, Settings& to) {
                      to.peers.join = value.text;
                      return value.text.empty() ||
-                            identity::parse_invitation(value.text).has_value();
+                            identity::parse_invitation(value.text).has_value() ||
+                            identity::SatelliteInvitation::parse(value.text).has_value();
                    }}),
+    Setting{"peers", "upstream", Shape::list, "",
+            "a list of at most 8 addresses, such as [\"office.example.com:7381\"]",
+            "Members that a satellite connects to, in this order, instead of the addresses in its "
+            "invitation and scope",
+            [](const Written& value, Settings& to) {
+              to.peers.upstream = value.items;
+              return value.items.size() <= satellite::addresses_max &&
+                     std::ranges::all_of(value.items, is_reachable);
+            }},
     Setting{
         "peers", "await_join", Shape::boolean, "false", "true or false",
         "If the data directory is empty, refuse data commands until this node has joined a cluster "

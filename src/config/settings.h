@@ -62,9 +62,10 @@ struct PeerOptions {
   std::string advertise;      // "host:port" at which peers reach this node; empty: `listen`.
   std::string join;           // An invitation; empty: none.
   bool await_join = false;
-  std::set<std::string> seeds;     // "host:port"
-  std::set<std::string> founders;  // Names of nodes.
-  std::string token;               // A join token; empty: none. Never printed.
+  std::vector<std::string> upstream;  // For a satellite, "host:port". Empty: those of its scope.
+  std::set<std::string> seeds;        // "host:port"
+  std::set<std::string> founders;     // Names of nodes.
+  std::string token;                  // A join token; empty: none. Never printed.
   std::string token_file;
   std::optional<net::Proxy> proxy;  // From the setting or from https_proxy; none with `never`.
   UseProxy use_proxy = UseProxy::fallback;

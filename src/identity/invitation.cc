@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "core/byte_reader.h"
 #include "core/little_endian.h"
@@ -21,7 +22,7 @@ constexpr std::size_t checksum_bytes = 4;
 constexpr std::size_t terms_bytes = 8 + 6 + 2;
 constexpr std::size_t code_bytes = 16;
 constexpr std::size_t pass_bytes = terms_bytes + code_bytes;
-constexpr std::size_t line_bytes_max = 1024;
+constexpr std::size_t line_bytes_max = 4096;  // Room for eight of the longest addresses.
 constexpr std::string_view letters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -57,35 +58,45 @@ core::Bytes checksum(core::BytesView content, std::string_view addresses) {
 
 }
 
+std::string InvitationLine::to_text(std::string_view head) const {
+  const auto listed = text::join(addresses, ",");
+  return std::string{head} + to_letters(content + checksum(content, listed)) + "@" + listed;
+}
+
+std::optional<InvitationLine> InvitationLine::parse(std::string_view line, std::string_view head,
+                                                    std::size_t content_bytes) {
+  line = core::trimmed(line);
+  const auto at = line.find('@');
+  if (line.size() > line_bytes_max || !line.starts_with(head) || at == line.npos)
+    return std::nullopt;
+  const auto code = from_letters(line.substr(head.size(), at - head.size()));
+  const auto addresses = line.substr(at + 1);
+  if (!code || code->size() != content_bytes + checksum_bytes || addresses.empty())
+    return std::nullopt;
+  const auto content = code->substr(0, content_bytes);
+  if (code->substr(content_bytes) != checksum(content, addresses)) return std::nullopt;
+  const auto listed = core::split(addresses, ',');
+  return InvitationLine{content, std::vector<std::string>(listed.begin(), listed.end())};
+}
+
 std::string to_line(const Invitation& invitation) {
-  const auto addresses = text::join(invitation.addresses, ",");
-  auto content = core::little_endian(invitation.cluster.value) + invitation.key + invitation.pass;
-  content += checksum(content, addresses);
-  return std::string{line_head} + to_letters(content) + "@" + addresses;
+  const auto content =
+      core::little_endian(invitation.cluster.value) + invitation.key + invitation.pass;
+  return InvitationLine{content, invitation.addresses}.to_text(line_head);
 }
 
 core::Result<Invitation> parse_invitation(std::string_view line) {
-  const auto damaged = fail(
-      Errc::malformed,
-      "the invitation is incomplete or invalid; copy the whole line printed by starling invite");
-  line = core::trimmed(line);
-  const auto at = line.find('@');
-  if (line.size() > line_bytes_max || !line.starts_with(line_head) || at == line.npos) {
-    return damaged;
+  auto parsed = InvitationLine::parse(line, line_head, cluster_bytes + key_hash_bytes + pass_bytes);
+  if (!parsed) {
+    return fail(
+        Errc::malformed,
+        "the invitation is incomplete or invalid; copy the whole line printed by starling invite");
   }
-  const auto content = from_letters(line.substr(line_head.size(), at - line_head.size()));
-  auto addresses = line.substr(at + 1);
-  constexpr auto content_bytes = cluster_bytes + key_hash_bytes + pass_bytes;
-  if (!content || content->size() != content_bytes + checksum_bytes || addresses.empty() ||
-      content->substr(content_bytes) != checksum(content->substr(0, content_bytes), addresses)) {
-    return damaged;
-  }
-  core::ByteReader in{*content};
-  const auto listed = core::split(addresses, ',');
+  core::ByteReader in{parsed->content};
   return Invitation{.cluster = {in.number(cluster_bytes)},
                     .key = core::Bytes{in.bytes(key_hash_bytes)},
                     .pass = core::Bytes{in.bytes(pass_bytes)},
-                    .addresses = std::vector<std::string>(listed.begin(), listed.end())};
+                    .addresses = std::move(parsed->addresses)};
 }
 
 // ---- passes -------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,6 +18,17 @@
 #include "identity/node_key.h"
 
 namespace starling::identity {
+
+// The text form of all invitations: "HEADCODE@ADDRESS,ADDRESS". The code ends with a checksum.
+struct InvitationLine {
+  core::Bytes content;
+  std::vector<std::string> addresses;
+
+  std::string to_text(std::string_view head) const;
+  // Ignores white space around `line`. None if it is damaged, or has another head.
+  static std::optional<InvitationLine> parse(std::string_view line, std::string_view head,
+                                             std::size_t content_bytes);
+};
 
 struct Invitation {
   core::ClusterId cluster;

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "identity/limits.h"
+#include "identity/satellite_invitation.h"
 
 namespace starling::identity {
 namespace {
@@ -22,6 +23,9 @@ std::unexpected<core::Error> bad_token(const std::string& rule) {
 
 core::Result<JoinToken> JoinToken::parse(std::string_view text) {
   text = core::trimmed(text);
+  // All satellites of a scope may know that, so it must never admit a member.
+  if (SatelliteInvitation::is_one(text))
+    return bad_token("not be an invitation for satellites, which belongs in [peers] join");
   if (text.size() < limits::token_bytes_min || text.size() > limits::token_bytes_max) {
     return bad_token(
         fmt::format("have {} to {} characters", limits::token_bytes_min, limits::token_bytes_max));
@@ -40,10 +44,13 @@ core::Result<core::Bytes> JoinToken::prove(core::BytesView binding) const {
 }
 
 core::Bytes token_proved_by(core::BytesView proof, core::BytesView binding) {
+  return key_proved_by(proof, binding, token_proof_use);
+}
+
+core::Bytes key_proved_by(core::BytesView proof, core::BytesView binding, const char* use) {
   if (proof.size() != token_proof_bytes) return {};
   const auto public_key = proof.substr(0, public_key_bytes);
-  if (!is_signed_by(public_key, binding, token_proof_use, proof.substr(public_key_bytes)))
-    return {};
+  if (!is_signed_by(public_key, binding, use, proof.substr(public_key_bytes))) return {};
   return hash_of_key(public_key);
 }
 

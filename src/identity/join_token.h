@@ -40,6 +40,8 @@ class JoinToken {
 
 // The key_hash() of the token that has made `proof` for this binding; empty if there is none.
 core::Bytes token_proved_by(core::BytesView proof, core::BytesView binding);
+// The same for a proof that was signed for another `use`.
+core::Bytes key_proved_by(core::BytesView proof, core::BytesView binding, const char* use);
 // The member's proof.
 core::Bytes token_answer(core::BytesView answer_key, core::BytesView binding);
 

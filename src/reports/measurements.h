@@ -17,6 +17,8 @@
 #include "policy/anchors.h"
 #include "policy/compliance.h"
 #include "policy/precedent.h"
+#include "reports/satellites/fleet.h"
+#include "satellite/connection_status.h"
 
 namespace starling::policy {
 struct Outlook;
@@ -98,6 +100,7 @@ struct Daemon {
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
   std::map<core::NodeId, core::Duration> round_trips;  // The current round-trip time of each link.
   std::map<std::string, std::string> proxy_errors{};   // By destination address.
+  std::optional<satellite::ConnectionStatus> upstream{};  // None on a member.
   std::uint64_t dropped_queue_full = 0;
   std::uint64_t dropped_no_link = 0;
   // Connections and messages on the peer port that were refused, by reason.
@@ -117,6 +120,7 @@ struct Daemon {
   std::optional<VoterMetrics> voters;                // None: this node trusts no decision.
   std::map<policy::Check, policy::Measured> checks;  // Those that the node cannot measure itself.
 
+  std::optional<SatelliteMetrics> satellites;  // None: this is no member of a cluster that has any.
   std::optional<FleetPairs> pairs;  // None: pairs are not in use, or nobody has looked lately.
 
   std::uint64_t store_stalls = 0;
@@ -140,6 +144,8 @@ struct Daemon {
 struct Measurements {
   node::Status node;
   Daemon daemon;
+
+  bool is_satellite() const { return node.satellite && daemon.upstream; }
 
   // The input of policy::judge. The result refers to this object, which must outlive it.
   policy::Facts facts(core::WallTime now) const {

@@ -124,6 +124,26 @@ inline constexpr auto path_stable_after = 30min;
 inline constexpr std::size_t names_resolved_max = core::limits::roster_members_max;
 inline constexpr auto name_fresh_for = 30s;
 
+// ---- satellites -------------------------------------------------------------------------------
+// An enrolment transfers 20 kB, which takes 10 s at 16 kbit/s.
+inline constexpr auto satellite_greeting_timeout = 15s;
+// An idle link has a poll and its reply every 20 s, so it needs no keepalive. NAT routers may
+// forget a connection after 30 s.
+inline constexpr auto satellite_keepalive_after = 25s;
+inline constexpr auto satellite_silence_timeout = 60s;  // Allows for one lost keepalive.
+// A frame fills one TLS record.
+inline constexpr std::size_t satellite_part_bytes = link_part_bytes_max - 4;
+// The kernel's share of a reply that waits. It could otherwise take megabytes for each link.
+inline constexpr std::size_t satellite_unsent_bytes_max = 128 * 1024;
+// The replies that wait on all links of a member. From half of this, requests other than polls are
+// delayed. Above it, a reply of more than one frame ends its link.
+inline constexpr std::size_t satellite_queues_bytes_max = 96 * 1024 * 1024;
+inline constexpr auto delayed_request_pause = 5ms;
+// The processes that a key's link has displaced. Each may be a copy that is still running.
+inline constexpr std::size_t satellite_runs_remembered_max = 16;
+// After a link of this age, a satellite starts with the shortest pauses again.
+inline constexpr auto satellite_link_stable_after = 10s;
+
 // ---- queues -----------------------------------------------------------------------------------
 // Messages that wait on one link. A slow peer must not take more memory than this.
 inline constexpr std::size_t link_queue_bytes_max = 8 * 1024 * 1024;

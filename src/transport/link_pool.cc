@@ -131,6 +131,7 @@ struct LinkPool::Impl final : LinkOwner {
     using End = SilentConnections::End;
     const auto& security = terms.security;
     if (how == End::closed || !listener) return;
+    if (options.accept_satellite && options.accept_satellite(stream, first)) return;
     if (security.accept_inviter && security.accept_inviter(stream, first)) return;
     const bool is_member = handshakes.accept_token(first, security.secret) ||
                            is_host_of_member(host_of(stream->peer()));

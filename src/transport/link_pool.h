@@ -57,6 +57,9 @@ struct LinkOptions {
   bool compresses = true;  // Compressed messages from peers are accepted in either case.
   // A message with any record of these databases is not compressed.
   std::bitset<core::databases> uncompressed_databases{};
+  // Is offered each incoming connection first. After true, the pool closes it unless it was taken.
+  std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
+      accept_satellite{};
   // Receives lines for the log. Required with a proxy.
   std::function<void(const std::string& text)> on_proxy_error{};
 };

@@ -3,6 +3,7 @@
 #include <capnp/message.h>
 #include <fmt/core.h>
 #include <schema/node.capnp.h>
+#include <schema/satellite.capnp.h>
 
 #include <string>
 #include <utility>
@@ -17,6 +18,8 @@
 #include "wire/node_fields.h"
 #include "wire/passes.h"
 #include "wire/reconcile_fields.h"
+#include "wire/satellite_codec.h"
+#include "wire/satellite_fields.h"
 
 namespace starling::wire {
 namespace {
@@ -42,9 +45,13 @@ static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
 static_assert(are_equal(schema::ConflictRule::PREFER, core::ConflictRule::Kind::prefer));
 static_assert(are_equal(schema::Metering::ALWAYS, node::Metering::always));
 static_assert(are_equal(schema::Topic::METRICS, node::Survey::Topic::metrics));
+static_assert(are_equal(schema::satellite::Refusal::OTHER_VERSION, satellite::refusal_last));
+static_assert(are_equal(schema::satellite::Reason::CLOCK_OFF,
+                        satellite::Declined::Reason::clock_off));
 
 static_assert(Versions{}.oldest == schema::OLDEST_PROTOCOL_VERSION);
 static_assert(Versions{}.newest() == schema::PROTOCOL_VERSION);
+static_assert(satellite_protocol_version == schema::satellite::CURRENT_VERSION);
 
 // What stands at the head of a message.
 struct Head {
@@ -185,6 +192,40 @@ core::Result<core::ClusterId> cluster_of_hello(core::BytesView bytes) {
 core::Bytes encode_welcome(const Welcome& welcome) { return encode<schema::Welcome>(welcome, {}); }
 core::Result<Welcome> decode_welcome(core::BytesView bytes) {
   return decode<schema::Welcome, Welcome>(bytes, core::limits::welcome_bytes_max, {});
+}
+
+// ---- satellite_codec.h --------------------------------------------------------------------------
+
+core::Bytes encode_satellite_hello(const SatelliteHello& hello) {
+  return encode<schema::satellite::Hello>(hello, {});
+}
+core::Result<SatelliteHello> decode_satellite_hello(core::BytesView bytes) {
+  return decode<schema::satellite::Hello, SatelliteHello>(bytes, limits::satellite_hello_bytes_max,
+                                                          {});
+}
+
+core::Bytes encode_satellite_answer(const SatelliteAnswer& answer) {
+  return encode<schema::satellite::Answer>(answer, {});
+}
+core::Result<SatelliteAnswer> decode_satellite_answer(core::BytesView bytes) {
+  return decode<schema::satellite::Answer, SatelliteAnswer>(bytes,
+                                                            limits::satellite_answer_bytes_max, {});
+}
+
+core::Bytes encode_satellite_request(const satellite::Request& request) {
+  return encode<schema::satellite::Request, short_frame_words>(request, {});
+}
+core::Result<satellite::Request> decode_satellite_request(core::BytesView bytes) {
+  return decode<schema::satellite::Request, satellite::Request, short_frame_words>(
+      bytes, satellite::limits::request_bytes_max, {});
+}
+
+core::Bytes encode_satellite_reply(const satellite::Reply& reply) {
+  return encode<schema::satellite::Reply, short_frame_words>(reply, {});
+}
+core::Result<satellite::Reply> decode_satellite_reply(core::BytesView bytes) {
+  return decode<schema::satellite::Reply, satellite::Reply, short_frame_words>(
+      bytes, satellite::limits::reply_bytes_max, {});
 }
 
 }

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "golden/messages.h"
+#include "golden/satellite_messages.h"
 
 namespace starling::golden::wire_test {
 namespace {
@@ -127,6 +128,24 @@ TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") 
   const auto decoded = wire::decode_welcome(from_lines(bytes));
   REQUIRE(decoded);
   CHECK(*decoded == message);
+}
+
+TEST_CASE("the messages of satellites encode to their frozen bytes, and the frozen bytes decode") {
+  const auto check = [](const std::string& name, const auto& message, auto encode, auto decode) {
+    CAPTURE(name);
+    const auto bytes = frozen("satellite/" + name, encode(message));
+    CHECK(to_lines(encode(message)) == bytes);
+    const auto decoded = decode(from_lines(bytes));
+    REQUIRE(decoded);
+    CHECK((*decoded == message));
+  };
+  check("hello", satellite_hello(), wire::encode_satellite_hello, wire::decode_satellite_hello);
+  for (const auto& [name, answer] : satellite_answers())
+    check(name, answer, wire::encode_satellite_answer, wire::decode_satellite_answer);
+  for (const auto& [name, request] : satellite_requests())
+    check(name, request, wire::encode_satellite_request, wire::decode_satellite_request);
+  for (const auto& [name, reply] : satellite_replies())
+    check(name, reply, wire::encode_satellite_reply, wire::decode_satellite_reply);
 }
 
 TEST_CASE("a cell costs 24 bytes") {

@@ -205,6 +205,28 @@ class Node:
     def join(self, member):
         self.cli("join", member.invitation(), check=True)
 
+    def set_scope(self, scope, prefixes, upstreams=None):
+        """Lets the satellites of `scope` read these prefixes from `upstreams` (default: this member). Database 1 is local."""
+        options = [word for prefix in prefixes for word in ("--read", prefix)]
+        options += [word for member in upstreams or [self] for word in ("--upstream", member.peer_address)]
+        self.cli("satellites", "scopes", "set", scope, *options, "--local-db", 1, "--yes", check=True)
+
+    def satellite_invitation(self, scope, *options):
+        """For `starling join` or "peers.join". `options` are those of `starling satellites invite`."""
+        return self.cli("satellites", "invite", scope, *options, check=True).stdout.split()[0]
+
+    def wait_satellite(self, timeout=60, **expected):
+        """Waits until the satellite's status has these fields (default: it is in sync), even across restarts. Returns it."""
+        expected, found = expected or {"state": "in_sync"}, {}
+
+        def holds():
+            with contextlib.suppress(OSError, HarnessError):
+                found.update(self.status().get("satellite") or {})
+            return expected.items() <= found.items()
+
+        self._wait(holds, timeout, f"with {expected}")
+        return found
+
     def diff(self, peer, *options, timeout=120):
         """(summary, entries by key) of `starling diff --json`. Fails if the exit code does not match the summary."""
         done = self.cli("diff", peer, "--json", *options, timeout=timeout)

@@ -11,6 +11,7 @@
 //   decision.next       the decision of the inviter, until the store has it
 //   restored-from       the id of the cluster that a restored store has yet to join
 //   identity.copy       see identity_copy.h
+//   satellite           see satellite_enrolment.h
 //   host, host.birth    see host_check.h
 //   clients.crt, .key   the certificate for applications, unless another is configured
 //

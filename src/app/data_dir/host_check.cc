@@ -88,6 +88,7 @@ core::Result<void> check_host(const std::string& data_dir, const std::string& ho
   }
   STARLING_TRY(
       on_moved({.evidence = is_copy ? "the data directory is a copy" : "host_id has changed",
+                .is_elsewhere = is_elsewhere,
                 .is_ephemeral = is_on_new_overlay || is_in_ram(data_dir)}));
   return write_private(marks_path, encoded);
 }

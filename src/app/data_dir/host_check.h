@@ -17,6 +17,7 @@ namespace starling::app {
 
 struct Move {
   std::string evidence;
+  bool is_elsewhere = false;  // `host_id` has changed.
   bool is_ephemeral = false;  // The directory is in RAM or on a new overlay.
 };
 

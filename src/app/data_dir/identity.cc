@@ -168,6 +168,12 @@ core::Result<void> write_identity(ports::Store& store, const node::StoredIdentit
   return write_meta(store, {identity.fact()});
 }
 
+core::Result<core::Hlc> time_of_store(const ports::Store& store, core::WallTime wall) {
+  const auto lease = STARLING_TRY(read_number(store, ports::Meta::clock_lease));
+  const auto wall_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(wall.ms, 1));
+  return std::max(core::Hlc{lease}, core::Hlc::from_ms(wall_ms));
+}
+
 core::Result<membership::Roster> read_roster(const ports::Store& store) {
   auto bytes = STARLING_TRY(store.read_meta(ports::Meta::roster));
   return bytes && !bytes->empty() ? membership::Roster::decode(*bytes) : membership::Roster{};

@@ -24,6 +24,8 @@ core::Result<Identity> recall_identity(ports::Store& store);
 // All of these block. A missing roster reads as an empty one.
 core::Result<node::StoredIdentity> read_identity(const ports::Store& store);
 core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity);
+// The time by which keys have expired. After a start with an old date, that is the clock lease.
+core::Result<core::Hlc> time_of_store(const ports::Store& store, core::WallTime wall);
 core::Result<membership::Roster> read_roster(const ports::Store& store);
 
 // Blocks. Retires the store's id, if it has one. recall_credentials() then assigns a new one.

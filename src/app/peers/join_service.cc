@@ -1,5 +1,7 @@
 #include "app/peers/join_service.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <numeric>
@@ -45,6 +47,12 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
                        resp::JoinOptions options) {
   if (state_ != State::idle) {
     return reply_to.answer(node::AdminResult{false, "this node is already changing its id or key"});
+  }
+  if (parts_.node.mirror() != nullptr) {
+    return reply_to.answer(node::AdminResult{
+        false,
+        "this node is a satellite, and that invitation is for a member. Stop it, empty its "
+        "data directory, and join again"});
   }
   request_ = {reply_to, Purpose::invitation, std::move(invitation), std::move(options)};
   // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.
@@ -167,6 +175,25 @@ core::Result<void> JoinService::check_data() const {
           "cluster, run starling join --keep-data INVITATION");
 }
 
+core::Result<void> JoinService::check_lone_and_empty() const {
+  const auto refuse = [](const std::string& why) {
+    return core::fail(core::Errc::refused, "only an empty host can become a satellite, but " + why);
+  };
+  const auto status = parts_.node.status(parts_.loop.now());
+  const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
+  if (parts_.node.roster().size() > 1 && !parts_.node.has_left() && !status.forgotten_by) {
+    return refuse(
+        "this node is a member of a cluster. Run starling cluster leave, stop it, empty "
+        "its data directory, and join again");
+  }
+  if (keys > 0 || parts_.node.has_left() || parts_.node.roster().size() > 1) {
+    return refuse(fmt::format("this node {}. Stop it, empty its data directory, and join again",
+                              keys > 0 ? "holds data" : "has been a member of a cluster"));
+  }
+  if (state_ != State::idle) return refuse("this node is joining a cluster");
+  return check_data();
+}
+
 core::Result<void> JoinService::check_welcome(const SecurePeers::Joined& joined) const {
   // unused_invitation() has found no data, and none can have arrived since.
   if (request_.purpose == Purpose::configured) return {};
@@ -259,10 +286,7 @@ core::Result<std::optional<ConfiguredInvitation>> unused_invitation(
     STARLING_TRY(write_identity(store, stored));
     return std::nullopt;
   }
-  // After a start with an old date, the clock lease is closer to the truth.
-  const auto lease = STARLING_TRY(read_number(store, ports::Meta::clock_lease));
-  const auto wall_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(wall.ms, 1));
-  const auto now = std::max(core::Hlc{lease}, core::Hlc::from_ms(wall_ms));
+  const auto now = STARLING_TRY(time_of_store(store, wall));
   const auto has_data = STARLING_TRY(store::has_live_keys(store, now));
   if (has_data) {
     return core::fail(core::Errc::bad_setting,

@@ -78,6 +78,9 @@ class JoinService {
   void join_configured(const ConfiguredInvitation& configured,
                        const std::function<void(const core::Error&)>& on_failed);
 
+  // Fails with advice unless this node may become a satellite.
+  core::Result<void> check_lone_and_empty() const;
+
   State state() const { return state_; }
   membership::Holdings holdings() const;
 

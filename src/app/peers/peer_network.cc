@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "merkle/hash.h"
+
 namespace starling::app {
 namespace {
 
@@ -18,21 +20,36 @@ transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers) {
           .skips_direct = peers.use_proxy == config::UseProxy::always};
 }
 
-core::Result<void> PeerNetwork::open(Driver& driver, const wire::Hello& self,
-                                     std::size_t silent_connections_max, const core::Prng& prng) {
+core::Result<void> PeerNetwork::open(Driver& driver, const wire::Hello& self, Limits limits,
+                                     const core::Prng& prng) {
   transport::LinkOptions options;
   options.cluster = parts_.secure_peers.cluster();
   options.self = self;
   options.compresses = parts_.settings.compression;
   options.uncompressed_databases = parts_.settings.uncompressed_databases;
-  options.silent_connections_max = silent_connections_max;
+  options.silent_connections_max = limits.silent_connections_max;
   options.dial.proxy = proxy_options_of(parts_.settings);
   options.on_proxy_error = [this](const std::string& text) {
     parts_.notice({core::Severity::warning, "proxy", text});
   };
-  links_ = std::make_unique<transport::LinkPool>(
-      parts_.loop, std::move(options), parts_.secure_peers.security(), prng,
-      [&driver](node::Event event) { driver.deliver(std::move(event)); });
+  options.accept_satellite = [this](auto& stream, core::BytesView first) {
+    return satellites_->accept(stream, first);
+  };
+  const auto deliver = [&driver](node::Event event) { driver.deliver(std::move(event)); };
+  const auto& security = parts_.secure_peers.security();
+  links_ = std::make_unique<transport::LinkPool>(parts_.loop, std::move(options), security, prng,
+                                                 deliver);
+  if (parts_.is_satellite) return {};
+  satellites_ = std::make_unique<transport::SatelliteAcceptor>(
+      parts_.loop, *security.tls,
+      transport::SatelliteAcceptorOptions{
+          .name = self.name,
+          .process = self.run,
+          .digest_key = core::Bytes{merkle::DigestKey{security.secret}.stored()},
+          .digest_version = self.digest_version,
+          .links_max = limits.satellite_links_max,
+          .compression = {parts_.settings.compression, parts_.settings.uncompressed_databases}},
+      deliver);
   STARLING_TRY(links_->listen(parts_.settings.listen));
   datagrams_ =
       STARLING_TRY(transport::Datagrams::bind(parts_.loop, parts_.settings.listen,
@@ -70,6 +87,17 @@ Outlets PeerNetwork::outlets() {
   outlets.key_in_force = [this] {
     parts_.secure_peers.use_key([this] { links_->renew("this node has a new key"); });
   };
+  outlets.satellite_message = [this](node::SendOnSatelliteLink&& effect) {
+    satellites_->send(effect.link, std::get<satellite::Reply>(effect.message));
+  };
+  outlets.drop_satellite_link = [this](node::DropSatelliteLink&& effect) {
+    satellites_->drop(effect.link, effect.reason);
+  };
+  if (parts_.is_satellite) {
+    outlets.datagram = [](node::SendDatagram&&) {};
+    outlets.dial = [](node::Dial&&) {};
+    outlets.beacon = [] {};
+  }
   return outlets;
 }
 
@@ -87,6 +115,7 @@ void PeerNetwork::review_paths(const node::Status& status) {
 }
 
 void PeerNetwork::measure(reports::Daemon& daemon) const {
+  if (parts_.is_satellite) return;
   const auto counted = links_->counters();
   const auto sent = datagrams_->counters();
   daemon.peer_bytes = {sent.bytes_in, sent.bytes_out};

@@ -12,6 +12,7 @@
 #include "telemetry/link_costs.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
+#include "transport/satellite_acceptor.h"
 
 namespace starling::app {
 
@@ -26,16 +27,23 @@ class PeerNetwork {
     const config::PeerOptions& settings;
     SecurePeers& secure_peers;
     std::function<void(const core::Notice&)> notice;
+    bool is_satellite = false;  // It opens no port, and contacts no member.
   };
   explicit PeerNetwork(Parts parts) : parts_{std::move(parts)} {}
 
   // Only the outlets that concern peers are set. They work after open(), like the functions below.
   Outlets outlets();
-  // Listens, and delivers all that arrives to `driver`.
-  core::Result<void> open(Driver& driver, const wire::Hello& self,
-                          std::size_t silent_connections_max, const core::Prng& prng);
+  struct Limits {
+    std::size_t silent_connections_max;
+    std::size_t satellite_links_max;
+  };
+  // Listens unless this is a satellite, and delivers all that arrives to `driver`.
+  core::Result<void> open(Driver& driver, const wire::Hello& self, Limits limits,
+                          const core::Prng& prng);
 
   transport::LinkPool& links() { return *links_; }
+  // Requires a member.
+  transport::SatelliteAcceptor& satellites() { return *satellites_; }
   // About once a second.
   void count_traffic(const node::Status& status);
   void review_paths(const node::Status& status);
@@ -43,8 +51,9 @@ class PeerNetwork {
 
  private:
   Parts parts_;
+  std::unique_ptr<transport::SatelliteAcceptor> satellites_;  // Null on a satellite.
   std::unique_ptr<transport::LinkPool> links_;
-  std::unique_ptr<transport::Datagrams> datagrams_;
+  std::unique_ptr<transport::Datagrams> datagrams_;  // Likewise.
   telemetry::LinkCosts link_costs_;
 };
 

@@ -36,6 +36,8 @@ struct Outlets {
   std::function<void()> beacon;
   std::function<void(node::DropLink&&)> drop_link;
   std::function<void(node::SetMetered)> set_metered;
+  std::function<void(node::SendOnSatelliteLink&&)> satellite_message;
+  std::function<void(node::DropSatelliteLink&&)> drop_satellite_link;
   std::function<void(node::RestartProcess&&)> restart_process;
   std::function<void()> key_in_force;
   std::function<void(node::AnswersDue&&)> answers_due;
@@ -94,6 +96,12 @@ class Driver {
   void perform(node::SendBeacon&&) { outlets_.beacon(); }
   void perform(node::DropLink&& effect) { outlets_.drop_link(std::move(effect)); }
   void perform(node::SetMetered&& effect) { outlets_.set_metered(effect); }
+  void perform(node::SendOnSatelliteLink&& effect) {
+    outlets_.satellite_message(std::move(effect));
+  }
+  void perform(node::DropSatelliteLink&& effect) {
+    outlets_.drop_satellite_link(std::move(effect));
+  }
   void perform(node::RestartProcess&& effect) { outlets_.restart_process(std::move(effect)); }
   void perform(node::KeyInForce&&) { outlets_.key_in_force(); }
   static void perform(node::Reply&& effect) { effect.answer(std::move(effect.reply)); }

@@ -17,6 +17,7 @@
 
 #include "config/text_file.h"
 #include "core/limits.h"
+#include "satellite/limits.h"
 
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* set,
                                      std::size_t set_size);
@@ -64,7 +65,10 @@ DescriptorSplit split_descriptors(std::size_t limit) {
   split.store = std::clamp<std::size_t>(limit / 4, 32, core::limits::store_files_max);
   // A link is dialled by both sides at times.
   split.peers = std::min(limit / 8, 2 * core::limits::roster_members_max);
-  const auto reserved = split.store + split.peers + others;
+  // Some of them are in a handshake beside their old link. The tightest limits leave them nothing.
+  split.satellites = std::min((limit - std::min<std::size_t>(limit, 512)) / 4,
+                              satellite::limits::satellites_max + 256);
+  const auto reserved = split.store + split.peers + split.satellites + others;
   split.clients = limit - std::min(limit - 1, reserved);
   return split;
 }

@@ -33,6 +33,7 @@ class MemoryTrimmer {
 struct DescriptorSplit {
   std::size_t store = 0;
   std::size_t peers = 0;
+  std::size_t satellites = 0;
   std::size_t clients = 0;
 
   // A quarter is reserved for sending an error to clients above the limit.

@@ -10,13 +10,16 @@
 #include "core/result.h"
 #include "core/time.h"
 #include "identity/invitation.h"
+#include "identity/satellite_invitation.h"
 #include "node/api/event.h"
 #include "node/api/status.h"
 #include "policy/anchors.h"
 #include "policy/decision.h"
 #include "policy/documents.h"
 #include "policy/pop_permissions.h"
+#include "policy/satellite_documents.h"
 #include "reports/measurements.h"
+#include "satellite/status.h"
 
 namespace starling::resp {
 
@@ -35,6 +38,16 @@ class World {
   virtual bool has_caught_up() const = 0;
   // What the other members have published as their allow_pops.
   virtual std::vector<policy::PopPermissions> pop_permissions_of_others() const { return {}; }
+  // On a member: the name of a scope whose satellites mirror keys of this database.
+  virtual std::optional<std::string> scope_in(core::Space) const { return std::nullopt; }
+
+  // It does not change while the process runs. Only a satellite may be asked the next two, which
+  // are those of satellite::Mirror.
+  virtual bool is_satellite() const { return false; }
+  virtual const satellite::Scope* scope() const { return nullptr; }
+  virtual satellite::Access access_to(core::Space, core::BytesView /*user_key*/) const {
+    return satellite::Access::full;
+  }
 
   virtual core::Now now() const = 0;
   virtual node::Status status() const = 0;
@@ -71,6 +84,11 @@ struct JoinRequest {
   JoinOptions options;
 };
 
+// Makes this node a satellite.
+struct SatelliteJoinRequest {
+  identity::SatelliteInvitation invitation;
+};
+
 struct BackupRequest {
   std::string folder;  // Empty: inside the data directory.
 };
@@ -89,9 +107,37 @@ struct ReportRequest {
   std::string verification{};  // JSON: the last verification of the whole store; empty: none.
 };
 
+struct SatelliteOrder {
+  // The questions come first. They are answered with JSON.
+  enum class Act {
+    list,
+    list_scopes,
+    list_invitations,
+    progress,
+    set_scope,
+    invite,
+    revoke,
+    move,
+    remove
+  };
+
+  Act act = Act::list;
+  policy::ScopeDocument scope{};  // Only its name, except to set it.
+  std::string name{};             // Of a satellite.
+  std::optional<std::chrono::seconds> valid_for = std::chrono::hours{1};  // None: for ever.
+  std::uint64_t invitation = 0;                                           // To revoke.
+  std::uint64_t position = 0;  // See api::SatelliteProgress. Zero: the present one.
+  bool expels = false;
+
+  bool is_question() const { return act <= Act::progress; }
+  // Whether the order can give a host access to more data.
+  bool can_admit() const { return act == Act::set_scope || act == Act::invite || act == Act::move; }
+};
+
 using AdminRequest =
-    std::variant<InvitationRequest, TokenCommand, JoinRequest, BackupRequest, KeyRotation,
-                 DocumentRequest, ReportRequest, policy::AnchorRequest, policy::VoteOrder>;
+    std::variant<InvitationRequest, TokenCommand, JoinRequest, SatelliteJoinRequest, BackupRequest,
+                 KeyRotation, DocumentRequest, ReportRequest, policy::AnchorRequest,
+                 policy::VoteOrder, SatelliteOrder>;
 
 // The operator's commands that need more than the node.
 class Administration {

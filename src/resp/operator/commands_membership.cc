@@ -125,6 +125,14 @@ std::optional<InvitationRequest> invitation_request_of(const Request& request) {
   return in.has_failed() ? std::nullopt : std::optional{wanted};
 }
 
+std::unique_ptr<Operation> join_as_satellite(Caller caller, const Request& request, Reply& reply) {
+  auto invitation = identity::SatelliteInvitation::parse(request.arguments[2]);
+  if (!invitation) return refuse(reply, "ERR " + invitation.error().detail);
+  if (request.arguments.size() > 3)
+    return refuse(reply, "ERR a satellite cannot join with --keep-data, --force or --voters");
+  return ask_daemon(caller, SatelliteJoinRequest{*std::move(invitation)});
+}
+
 }
 
 std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Reply& reply) {
@@ -188,6 +196,8 @@ std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
+  if (identity::SatelliteInvitation::is_one(request.arguments[2]))
+    return join_as_satellite(caller, request, reply);
   ArgumentReader in{request.arguments, 3};
   JoinOptions options;
   options.keeps_data = in.accept("keepdata");

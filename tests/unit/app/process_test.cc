@@ -17,7 +17,8 @@ TEST_CASE("store and peers get their descriptors first, and clients what is left
     if (limit >= 128) CHECK(split.store + split.peers + split.clients < limit);
   }
   CHECK(split_descriptors(128).clients >= 50);
-  CHECK(split_descriptors(65'536).clients > 55'000);
+  CHECK(split_descriptors(65'536).clients > 49'000);
+  CHECK(split_descriptors(65'536).satellites > 5'000);
   CHECK(split_descriptors(65'536).peers > core::limits::roster_members_max);
 }
 

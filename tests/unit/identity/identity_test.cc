@@ -5,7 +5,9 @@
 
 #include "identity/datagram_cipher.h"
 #include "identity/invitation.h"
+#include "identity/join_token.h"
 #include "identity/node_key.h"
+#include "identity/satellite_invitation.h"
 #include "identity/signed_text.h"
 #include "identity/tls.h"
 #include "identity/voucher.h"
@@ -408,6 +410,32 @@ TEST_CASE("a signed text names its signer, and every changed byte is noticed") {
     CHECK_FALSE(read_signed_text(changed, "use"));
   }
   CHECK_FALSE(read_signed_text("", "use"));
+}
+
+TEST_CASE("a satellite's invitation survives its text form, and any changed letter is noticed") {
+  const auto made = SatelliteInvitation::make({"office.example:7381", "[::1]:7381"}).value();
+  const auto parsed = SatelliteInvitation::parse(" " + made.line() + "\n").value();
+  CHECK(parsed.key_hash() == made.key_hash());
+  CHECK(parsed.answer_key() == made.answer_key());
+  CHECK(parsed.addresses() == made.addresses());
+  for (std::size_t at = 0; at < made.line().size(); ++at) {
+    auto changed = made.line();
+    changed[at] = changed[at] == 'A' ? 'B' : 'A';
+    CHECK_FALSE(SatelliteInvitation::parse(changed));
+  }
+}
+
+TEST_CASE("a satellite's invitation is neither a token nor an invitation for a member") {
+  const auto invitation = SatelliteInvitation::make({"office.example:7381"}).value();
+  CHECK_FALSE(JoinToken::parse(invitation.line()));
+  CHECK_FALSE(parse_invitation(invitation.line()));
+
+  const auto proof = invitation.prove("binding").value();
+  CHECK(satellite_invitation_proved_by(proof, "binding") == invitation.key_hash());
+  CHECK(satellite_invitation_proved_by(proof, "another binding").empty());
+  CHECK(token_proved_by(proof, "binding").empty());
+  const auto token = JoinToken::parse("0123456789abcdef0123456789abcdef").value();
+  CHECK(satellite_invitation_proved_by(token.prove("binding").value(), "binding").empty());
 }
 
 }

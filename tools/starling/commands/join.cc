@@ -13,6 +13,7 @@
 #include "api/membership.h"
 #include "api/status.h"
 #include "api/votes.h"
+#include "core/bytes.h"
 #include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -50,6 +51,11 @@ constexpr Milliseconds try_again_after{100};
 constexpr Milliseconds progress_interval{5'000};
 // A member that is itself behind may need over a minute before it sends old records.
 constexpr std::chrono::minutes stalled_after{3};
+
+// Only the daemon parses invitations.
+bool is_for_satellite(std::string_view invitation) {
+  return core::trimmed(invitation).starts_with("sat1");
+}
 
 // The state of the node as soon as `holds` accepts it. The node may be starting.
 template <typename Holds>
@@ -139,7 +145,7 @@ Outcome<api::CodedText> ask_to_join(Context context, const std::vector<std::stri
   const bool has_codes = STARLING_TRY(enable_codes(client));
   STARLING_TRY(client.send(words));
   const auto early = STARLING_TRY(client.receive_within(wait_explained_after));
-  if (!early) {
+  if (!early && !is_for_satellite(words[2])) {
     context.output.note(
         "the inviting member has not responded yet; waiting up to 45 s for it to connect to this "
         "node, which it will do if this address belonged to a member before");
@@ -203,6 +209,53 @@ Outcome<Exit> run(const Invite& command, Context context) {
   return Exit::yes;
 }
 
+// Shows the progress of a satellite's first download until it ends.
+Outcome<api::Status> await_first_download(Context context) {
+  auto status = STARLING_TRY(await_status(
+      context.access, member_timeout, "this node did not become a satellite within 30 s",
+      [](const api::Status& now) { return now.satellite.has_value(); }));
+  const auto has_ended = [&](const api::Status& now) {
+    if (now.satellite) status = now;
+    return status.satellite->is_in_sync() || status.satellite->needs_operator;
+  };
+  std::uint64_t stored = 0;
+  auto stored_at = std::chrono::steady_clock::now();
+  while (!await_status(context.access, progress_interval, "", has_ended) && !status.ready) {
+    const auto now = std::chrono::steady_clock::now();
+    const auto count = status.satellite->records_stored;
+    if (std::exchange(stored, count) != count) stored_at = now;
+    if (now >= stored_at + stalled_after) break;
+    context.output.note("first download: " + escaped(status.satellite->why_not_in_sync));
+  }
+  if (status.ready && !status.satellite->needs_operator) return status;
+  return failure("this node is a satellite, but is not receiving data: " +
+                     escaped(status.satellite->why_not_in_sync),
+                 "starling doctor; the node keeps trying");
+}
+
+Outcome<Exit> join_as_satellite(const Join& command, Context context) {
+  if (command.keeps_data || command.is_forced || !command.decision.empty()) {
+    return failure("a satellite cannot join with --keep-data, --force or --voters",
+                   "starling join INVITATION");
+  }
+  const auto reply = STARLING_TRY(ask_to_join(context, {"STARLING", "JOIN", command.invitation}));
+  const bool is_changed = reply.code != api::Reason::already_member;
+  const auto status = STARLING_TRY(await_first_download(context));
+  const auto& satellite = *status.satellite;
+  const auto scope = satellite.scope.value_or("");
+  const Json result{{"type", "join"},
+                    {"satellite", satellite.name},
+                    {"scope", scope},
+                    {"equal", satellite.is_in_sync()},
+                    {"changed", is_changed}};
+  if (context.output.printed_json(api::dump(result))) return Exit::yes;
+  context.output.line(fmt::format("{} is {} a satellite of scope {}{}", escaped(satellite.name),
+                                  is_changed ? "now" : "already", escaped(scope),
+                                  satellite.is_in_sync() ? ", and is in sync" : ""));
+  context.output.next("starling status");
+  return Exit::yes;
+}
+
 Outcome<Exit> run(const Join& command, Context context) {
   if (context.access.address.socket == standard_address && geteuid() == 0 && is_unconfigured()) {
     const auto checked = run_program(
@@ -215,6 +268,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     }
     STARLING_TRY(start_service(context));
   }
+  if (is_for_satellite(command.invitation)) return join_as_satellite(command, context);
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) {
     const auto is_meant = STARLING_TRY(may_bring_deletes(command, context));
@@ -329,12 +383,16 @@ can also read it from the join setting under [peers], or from STARLING_PEERS_JOI
 Command declare_join() {
   Command command{"join", "Join a cluster with an invitation", R"(
   starling join s1Jb0…@10.0.0.1:7381
+  starling join sat1Qk…@10.0.0.1:7381  # as a satellite
 
 If the inviting node is unreachable, the command waits 45 seconds for that node to connect to
 this host instead.
 
 An empty node replies LOADING to clients until it has the cluster's data. The command waits for
 this first sync and shows its progress. If you interrupt the command, the sync continues.
+
+An invitation from starling satellites invite makes an empty host a satellite. A satellite that
+is refused can join with a new invitation, and keeps the data that its new scope allows.
 
 If the package is installed but not yet configured, run this as root. It then also creates the
 configuration and starts the service.

@@ -1,0 +1,220 @@
+@0xc5a1e07b93d4f268;
+# The link between a satellite and a member, its upstream. The satellite connects to the peer port,
+# with TLS as between members. Its server name is a dial token followed by ".satellite". The token
+# is made with the digest key, or with any other bytes by a host that is not enrolled.
+#
+#   member      an empty frame. A member that does not know satellites sends its Hello instead
+#   satellite   Hello
+#   member      Answer. The connection ends here unless it is a grant for an enrolled satellite
+#   satellite   Request
+#   member      Reply, and so on. A Request before the end of the previous Reply ends the link
+#
+# A message is sent as frames of at most 16 KiB: any number of the kind "part", then one of the kind
+# "end". Short messages are packed, and requests and replies may be compressed, as between members.
+# An end that has sent nothing for 25 s sends an empty frame. After 60 s of silence the link is dead.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("starling::schema::satellite");
+
+using Common = import "common.capnp";
+using Diff = import "diff.capnp";
+using Node = import "node.capnp";
+
+const currentVersion :UInt16 = 1;
+# Of this file. It is independent of the protocol between members.
+
+struct Item {
+  # An element of a list of keys, prefixes or addresses.
+  bytes @0 :Data;
+}
+
+# ---- admission -----------------------------------------------------------------------------------
+
+struct Hello {
+  # At most 8 KiB. The member knows the sender's key from TLS.
+  version @0 :UInt16;
+  digestVersion @1 :UInt16;
+  run @2 :UInt64;
+  # A random number, new in each process of the sender.
+  release @3 :Text;
+  invitationProof @4 :Data;
+  # Only to enrol: the invitation's public key, and its signature of the TLS channel binding.
+  wantedName @5 :Text;
+  # With that proof: 1 to 63 characters of a-z, 0-9 and "-".
+}
+
+enum Refusal {
+  # See src/satellite/admission.h.
+  none @0;
+  busy @1;
+  unknown @2;
+  removed @3;
+  copied @4;
+  nameTaken @5;
+  expired @6;
+  revoked @7;
+  spent @8;
+  badName @9;
+  tooMany @10;
+  otherVersion @11;
+}
+
+struct Scope {
+  name @0 :Text;
+  version @1 :UInt64;
+  # The hlc of its last change.
+  database @2 :UInt8;
+  read @3 :List(Item);
+  # At most 16 prefixes of users' keys, each of at most 512 bytes. Sorted; none contains another.
+  localDatabases @4 :UInt16;
+  # Bit n: database n never leaves the satellite.
+}
+
+struct Rule {
+  prefix @0 :Data;
+  # The beginning of encoded keys.
+  kind @1 :Node.ConflictRule;
+  preferred @2 :List(UInt64);
+}
+
+struct Grant {
+  # The member ends the link when any of this changes.
+  name @0 :Text;
+  # The satellite's.
+  scope @1 :Scope;
+  conflictRules @2 :List(Rule);
+  # Those that apply to keys of the scope.
+  addresses @3 :List(Item);
+  # Of the scope's upstreams; at most 8.
+}
+
+struct Answer {
+  # At most 2 MiB. The satellite believes nothing in it unless `proof` is right.
+  proof @0 :Data;
+  # The HMAC-SHA-256 of the channel binding, with the satellite's secret or else the invitation's
+  # answer key. Empty if the member does not know that.
+  refusal @1 :Refusal;
+  # Unless it is `none`, the remaining fields are empty.
+  grant @2 :Grant;
+  digestKey @3 :Data;
+  upstreamName @4 :Text;
+  process @5 :UInt64;
+  # A random number, new in each process of the member. Log positions belong to it.
+  secret @6 :Data;
+  # Only for an invitation: 32 bytes. The admission is durable. The same key always gets the same.
+}
+
+# ---- requests ------------------------------------------------------------------------------------
+
+struct Request {
+  # At most 256 KiB. A key or range outside the scope ends the link.
+  union {
+    divide @0 :Diff.Divide;
+    match @1 :Diff.Match;
+    # With `hasValues`, the reply has all values. Otherwise records with large values are bare.
+    fetch @2 :Fetch;
+    poll @3 :Poll;
+    hurry @4 :Hurry;
+  }
+}
+
+struct Fetch {
+  # Asks for the present records of 1 to 512 keys. Answered by Fetched.
+  keys @0 :List(Item);
+}
+
+struct Bound {
+  # All writes of the node `origin` up to `hlc`.
+  origin @0 :UInt64;
+  hlc @1 :UInt64;
+}
+
+struct Poll {
+  # Asks for the next changes. Answered by Changed at most once a second, and after 20 s if empty.
+  after @0 :UInt64;
+  # The position in the last Changed from the same process, or zero.
+  bounds @1 :List(Bound);
+  # The satellite's, for at most 64 writers. The upstream replies as soon as it has a higher one.
+  wantsReply @2 :Bool;
+  # Even if nothing has changed.
+  incomplete @3 :Bool;
+  # The satellite may be missing changes up to `after`.
+}
+
+struct Hurry {
+  # Sets `wantsReply` in the open Poll, if there is one. It has no reply, and may be sent at any time.
+}
+
+# ---- replies -------------------------------------------------------------------------------------
+
+struct Reply {
+  # At most 24 MiB. It is sent once its records are durable.
+  hlc @0 :UInt64;
+  # The upstream's time, read after the records.
+  standing @1 :Standing;
+  # In the first reply of a link, with each Fetched, and otherwise once a minute.
+  body :union {
+    divided @2 :Diff.Divided;
+    matched @3 :Matched;
+    fetched @4 :Fetched;
+    changed @5 :Changed;
+    declined @6 :Declined;
+  }
+}
+
+struct Standing {
+  # What the upstream knows about its data and its date, read before the reply's records.
+  completeness @0 :UInt64;
+  removableUpTo @1 :UInt64;
+  # Up to here, a record that the upstream lacks has been deleted, replaced or lost.
+  horizon @2 :UInt64;
+  latestJoin @3 :UInt64;
+  leadMs @4 :UInt64;
+  vouchedMs @5 :UInt64;
+  epochMs @6 :UInt64;
+  # These three describe its date, as between members.
+}
+
+struct Matched {
+  # As in diff.capnp, but with records that can be stored.
+  cellsNeeded @0 :UInt32;
+  allUpTo @1 :Data;
+  records @2 :Common.RecordList;
+  lacking @3 :List(UInt64);
+}
+
+struct Fetched {
+  # Everything in it was read at one moment. A key that it answers but does not list is absent.
+  keys @0 :UInt32;
+  # It answers this many of the first keys; at least one.
+  records @1 :Common.RecordList;
+  # For a base record that is absent, the key's siblings instead.
+  bases @2 :Common.RecordList;
+  # For the elements and siblings among these keys: the base records, without their values.
+  unreadable @3 :List(Item);
+  # The record or its base record is corrupt.
+}
+
+struct Changed {
+  position @0 :UInt64;
+  bounds @1 :List(Bound);
+  # At most 64. With this reply, the satellite has those writes.
+  records @2 :Common.RecordList;
+  # The base of the first stamp is the first bound, if there is one.
+  gaps @3 :UInt16;
+  # Bit n: the log cannot tell what has changed under the nth prefix of the scope.
+  hasMore @4 :Bool;
+  # Changes after `position` have been logged.
+}
+
+enum Reason {
+  notReady @0;
+  behind @1;
+  frozen @2;
+  clockOff @3;
+}
+
+struct Declined {
+  # A possible reply to any request. The satellite ends the link, and tries another member.
+  reason @0 :Reason;
+}

@@ -1,0 +1,49 @@
+#pragma once
+// What makes a host a satellite: its key, and what a member has granted to that key. Both are in
+// the private file `satellite` of the data directory. The node's own id and key play no part, so
+// they may change. All functions block.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "config/settings.h"
+#include "core/notice.h"
+#include "core/result.h"
+#include "core/time.h"
+#include "identity/node_key.h"
+#include "ports/store.h"
+#include "wire/satellite_codec.h"
+
+namespace starling::app {
+
+struct SatelliteEnrolment {
+  // For the next enrolment. It is stored first, so that a retry counts as the same host.
+  std::optional<identity::NodeKey> next_key{};
+  std::optional<identity::NodeKey> key{};  // None: the host is not enrolled.
+  // The secret, and the newest grant. A copy of a satellite keeps the grant until it has enrolled.
+  std::optional<wire::SatelliteAnswer> answer{};
+  std::uint64_t invitation = 0;  // The id of the one that it has used.
+  std::string host_name{};       // The setting `name` at that time.
+  // An address that has worked, although the grant does not list it. It is tried last, so that a
+  // mistake in a scope's addresses can be corrected at the office.
+  std::string spare_address{};
+  bool is_new = false;  // The store may still have the state of an earlier enrolment.
+};
+
+// Empty if there is no file.
+core::Result<SatelliteEnrolment> read_enrolment(const std::string& data_dir);
+core::Result<void> write_enrolment(const std::string& data_dir,
+                                   const SatelliteEnrolment& enrolment);
+// For a member whose disk was copied: the copies must not share the key of a failed enrolment.
+void discard_enrolment(const std::string& data_dir);
+
+// Runs before the node exists. Returns whether this host is a satellite, or its settings make it
+// one. If so, it prepares the store and runs the host check. Fails if a satellite's invitation is
+// configured on a host that has keys or other members.
+core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings& settings,
+                                     core::WallTime wall,
+                                     const std::function<void(const core::Notice&)>& notice);
+
+}

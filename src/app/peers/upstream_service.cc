@@ -1,0 +1,310 @@
+#include "app/peers/upstream_service.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "app/peers/peer_network.h"
+#include "app/runtime/submit_job.h"
+#include "core/assert.h"
+#include "reports/combine.h"
+#include "satellite/limits.h"
+
+namespace starling::app {
+namespace {
+
+using namespace std::chrono_literals;
+using ConnectionKind = satellite::ConnectionFailure::Kind;
+
+// `starling join` keeps trying for this long, because a new invitation has to reach that member.
+constexpr core::Duration enrolment_patience = 5s;
+// After `[peers] join` has failed locally, as on a full disk.
+constexpr core::Duration enrolment_pause = 10s;
+
+// "Shop_17.example" becomes "shop-17-example".
+std::string satellite_name_for(std::string name) {
+  name.resize(std::min(name.size(), satellite::limits::name_bytes_max));
+  for (auto& letter : name) {
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+    if (!satellite::is_name({&letter, 1})) letter = '-';
+  }
+  return name;
+}
+
+bool is_refused_for_good(const satellite::ConnectionFailure& failure) {
+  return failure.kind == ConnectionKind::refused && !satellite::is_temporary(failure.refusal);
+}
+
+std::string sentence_of(const satellite::ConnectionFailure& failure) {
+  const auto* const verb = failure.kind == ConnectionKind::unreachable ? "cannot reach"
+                           : failure.kind == ConnectionKind::refused   ? "refused by"
+                                                                       : "cannot use";
+  return fmt::format("{} {}: {}", verb, failure.address, failure.detail);
+}
+
+std::string_view advice_for_enrolment(const satellite::ConnectionFailure& failure) {
+  using enum satellite::Refusal;
+  if (failure.kind == ConnectionKind::unreachable)
+    return "check that address, or set [peers] upstream to one that this host can reach";
+  if (failure.kind == ConnectionKind::outdated || failure.refusal == other_version)
+    return "run the same release on both hosts";
+  if (failure.refusal == name_taken || failure.refusal == removed || failure.refusal == bad_name)
+    return "rename this host, or run on a member: starling satellites invite SCOPE --name NAME";
+  if (failure.refusal == too_many) return "run on a member: starling satellites remove NAME";
+  if (failure.kind == ConnectionKind::refused && satellite::is_temporary(failure.refusal))
+    return "try again";
+  return "run on a member: starling satellites invite SCOPE";
+}
+
+// Records the address at which a member has just granted something.
+void note_address(SatelliteEnrolment& enrolment, const std::string& address) {
+  const bool is_listed = std::ranges::contains(enrolment.answer->grant.addresses, address);
+  enrolment.spare_address = is_listed ? "" : address;
+}
+
+}
+
+UpstreamService::UpstreamService(Parts parts, SatelliteEnrolment enrolment, core::Prng prng)
+    : parts_{std::move(parts)}, enrolment_{std::move(enrolment)}, prng_{prng} {}
+
+void UpstreamService::connect(Outlets& outlets) {
+  outlets.satellite_message = [this](node::SendOnSatelliteLink&& effect) {
+    upstream_.link->send(effect.link, std::get<satellite::Request>(effect.message));
+  };
+  outlets.drop_satellite_link = [this](node::DropSatelliteLink&& effect) {
+    upstream_.link->drop(effect.link, effect.reason);
+  };
+}
+
+void UpstreamService::start() {
+  apply_conflict_rules();
+  if (!enrolment_.key) return enrol_configured();
+  const auto& granted = *enrolment_.answer;
+  auto caller = call(*enrolment_.key,
+                     {.credential = transport::SatelliteSecrets{granted.secret, granted.digest_key},
+                      .addresses = addresses(),
+                      .hello = parts_.hello},
+                     {.on_granted = std::bind_front(&UpstreamService::on_granted, this),
+                      .on_failed = std::bind_front(&UpstreamService::log, this),
+                      .sink = parts_.deliver});
+  STARLING_ASSERT(caller.has_value());  // The same has worked for the node's own key.
+  upstream_ = *std::move(caller);
+}
+
+core::Result<UpstreamService::Caller> UpstreamService::call(
+    const identity::NodeKey& key, transport::UpstreamLinkOptions options,
+    transport::UpstreamLink::Callbacks callbacks) {
+  const auto& peers = parts_.settings.peers;
+  options.dial.proxy = proxy_options_of(peers);
+  options.compression = {peers.compression, peers.uncompressed_databases};
+  auto tls = STARLING_TRY(identity::Tls::make(key));
+  auto link = std::make_unique<transport::UpstreamLink>(
+      parts_.loop, parts_.workers, *tls, std::move(options), prng_, std::move(callbacks));
+  return Caller{std::move(tls), std::move(link)};
+}
+
+void UpstreamService::retry_now() {
+  if (upstream_.link) upstream_.link->retry_now();
+  if (attempt_ && attempt_->caller.link) attempt_->caller.link->retry_now();
+}
+
+satellite::ConnectionStatus UpstreamService::status() const {
+  if (upstream_.link) {
+    auto status = upstream_.link->status();
+    status.name = enrolment_.answer->grant.name;
+    return status;
+  }
+  if (attempt_ && attempt_->caller.link) return attempt_->caller.link->status();
+  using enum satellite::ConnectionStatus::State;
+  return {.state = attempt_ ? enrolling : no_invitation};
+}
+
+void UpstreamService::save(const SatelliteEnrolment& enrolment, Saved done) {
+  const auto shared_done = std::make_shared<Saved>(std::move(done));
+  const bool is_taken = submit_job(
+      parts_.workers,
+      [enrolment, data_dir = parts_.settings.data_dir] {
+        return write_enrolment(data_dir, enrolment);
+      },
+      [shared_done](const core::Result<void>& written) { (*shared_done)(written); });
+  if (!is_taken) (*shared_done)(core::fail(core::Errc::refused, "this node is busy, try again"));
+}
+
+// ---- an enrolled satellite ----------------------------------------------------------------------
+
+std::vector<std::string> UpstreamService::addresses() const {
+  if (!parts_.settings.peers.upstream.empty()) return parts_.settings.peers.upstream;
+  auto addresses = enrolment_.answer->grant.addresses;
+  if (!enrolment_.spare_address.empty()) addresses.push_back(enrolment_.spare_address);
+  return addresses;
+}
+
+void UpstreamService::on_granted(const wire::SatelliteAnswer& granted, const std::string& address) {
+  // The file must keep the new enrolment.
+  if (attempt_ && attempt_->is_ending) return upstream_.link->redirect(addresses());
+  if (granted.digest_key != enrolment_.answer->digest_key) {
+    upstream_.link->stop();
+    auto next = enrolment_;
+    next.answer->digest_key = granted.digest_key;
+    return save(next, [this](const core::Result<void>& written) {
+      if (written) return parts_.restart("the upstream has a new digest key; rebuilding the tree");
+      parts_.notice({core::Severity::alarm, "upstream", written.error().detail});
+      upstream_.link->redirect(addresses());
+    });
+  }
+
+  const auto before = enrolment_;
+  const auto addresses_before = addresses();
+  auto& grant = enrolment_.answer->grant;
+  // A member that lags must not take the satellite back to older addresses.
+  if (granted.grant.scope.version >= grant.scope.version) {
+    grant = granted.grant;
+  } else if (granted.grant.scope.ranges() == grant.scope.ranges()) {
+    grant.conflict_rules = granted.grant.conflict_rules;
+  }
+  note_address(enrolment_, address);
+  if (grant.conflict_rules != before.answer->grant.conflict_rules) apply_conflict_rules();
+  if (grant != before.answer->grant || enrolment_.spare_address != before.spare_address) {
+    save(enrolment_, [this](const core::Result<void>& written) {
+      if (!written) parts_.notice({core::Severity::warning, "upstream", written.error().detail});
+    });
+  }
+  if (addresses() != addresses_before) return upstream_.link->redirect(addresses());
+
+  // A member that declines to serve grants the link each time.
+  const auto logged = logged_.find(address);
+  if (logged != logged_.end() && logged->second.kind == ConnectionKind::dropped) return;
+  logged_.clear();
+  parts_.notice({core::Severity::info, "upstream",
+                 fmt::format("connected to {} at {}, as satellite {} of scope {}",
+                             granted.upstream_name, address, grant.name, grant.scope.name)});
+}
+
+void UpstreamService::apply_conflict_rules() {
+  core::ConflictRules rules{{}, reports::combine};
+  if (enrolment_.answer) rules.by_prefix = enrolment_.answer->grant.conflict_rules;
+  parts_.deliver(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
+}
+
+// Once for each address and cause.
+void UpstreamService::log(const satellite::ConnectionFailure& failure) {
+  const auto before = std::exchange(logged_[failure.address], failure);
+  const bool is_same_kind = before.kind == failure.kind;
+  if (is_same_kind &&
+      (failure.kind == ConnectionKind::unreachable || before.detail == failure.detail))
+    return;
+  parts_.notice({core::Severity::warning, "upstream", sentence_of(failure) + "; retrying"});
+}
+
+// ---- enrolment ----------------------------------------------------------------------------------
+
+void UpstreamService::join(const node::OnReply& answer,
+                           const identity::SatelliteInvitation& invitation) {
+  const auto present = status();
+  if (enrolment_.key && enrolment_.invitation == invitation.id() &&
+      !is_refused_for_good(present.failure)) {
+    return answer(node::AdminResult{true, "this node is a satellite of that cluster already",
+                                    node::AdminResult::Code::already_member});
+  }
+  if (present.state == satellite::ConnectionStatus::State::linked) {
+    return answer(node::AdminResult{
+        false, fmt::format("this node is already connected as the satellite {0}. To change its "
+                           "scope, run on a member: starling satellites move {0} SCOPE",
+                           present.name)});
+  }
+  if (attempt_ && (attempt_->answer || attempt_->is_ending))
+    return answer(node::AdminResult{false, "this node is already joining; try again"});
+  if (auto fine = check_may_enrol(); !fine)
+    return answer(node::AdminResult{false, fine.error().detail});
+  enrol(invitation, answer);
+}
+
+core::Result<void> UpstreamService::check_may_enrol() const {
+  if (parts_.node.mirror() != nullptr) return {};
+  return parts_.check_lone_and_empty();
+}
+
+void UpstreamService::enrol_configured() {
+  attempt_.reset();
+  const auto invitation = identity::SatelliteInvitation::parse(parts_.settings.peers.join);
+  if (invitation && parts_.node.mirror() != nullptr && !enrolment_.key) enrol(*invitation, {});
+}
+
+void UpstreamService::enrol(const identity::SatelliteInvitation& invitation, node::OnReply answer) {
+  enrol_again_.disarm();
+  attempt_ = std::make_shared<Attempt>(invitation, std::move(answer), parts_.loop.now().instant);
+  if (!enrolment_.next_key) {
+    auto key = identity::NodeKey::make();
+    if (!key) return give_up(key.error().detail);
+    enrolment_.next_key = *std::move(key);
+  }
+  if (!enrolment_.key) enrolment_.host_name = parts_.settings.name;
+  save(enrolment_, [this, attempt = std::weak_ptr{attempt_}](const core::Result<void>& written) {
+    if (attempt.expired()) return;
+    const auto shown = written ? show_invitation() : written;
+    if (!shown) give_up(shown.error().detail);
+  });
+}
+
+core::Result<void> UpstreamService::show_invitation() {
+  const auto& invitation = attempt_->invitation;
+  const auto& configured = parts_.settings.peers.upstream;
+  auto hello = parts_.hello;
+  hello.wanted_name = satellite_name_for(parts_.settings.name);
+  attempt_->caller =
+      STARLING_TRY(call(*enrolment_.next_key,
+                        {.credential = invitation,
+                         .addresses = configured.empty() ? invitation.addresses() : configured,
+                         .hello = std::move(hello)},
+                        {.on_granted = std::bind_front(&UpstreamService::on_enrolled, this),
+                         .on_failed = std::bind_front(&UpstreamService::on_enrolment_failed, this),
+                         .sink = {}}));
+  return {};
+}
+
+void UpstreamService::on_enrolment_failed(const satellite::ConnectionFailure& failure) {
+  auto& attempt = *attempt_;
+  if (!attempt.answer) return log(failure);
+  const auto status = attempt.caller.link->status();
+  const bool has_tried_all = ++attempt.failures >= status.addresses.size();
+  const bool is_late = parts_.loop.now().instant >= attempt.began_at + enrolment_patience;
+  if (!is_refused_for_good(failure) && !(has_tried_all && is_late)) return;
+  // The answer to an earlier attempt was lost, and an operator has removed that key since.
+  if (failure.refusal == satellite::Refusal::removed) enrolment_.next_key.reset();
+  const auto& reported = is_refused_for_good(failure) ? failure : status.failure;
+  give_up(fmt::format("{}; {}", sentence_of(reported), advice_for_enrolment(reported)));
+}
+
+void UpstreamService::on_enrolled(const wire::SatelliteAnswer& granted,
+                                  const std::string& address) {
+  // An application may have stored its defaults meanwhile.
+  if (auto fine = check_may_enrol(); !fine) return give_up(fine.error().detail);
+  attempt_->is_ending = true;
+  SatelliteEnrolment next{.key = enrolment_.next_key,
+                          .answer = granted,
+                          .invitation = attempt_->invitation.id(),
+                          .host_name = parts_.settings.name,
+                          .is_new = true};
+  note_address(next, address);
+  const auto text = fmt::format("this node has enrolled as satellite {} of scope {}",
+                                granted.grant.name, granted.grant.scope.name);
+  save(next, [this, text](const core::Result<void>& written) {
+    if (!written) return give_up(written.error().detail);
+    if (attempt_->answer) attempt_->answer(node::AdminResult{true, text});
+    parts_.restart(text + ", and is restarting");
+  });
+}
+
+// The attempt is freed later, because this may run in a callback of its link.
+void UpstreamService::give_up(const std::string& why) {
+  attempt_->is_ending = false;
+  if (attempt_->caller.link) attempt_->caller.link->stop();
+  const auto answer = std::exchange(attempt_->answer, {});
+  enrol_again_.arm(parts_.loop.now().instant + (answer ? core::Duration{} : enrolment_pause));
+  if (answer) return answer(node::AdminResult{false, why});
+  parts_.notice({core::Severity::alarm, "upstream", "cannot enrol: " + why});
+}
+
+}

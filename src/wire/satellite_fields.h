@@ -1,0 +1,165 @@
+#pragma once
+// Field descriptions for schema/satellite.capnp.
+
+#include <cstdint>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "core/limits.h"
+#include "merkle/hash.h"
+#include "satellite/limits.h"
+#include "wire/description.h"
+#include "wire/diff_fields.h"
+#include "wire/gossip_fields.h"
+#include "wire/limits.h"
+#include "wire/satellite_codec.h"
+
+namespace starling::wire {
+
+// The rule for each string in a list.
+template <typename Rule>
+struct Each {
+  Rule rule;
+};
+
+template <typename Rule>
+void fields(auto& pass, Is<core::Bytes> auto& item, const Each<Rule>& each) {
+  pass(FIELD(Bytes), item, each.rule);
+}
+
+// True in the pass that fills a message. It copies back the members that are sent as another type.
+template <typename Message>
+concept IsBeingRead = !std::is_const_v<std::remove_reference_t<Message>>;
+
+// ---- admission ----------------------------------------------------------------------------------
+
+inline constexpr Text satellite_name{satellite::limits::name_bytes_max, "name"};
+
+void fields(auto& pass, Is<SatelliteHello> auto& hello) {
+  pass(FIELD(Version), hello.version);
+  pass(FIELD(DigestVersion), hello.digest_version);
+  pass(FIELD(Run), hello.run);
+  pass(FIELD(Release), hello.release, node_name);
+  pass.optional(FIELD(InvitationProof), hello.invitation_proof,
+                Blob{limits::satellite_hello_bytes_max, "proof"});
+  pass.optional(FIELD(WantedName), hello.wanted_name, satellite_name);
+}
+
+void fields(auto& pass, Is<satellite::Scope> auto& scope) {
+  pass(FIELD(Name), scope.name, satellite_name);
+  pass(FIELD(Version), scope.version);
+  pass(FIELD(Database), scope.database);
+  pass(FIELD(Read), scope.read, AtMost{satellite::limits::prefixes_max, "prefixes"},
+       Each<Blob>{{satellite::limits::prefix_bytes_max, "prefix"}});
+  auto local_databases = static_cast<std::uint16_t>(scope.local_databases.to_ulong());
+  pass(FIELD(LocalDatabases), local_databases);
+  if constexpr (IsBeingRead<decltype(scope)>) scope.local_databases = local_databases;
+}
+
+using PrefixAndRule = std::pair<core::Bytes, core::ConflictRule>;
+
+void fields(auto& pass, Is<PrefixAndRule> auto& entry) {
+  pass(FIELD(Prefix), entry.first, Blob{core::limits::encoded_key_bytes_max, "prefix"});
+  pass(FIELD(Kind), entry.second.kind, UpTo{core::ConflictRule::Kind::prefer});
+  pass(FIELD(Preferred), entry.second.preferred, AtMost{core::limits::roster_members_max, "nodes"});
+}
+
+void fields(auto& pass, Is<satellite::Grant> auto& grant) {
+  pass(FIELD(Name), grant.name, satellite_name);
+  pass(FIELD(Scope), grant.scope);
+  std::vector<PrefixAndRule> rules(grant.conflict_rules.begin(), grant.conflict_rules.end());
+  pass(FIELD(ConflictRules), rules, AtMost{limits::granted_rules_max, "conflict rules"});
+  if constexpr (IsBeingRead<decltype(grant)>) grant.conflict_rules = {rules.begin(), rules.end()};
+  pass(FIELD(Addresses), grant.addresses, AtMost{satellite::addresses_max, "addresses"},
+       Each<Address>{});
+}
+
+void fields(auto& pass, Is<SatelliteAnswer> auto& answer) {
+  pass(FIELD(Proof), answer.proof, Blob{core::limits::key_hash_bytes, "proof"});
+  pass(FIELD(Refusal), answer.refusal, UpTo{satellite::refusal_last});
+  if (answer.refusal != satellite::Refusal::none) return;
+  pass(FIELD(Grant), answer.grant);
+  pass(FIELD(DigestKey), answer.digest_key, Blob{merkle::DigestKey::bytes, "digest key"});
+  pass(FIELD(UpstreamName), answer.upstream_name, node_name);
+  pass(FIELD(Process), answer.process);
+  pass.optional(FIELD(Secret), answer.secret, Blob{satellite::secret_bytes, "secret"});
+  pass.require(satellite::is_name(answer.grant.name), "an invalid name");
+  pass.require(satellite::check(answer.grant.scope).has_value(), "an invalid scope");
+  pass.require(answer.digest_key.size() == merkle::DigestKey::bytes, "an invalid digest key");
+}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+inline constexpr AtMost fetched_keys{satellite::limits::fetched_keys_max, "keys"};
+inline constexpr AtMost polled_bounds{satellite::limits::bounds_max, "bounds"};
+
+void fields(auto& pass, Is<satellite::Request> auto& request) {
+  pass.one_of(request, FIELD(Divide), FIELD(Match), FIELD(Fetch), FIELD(Poll), FIELD(Hurry));
+}
+
+void fields(auto& pass, Is<satellite::Fetch> auto& fetch) {
+  pass(FIELD(Keys), fetch.keys, fetched_keys, Each<Key>{});
+}
+
+void fields(auto& pass, Is<satellite::Poll> auto& poll) {
+  pass(FIELD(After), poll.after);
+  pass.optional(FIELD(Bounds), poll.bounds, polled_bounds);
+  pass(FIELD(WantsReply), poll.wants_reply);
+  pass(FIELD(Incomplete), poll.is_incomplete);
+}
+
+void fields(auto&, Is<satellite::Hurry> auto&) {}
+
+// ---- replies ------------------------------------------------------------------------------------
+
+void fields(auto& pass, Is<satellite::Reply> auto& reply) {
+  pass(FIELD(Hlc), reply.hlc);
+  pass.optional(FIELD(Standing), reply.standing);
+  pass(FIELD(Body), reply.body);
+}
+
+void fields(auto& pass, Is<satellite::Reply::Body> auto& body) {
+  pass.one_of(body, FIELD(Divided), FIELD(Matched), FIELD(Fetched), FIELD(Changed),
+              FIELD(Declined));
+}
+
+void fields(auto& pass, Is<satellite::Standing> auto& standing) {
+  pass(FIELD(Completeness), standing.completeness);
+  pass(FIELD(RemovableUpTo), standing.removable_up_to);
+  pass(FIELD(Horizon), standing.horizon);
+  pass(FIELD(LatestJoin), standing.latest_join);
+  pass(FIELD(LeadMs), standing.lead_ms);
+  pass(FIELD(VouchedMs), standing.vouched_ms);
+  pass(FIELD(EpochMs), standing.epoch_ms);
+}
+
+void fields(auto& pass, Is<satellite::Matched> auto& matched) {
+  pass(FIELD(CellsNeeded), matched.cells_needed);
+  pass(FIELD(AllUpTo), matched.all_up_to, Blob{limits::range_end_bytes_max, "range end"});
+  pass(FIELD(Records), matched.records, RecordList{});
+  pass(FIELD(Lacking), matched.missing, AtMost{diff::limits::cells_max, "keys"});
+}
+
+void fields(auto& pass, Is<satellite::Fetched> auto& fetched) {
+  pass(FIELD(Keys), fetched.keys);
+  pass(FIELD(Records), fetched.records, RecordList{});
+  pass(FIELD(Bases), fetched.bases, RecordList{});
+  pass(FIELD(Unreadable), fetched.unreadable, fetched_keys, Each<Key>{});
+}
+
+void fields(auto& pass, Is<satellite::Changed> auto& changed) {
+  pass(FIELD(Position), changed.position);
+  pass.optional(FIELD(Bounds), changed.bounds, polled_bounds);
+  // Usually the first record's writer, whose id is then sent only once.
+  const auto base = changed.bounds.empty() ? core::Stamp{} : changed.bounds.front();
+  pass.optional(FIELD(Records), changed.records, RecordList{base});
+  pass(FIELD(Gaps), changed.gaps);
+  pass.negated(FIELD(HasMore), changed.is_at_end);
+}
+
+void fields(auto& pass, Is<satellite::Declined> auto& declined) {
+  pass(FIELD(Reason), declined.reason, UpTo{satellite::Declined::Reason::clock_off});
+}
+
+}
