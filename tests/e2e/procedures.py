@@ -50,6 +50,8 @@ def follow(hosts, page, heading, **placeholders):
                 node.write_config()
             case ["starling", "invite"]:
                 invitation = node.invitation()
+            case ["starling", "satellites", "invite", scope, *options]:
+                invitation = node.satellite_invitation(scope, *options)
             case ["starling", *words]:
                 if words[0] == "join" and not node.config_path.exists():  # As with the package.
                     node.start().wait_ready()

@@ -77,6 +77,7 @@ nav:
           - operations/install.md
           - operations/kubernetes.md
           - operations/head-office.md
+          - operations/satellites.md
           - operations/tokens.md
           - operations/founding.md
       - Plan:
