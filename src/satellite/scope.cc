@@ -25,7 +25,11 @@ std::optional<std::size_t> Scope::prefix_of(core::BytesView record) const {
 
 bool Scope::reads(const core::Range& range) const {
   if (range.is_empty()) return false;
-  for (const auto& keys : ranges()) {
+  core::Range keys;
+  for (auto& next : ranges()) {
+    // No key lies between the prefixes "a1" and "a2", so a comparison lists them as one range.
+    if (next.begin != keys.end) keys.begin = std::move(next.begin);
+    keys.end = std::move(next.end);
     for (const auto& [begin, end] : record_ranges_of(keys)) {
       if (begin <= range.begin && range.end <= end) return true;
     }

@@ -331,8 +331,12 @@ std::vector<core::Stamp> Upstream::bounds_for(const Poll& poll, const Window& wi
 // All writes of `writer` up to here, or their successors, are in the store.
 core::Hlc Upstream::bound_of(core::NodeId writer) const {
   if (!writer) return {};
-  if (writer != storage_.options.id)
-    return std::min(replica_.writer.heard().bound_for_peers(writer), clock_.hlc());
+  if (writer != storage_.options.id) {
+    const auto heard = std::min(replica_.writer.heard().bound_for_peers(writer), clock_.hlc());
+    // The bound of a former member stands still, but what no member has will never arrive.
+    const bool is_former = storage_.stability.membership_history().is_forgotten(writer);
+    return is_former ? std::max(heard, standing().removable_up_to) : heard;
+  }
   const auto& own = replica_.writer;
   const auto last = own.last_stamp();
   return std::max({own.last_stamp_before_start(), log_.own_writes_up_to(),
