@@ -75,6 +75,7 @@ class Auditor {
   void note_final_roster();
   // Reports what the books have found, and fills in the statistics.
   void finish_audit();
+  bool is_audited() const { return is_audited_; }
   void reset_repairs() { has_repaired_values_ = false; }
   void on_new_id(std::size_t host, core::NodeId former_book);
   void on_unnoticed_copy(std::size_t host);

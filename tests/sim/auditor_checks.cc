@@ -215,7 +215,10 @@ void Auditor::check_counters(std::size_t host) {
   if (std::ranges::none_of(plan_.faults, &Fault::is_accident))
     report(Invariant::no_warning_without_cause, counters.counter_rollbacks,
            "reported rollbacks of counters", {});
-  report(Invariant::protocol, counters.protocol_errors, "met messages that made no sense", {});
+  // An honest satellite reports it itself if a member drops its link.
+  report(Invariant::protocol,
+         counters.protocol_errors - cluster_.at(host).satellite_links_dropped(),
+         "met messages that made no sense", {});
 }
 
 void Auditor::check_writes() {

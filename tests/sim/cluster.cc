@@ -374,6 +374,7 @@ void Cluster::skip(core::Duration time) {
     at(host).skip(time);
     note_wall_lead(host);
   }
+  if (on_skip_) on_skip_(time);
 }
 
 bool Cluster::is_ready(std::size_t host) const {

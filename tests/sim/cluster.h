@@ -3,6 +3,7 @@
 // daemon, and says what the hosts hold and whether they agree.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -65,6 +66,8 @@ class Cluster {
   bool is_held(core::NodeId id) const;
   bool is_away(core::NodeId id) const;
   void skip(core::Duration time);
+  // Time must pass on hosts outside the cluster, too.
+  void observe_skips(std::function<void(core::Duration)> on_skip) { on_skip_ = std::move(on_skip); }
   bool is_ready(std::size_t host) const;
   std::optional<std::string> what_is_unsettled();
   std::optional<std::string> what_is_unproven(core::Cut cut);
@@ -132,6 +135,7 @@ class Cluster {
   std::vector<std::uint64_t> addresses_had_;  // By host: how many it has had, but for swapped ones.
   std::size_t members_;                       // Expected number at the end.
   Apart apart_;
+  std::function<void(core::Duration)> on_skip_;
   std::int64_t wall_lead_ms_max_ = plan_.knobs.skew_ms;  // Of any host so far, over true time.
   bool has_skipped_time_ = false;     // To the nodes that is a suspend, even in a calm plan.
   std::uint64_t orders_ = 1'000'000;  // Tickets.

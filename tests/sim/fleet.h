@@ -85,6 +85,8 @@ class Fleet : private Receiver, private Surroundings {
 
   // ---- what is seen -----------------------------------------------------------------------------
   core::Instant now() const { return timeline_.time(); }
+  Timeline& timeline() { return timeline_; }
+  const Knobs& knobs() const { return knobs_; }
   std::size_t size() const { return hosts_.size(); }
   Host& host(std::size_t number) { return *hosts_[number]; }
   bool dials(std::size_t host, std::size_t other) const { return dials_[host].contains(other); }

@@ -130,7 +130,10 @@ void Host::start() {
   if (voucher) node_options.inviter = voucher->inviter();
   if (voucher && voucher->kind == identity::VoucherKind::token)
     node_options.invitation = voucher->token;
-  digest_key_ = merkle::DigestKey{node_options.cluster_secret};
+  node_options.is_satellite = !upstream_key_.empty();
+  node_options.digest_key = upstream_key_;
+  digest_key_ = node_options.is_satellite ? merkle::DigestKey::from_stored(upstream_key_)
+                                          : merkle::DigestKey{node_options.cluster_secret};
   auto identity = app::recall_identity(store).value();
   id_ = identity.id;
   node_options.id = id_;
@@ -232,8 +235,10 @@ membership::Roster Host::roster() {
 }
 
 void Host::kill() {
-  process_.reset();
+  const auto ended = std::move(process_);
   ++lives_;
+  if (!ended) return;
+  for (const auto& [link, end] : ended->satellite_links) end.on_ended(std::nullopt);
 }
 
 std::uint64_t Host::lose_power() {
@@ -407,6 +412,37 @@ core::Result<node::Frame> Host::decode(core::BytesView bytes) {
       codec_.decode(bytes, link_version, [&](node::Frame& frame) { decoded = std::move(frame); });
   if (!good) return std::unexpected(good.error());
   return decoded;
+}
+
+// ---- satellites ---------------------------------------------------------------------------------
+
+satellite::LinkId Host::open_satellite_link(const Host& upstream,
+                                            std::shared_ptr<const satellite::Scope> scope,
+                                            SatelliteLinkEnd end) {
+  ++last_satellite_link_.value;
+  process_->satellite_links.emplace(last_satellite_link_, std::move(end));
+  deliver(node::SatelliteLinkUp{last_satellite_link_, std::move(scope), upstream.run()});
+  return last_satellite_link_;
+}
+
+void Host::close_satellite_link(satellite::LinkId link) {
+  if (is_up() && process_->satellite_links.erase(link) > 0) deliver(node::SatelliteLinkDown{link});
+}
+
+void Host::receive(satellite::LinkId link, satellite::Message message) {
+  if (is_up() && process_->satellite_links.contains(link))
+    deliver(node::SatelliteMessageReceived{link, std::move(message)});
+}
+
+void Host::perform(node::SendOnSatelliteLink&& effect) {
+  const auto found = process_->satellite_links.find(effect.link);
+  if (found != process_->satellite_links.end()) found->second.send(std::move(effect.message));
+}
+
+void Host::perform(node::DropSatelliteLink&& effect) {
+  ++process_->satellite_links_dropped;
+  if (const auto ended = process_->satellite_links.extract(effect.link))
+    ended.mapped().on_ended(std::move(effect.reason));
 }
 
 // ---- the process --------------------------------------------------------------------------------

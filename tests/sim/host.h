@@ -64,6 +64,13 @@ class Surroundings {
 core::Bytes secret_of_link(std::uint64_t seed, std::size_t one, std::size_t other,
                            std::uint64_t connection);
 
+// Receives what a node does with one link between a satellite and its upstream.
+struct SatelliteLinkEnd {
+  std::function<void(satellite::Message)> send;
+  // The node has dropped the link for this reason. None: the process has ended.
+  std::function<void(std::optional<std::string> reason)> on_ended;
+};
+
 struct HostOptions {
   std::size_t index = 0;
   std::int64_t skew_ms = 0;
@@ -179,6 +186,19 @@ class Host {
   // For the bytes of one frame, as Surroundings::on_send gets them.
   core::Result<node::Frame> decode(core::BytesView bytes);
 
+  // ---- satellites -------------------------------------------------------------------------------
+  // From its next start on, this host is a satellite of the cluster of `member`.
+  void become_satellite_of(const Host& member) { upstream_key_ = member.digest_key().stored(); }
+  // Requires that this host is up. `upstream` may be this host.
+  satellite::LinkId open_satellite_link(const Host& upstream,
+                                        std::shared_ptr<const satellite::Scope> scope,
+                                        SatelliteLinkEnd end);
+  // These two ignore a link that has ended.
+  void close_satellite_link(satellite::LinkId link);
+  void receive(satellite::LinkId link, satellite::Message message);
+  // By the present process.
+  std::uint64_t satellite_links_dropped() const { return process_->satellite_links_dropped; }
+
   // ---- the process ------------------------------------------------------------------------------
   // What this host concludes from the hello of `peer`, which is sent and read now. Both are up.
   node::Verdict judge(const Host& peer);
@@ -234,6 +254,8 @@ class Host {
     node::Greetings greetings;
     transport::SealedChannels channels;
     std::map<core::NodeId, Hello> vouched;  // Peers that were not in the roster at their handshake.
+    std::map<satellite::LinkId, SatelliteLinkEnd> satellite_links;
+    std::uint64_t satellite_links_dropped = 0;
     std::deque<node::Event> inbox;
     // Answers of calls that have run now, by what they wait for.
     std::map<node::Ack, std::deque<std::pair<std::uint64_t, node::Reply>>> answers;
@@ -296,6 +318,8 @@ class Host {
     around_.on_published(options_.index, std::move(effect));
   }
   void perform(node::KeysChanged&&) {}
+  void perform(node::SendOnSatelliteLink&& effect);
+  void perform(node::DropSatelliteLink&& effect);
   void perform(node::AnswersDue&& effect);
   void perform(core::Notice&& effect) { around_.on_notice(options_.index, effect); }
   // Runs `job` after a random delay, unless the process has ended by then.
@@ -338,6 +362,8 @@ class Host {
   core::Instant space_rests_until_;
   HostKeys keys_;
   merkle::DigestKey digest_key_;
+  core::Bytes upstream_key_;  // The digest key of a satellite. Empty on a member.
+  satellite::LinkId last_satellite_link_;
   core::NodeId id_;
   std::unique_ptr<Process> process_;
   // Filler values would shrink far more than real ones.

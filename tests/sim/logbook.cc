@@ -52,6 +52,7 @@ std::string Outcome::text() const {
   if (plan.knobs.pairs.is_on) {
     text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
   }
+  if (!stats.satellites.empty()) text += std::format("  {}\n", stats.satellites);
   if (stats.forged_rosters > 0) {
     text += std::format("  {} forged rosters, {} frames with records for the accomplice\n",
                         stats.forged_rosters, stats.sent_to_accomplice);

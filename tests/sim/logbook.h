@@ -52,6 +52,7 @@ struct RunStats {
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
   std::uint64_t concurrent_undos = 0;
   std::uint64_t undos_interrupted = 0;
+  std::string satellites;            // What they have done, as a clause.
   core::Duration recovered_after{};  // From full disks or a removal. `equal_after` follows it.
   core::Duration equal_after{};      // Time from the end of the faults.
 };

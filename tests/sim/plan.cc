@@ -838,6 +838,7 @@ Plan make_plan(const PlanOptions& options) {
   if (options.has_history)
     plan.knobs.history = history_knobs(core::Prng{options.seed}.fork("history"), plan.hosts);
   plan.knobs.has_streams = options.has_streams;
+  plan.satellites = options.satellites;
   if (options.is_metered) {
     const bool has_two_lans =
         !options.is_star && core::Prng{options.seed}.fork("lans").chance(1, 2);
@@ -900,13 +901,14 @@ std::optional<std::size_t> Plan::fixed_hub() const {
 
 std::string Plan::command() const {
   return std::format(
-      "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}{}", seed, hosts,
+      "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}{}{}", seed, hosts,
       name_of(window()), profile ? std::format(" --faults {}", name_of(*profile)) : "",
       std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : "") +
           (has_roles ? " --roles" : ""),
       steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
       knobs.has_streams ? " --streams" : "", knobs.history.is_on ? "" : " --no-history",
-      profile && !has_dead_data ? " --no-dead-data" : "");
+      profile && !has_dead_data ? " --no-dead-data" : "",
+      satellites > 0 ? std::format(" --satellites {}", satellites) : "");
 }
 
 std::string Plan::text() const {
@@ -984,6 +986,7 @@ std::string Plan::text() const {
                                       : "");
     if (fault.forgery) text += text_of(*fault.forgery);
   }
+  if (satellites > 0) text += std::format("  satellites: {}\n", satellites);
   if (has_roles) text += "  roles: host 0 is the hub\n";
   if (is_star) {
     text += "  sites behind routers:";

@@ -212,6 +212,7 @@ struct PlanOptions {
   bool is_metered = false;     // Some or all links are.
   bool has_roles = false;      // See Plan. Ignored if some hosts cannot dial each other.
   bool has_dead_data = false;  // A plan with a profile may get sessions, small disks and a closure.
+  std::size_t satellites = 0;
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};
   std::optional<Window> window = Window::none;  // Without a value, it is drawn.
@@ -240,8 +241,9 @@ struct Plan {
   std::uint64_t seed = 1;
   std::optional<Profile> profile;  // None: all checks apply, and all exemptions are allowed.
   std::size_t hosts = 3;
-  std::size_t spares = 0;   // Further hosts, started when an act needs one.
-  std::size_t thieves = 0;  // Hosts of attackers, numbered after the spares.
+  std::size_t spares = 0;      // Further hosts, started when an act needs one.
+  std::size_t thieves = 0;     // Hosts of attackers, numbered after the spares.
+  std::size_t satellites = 0;  // They draw their own faults: see satellite_run.h.
   core::Duration fault_period{};
   bool is_calm = false;        // No faults: then no repair may be needed.
   bool changes_keys = true;    // Each host changes its key now and then.

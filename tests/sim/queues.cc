@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstdio>
 #include <format>
 #include <map>
 #include <memory>
@@ -15,6 +16,7 @@
 #include "replica/write/stream.h"
 #include "sim/fleet.h"
 #include "sim/metadata_check.h"
+#include "sim/satellite_run.h"
 
 namespace starling::sim {
 namespace {
@@ -34,6 +36,32 @@ class QueueRun {
         applications_(fleet_.size()),
         changes_hosts_{seed % 7 >= 4} {}
 
+  void add_satellites(std::size_t count, std::uint64_t seed, bool story) {
+    SatelliteRun::Options options{.satellites = count,
+                                  .seed = seed,
+                                  .knobs = fleet_.knobs(),
+                                  .shared_prefixes = {"0", "1", "2", "3", "catalogue:"},
+                                  .own_prefixes = {"4", "5"},
+                                  .is_ordinary = !changes_hosts_,
+                                  .writes_catalogue = true};
+    for (std::size_t host = 0; host < fleet_.size(); ++host)
+      options.members.push_back(&fleet_.host(host));
+    const auto tell = [this, story, began = fleet_.now()](const std::string& text) {
+      if (story)
+        std::puts(std::format("{:9.3f} s  {}", seconds_of(fleet_.now() - began), text).c_str());
+    };
+    const auto report = [this, tell](const Violation& violation) {
+      const auto text = std::format("{}: {}", name_of(violation.invariant), violation.detail);
+      tell("VIOLATED " + text);
+      outcome_.broken.insert(text);
+    };
+    const auto skip = [this](core::Duration time) {
+      for (std::size_t host = 0; host < fleet_.size(); ++host) fleet_.host(host).skip(time);
+      satellites_->on_skip(time);
+    };
+    satellites_.emplace(std::move(options), fleet_.timeline(), Reporter{report, tell}, skip);
+  }
+
   QueueOutcome play() {
     fleet_.found(fleet_.size());
     fleet_.run_for(10s);
@@ -43,6 +71,7 @@ class QueueRun {
     }
     fleet_.network().heal();
     is_writing_ = false;
+    if (satellites_) satellites_->close_catalogue();
     for (int round = 0; round < 3; ++round) {
       check(fleet_.run_until([this] { return fleet_.is_equal(); }, 5min).has_value(),
             "hosts agree");
@@ -53,6 +82,7 @@ class QueueRun {
     }
     fleet_.run_for(10s);
     audit();
+    if (satellites_) satellites_->audit();
     return outcome_;
   }
 
@@ -283,11 +313,16 @@ class QueueRun {
   std::set<Tag> maybe_popped_;  // Also by calls whose answer was lost in a crash.
   std::size_t calls_ = 0;
   bool is_writing_ = true;
+  std::optional<SatelliteRun> satellites_;
   QueueOutcome outcome_;
 };
 
 }
 
-QueueOutcome play_queues(std::uint64_t seed) { return QueueRun{seed}.play(); }
+QueueOutcome play_queues(std::uint64_t seed, std::size_t satellites, bool story) {
+  QueueRun run{seed};
+  if (satellites > 0) run.add_satellites(satellites, seed, story);
+  return run.play();
+}
 
 }

@@ -17,6 +17,8 @@ struct QueueOutcome {
   std::size_t waits_seen = 0;  // Reads of a stream in which an entry was waiting.
 };
 
-QueueOutcome play_queues(std::uint64_t seed);
+// With `satellites`, the members also keep a catalogue of large keys. `story`: prints what happens
+// to the satellites.
+QueueOutcome play_queues(std::uint64_t seed, std::size_t satellites = 0, bool story = false);
 
 }

@@ -65,6 +65,7 @@ int usage() {
       "                    [--metered]: the hosts are on two LANs, or each on its own\n"
       "                    [--roles]: host 0 is configured as a hub, and the others as spokes\n"
       "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
+      "                    [--satellites 1..16]: they mirror some prefixes, and have faults\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--no-dead-data]: no sessions, small disks or closures\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
@@ -75,6 +76,8 @@ int usage() {
       "                    [--records N] [--hosts-per-site N]\n"
       "       starling_sim --votes --seed N [--runs N]: decisions against a lying voter\n"
       "       starling_sim --queues --seed N [--runs N]: lists and streams through outages\n"
+      "                    [--satellites 1..16] [--verbose]: satellites mirror these and large "
+      "keys\n"
       "scenes:\n",
       stderr);
   for (const auto& scene : starling::sim::scenes()) {
@@ -207,7 +210,7 @@ bool run_seeds(std::string_view flag, std::uint64_t first, std::uint64_t runs, c
   return failed == 0;
 }
 
-bool run_votes(std::uint64_t first, std::uint64_t runs) {
+bool run_votes(const starling::sim::PlanOptions& options, const Series& series) {
   std::uint64_t decisions = 0;
   std::uint64_t anew = 0;
   const auto play = [&](std::uint64_t seed) {
@@ -216,21 +219,24 @@ bool run_votes(std::uint64_t first, std::uint64_t runs) {
     if (outcome.has_begun_anew) ++anew;
     return outcome.broken;
   };
-  return run_seeds("--votes", first, runs, play, [&] {
+  return run_seeds("--votes", options.seed, series.runs.value_or(1), play, [&] {
     return std::format("{} decisions under attack; {} runs needed --start-over", decisions, anew);
   });
 }
 
-bool run_queues(std::uint64_t first, std::uint64_t runs) {
+bool run_queues(const starling::sim::PlanOptions& options, const Series& series) {
   starling::sim::QueueOutcome all;
   const auto play = [&](std::uint64_t seed) {
-    const auto outcome = starling::sim::play_queues(seed);
+    const auto outcome = starling::sim::play_queues(seed, options.satellites, series.has_story);
     all.entries_read += outcome.entries_read;
     all.jobs_popped += outcome.jobs_popped;
     all.waits_seen += outcome.waits_seen;
     return outcome.broken;
   };
-  return run_seeds("--queues", first, runs, play, [&] {
+  const auto flags = options.satellites == 0
+                         ? "--queues"
+                         : std::format("--queues --satellites {}", options.satellites);
+  return run_seeds(flags, options.seed, series.runs.value_or(1), play, [&] {
     return std::format("{} entries read, {} jobs popped, {} reads beside waiting entries",
                        all.entries_read, all.jobs_popped, all.waits_seen);
   });
@@ -372,6 +378,8 @@ int main(int count, char** arguments) {
       options.hosts = of_scene.hosts = *number;
     } else if (name == "--seconds" && *number >= 7 && *number <= 3600) {
       options.fault_period = of_scene.lasts = std::chrono::seconds{*number};
+    } else if (name == "--satellites" && *number <= 16) {
+      options.satellites = *number;
     } else if (name == "--loss" && *number <= 50) {
       of_scene.loss_per_1000 = *number * 10;
     } else if (name == "--records" && *number > 0) {
@@ -388,7 +396,7 @@ int main(int count, char** arguments) {
   for (int i = 1; i < count; ++i) crash_report += std::format(" {}", arguments[i]);
   crash_report += '\n';
   report_crashes();
-  if (run_apart != nullptr) return run_apart(options.seed, series.runs.value_or(1)) ? 0 : 1;
+  if (run_apart != nullptr) return run_apart(options, series) ? 0 : 1;
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (needs_scene || options.hosts > starling::sim::plan_hosts_max) return usage();
   return run(options, series) ? 0 : 1;

@@ -189,6 +189,20 @@ std::string_view name_of(Invariant invariant) {
       return "an undo follows its rule";
     case Invariant::undo_can_be_repeated:
       return "an undo can be repeated";
+    case Invariant::satellite_catches_up:
+      return "a satellite catches up";
+    case Invariant::satellite_equals_members:
+      return "a satellite ends equal to the members";
+    case Invariant::satellite_reports_truth:
+      return "a satellite that is reported as in sync is in sync";
+    case Invariant::satellite_never_goes_back:
+      return "nothing older or deleted returns to a satellite";
+    case Invariant::satellite_stays_in_scope:
+      return "a satellite has nothing from outside its scope";
+    case Invariant::satellite_keeps_own_keys:
+      return "a satellite keeps its own keys, and purges their dead records";
+    case Invariant::satellite_comes_to_rest:
+      return "a satellite comes to rest";
   }
   return "?";
 }
@@ -196,11 +210,11 @@ std::string_view name_of(Invariant invariant) {
 bool is_promised(Invariant invariant, std::optional<Profile> profile) {
   // These must hold even after overlapping accidents.
   constexpr Invariant unconditional[] = {
-      Invariant::hosts_become_equal,       Invariant::no_live_record_dropped,
-      Invariant::strangers_read_nothing,   Invariant::strangers_prove_nothing,
-      Invariant::forgeries_are_noticed,    Invariant::forgotten_get_no_link,
-      Invariant::expelled_keys_stay_out,   Invariant::expelled_keys_get_no_link,
-      Invariant::expelled_keys_get_no_data};
+      Invariant::hosts_become_equal,        Invariant::no_live_record_dropped,
+      Invariant::strangers_read_nothing,    Invariant::strangers_prove_nothing,
+      Invariant::forgeries_are_noticed,     Invariant::forgotten_get_no_link,
+      Invariant::expelled_keys_stay_out,    Invariant::expelled_keys_get_no_link,
+      Invariant::expelled_keys_get_no_data, Invariant::satellite_stays_in_scope};
   return profile != Profile::overlapping || std::ranges::contains(unconditional, invariant);
 }
 

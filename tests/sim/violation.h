@@ -126,6 +126,15 @@ enum class Invariant {
   undo_restores_every_key,
   undo_follows_its_rule,
   undo_can_be_repeated,
+
+  // Satellites.
+  satellite_catches_up,
+  satellite_equals_members,
+  satellite_reports_truth,
+  satellite_never_goes_back,
+  satellite_stays_in_scope,
+  satellite_keeps_own_keys,
+  satellite_comes_to_rest,
 };
 std::string_view name_of(Invariant invariant);
 // Whether a violation of `invariant` fails a run. If not, it is only counted.

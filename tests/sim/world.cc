@@ -74,6 +74,7 @@ Outcome World::run() {
     timeline_.at(began_ + fault.from, [this, &fault] { faults_.begin(fault); });
     timeline_.at(began_ + fault.from + fault.lasts, [this, &fault] { faults_.end(fault); });
   }
+  if (plan_.satellites > 0) start_satellites();
   if (plan_.is_calm) run_calm();
   timeline_.run_until(began_ + plan_.fault_period);
   faults_.heal();
@@ -91,6 +92,7 @@ Outcome World::run() {
   const bool are_equal = logbook_.stats().equal_after > 0s;
   Auditor::TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
+    if (satellites_) satellites_->set_quiet(true);
     ask_for_past(past_.below(cluster_.hosts().size()));
     if (!auditor_.may_change_ids()) logbook_.add(check_shares(cluster_.contents_of(0)));
     early = auditor_.read_typed_keys();
@@ -106,9 +108,35 @@ Outcome World::run() {
   auditor_.finish_audit();
   logbook_.outcome().trace = trace_.hash();
   logbook_.outcome().plan = plan_;
+  if (satellites_) satellites_->set_quiet(false);
   if (are_equal && plan_.knobs.history.is_on) check_undo();
+  if (are_equal && satellites_) logbook_.stats().satellites = satellites_->audit();
   logbook_.separate_unpromised();
   return std::move(logbook_.outcome());
+}
+
+void World::start_satellites() {
+  SatelliteRun::Options options{.satellites = plan_.satellites,
+                                .seed = plan_.seed,
+                                .knobs = plan_.knobs,
+                                .shared_prefixes = {"key-1", "key-2", "session-", "typed-"},
+                                .own_prefixes = {"key-3", "key-4", "key-6", "key-8", "key-9"},
+                                .is_ordinary = plan_.profile == Profile::ordinary};
+  for (std::size_t host = 0; host < plan_.hosts; ++host)
+    options.members.push_back(&cluster_.at(host));
+  const auto report = [this](Violation violation) {
+    // The undo that follows the audit may delete a set.
+    if (violation.invariant == Invariant::replacement_leaves_no_gap && auditor_.is_audited())
+      return;
+    // After a removal as absent, the members themselves may go back: see "Dead data" in README.md.
+    const bool is_about_past = violation.invariant == Invariant::satellite_never_goes_back ||
+                               violation.invariant == Invariant::replacement_leaves_no_gap;
+    if (!is_about_past || incidents_.returned.empty()) logbook_.add({std::move(violation)});
+  };
+  satellites_.emplace(std::move(options), timeline_,
+                      Reporter{report, [this](const std::string& text) { logbook_.tell(text); }},
+                      [this](core::Duration time) { cluster_.skip(time); });
+  cluster_.observe_skips([this](core::Duration time) { satellites_->on_skip(time); });
 }
 
 // Once the hosts have joined, a cluster without faults refuses and repairs nothing.

@@ -8,6 +8,7 @@
 //   quiet:   no repair may run any more
 //   audit:   the records on the hosts are checked against the promises
 //   undo:    with history, an operator takes a part of the run back
+//   satellites, if there are any, have faults until here, and are audited last
 
 #include <cstdint>
 #include <functional>
@@ -30,6 +31,7 @@
 #include "sim/network.h"
 #include "sim/operator.h"
 #include "sim/plan.h"
+#include "sim/satellite_run.h"
 #include "sim/timeline.h"
 #include "sim/trace.h"
 #include "sim/typed_clients.h"
@@ -109,6 +111,7 @@ class World final : private Receiver, private Surroundings {
   // Every host judges itself, and corrects what it can (src/policy/).
   void keep_rules();
   void run_calm();
+  void start_satellites();
   Clients::Callbacks callbacks_of_clients();
   Operator::Callbacks callbacks_of_operator();
   FaultInjector::Callbacks callbacks_of_faults();
@@ -181,6 +184,7 @@ class World final : private Receiver, private Surroundings {
   FaultInjector faults_{
       plan_,      timeline_, prng_,    network_, clients_,  typed_,     points_,
       incidents_, logbook_,  cluster_, auditor_, operator_, attackers_, callbacks_of_faults()};
+  std::optional<SatelliteRun> satellites_;
 };
 
 }

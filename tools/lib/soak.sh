@@ -20,6 +20,7 @@ profiles   computing  24  random simulations of each fault profile, also with st
 pairs      computing  10  random simulations of writes that wait for a second node
 votes      computing   3  random simulations of votes with dishonest voters
 queues     computing  20  random simulations of lists and streams
+satellites computing  20  random simulations with satellites, some of them hostile
 steady     computing  20  random simulations with writers that never pause
 stars      computing  15  random simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
@@ -82,6 +83,12 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
     votes) seq -w 0 200 1800 | sed "s|.*|tools/dev sim --votes --seed ${seed}7& --runs 200|" ;;
     queues) seq -w 0 25 975 | sed "s|.*|tools/dev sim --queues --seed ${seed}80& --runs 25|" ;;
+    satellites)
+      for faults in ordinary accident; do
+        echo "tools/dev sim --satellites 3 --faults $faults --seed ${seed}85000 --nodes 2-5 --minutes $(each "$2" 3)"
+      done
+      seq -w 0 5 25 | sed "s|.*|tools/dev sim --queues --satellites 2 --seed ${seed}860& --runs 5|"
+      ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
@@ -192,7 +199,7 @@ build_for_soak() {
       mutants) echo release starling_mutants_test ;;
       power | properties) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | profiles | pairs | votes | queues | steady | stars | large) echo release starling_sim ;;
+      sim | profiles | pairs | votes | queues | satellites | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;
