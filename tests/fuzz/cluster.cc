@@ -1,6 +1,7 @@
 #include "fuzz/cluster.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/little_endian.h"
 #include "fuzz/fuzzers.h"
@@ -10,6 +11,7 @@
 namespace starling::fuzz {
 namespace {
 
+constexpr core::NodeId satellite_id{1'000'000};  // No member gets this far.
 constexpr std::uint64_t tick_ms = 500;
 constexpr std::uint64_t ticks_in_line_max = 16;  // A longer time passes in larger steps.
 constexpr std::uint64_t pass_ms_max = 40ULL * 24 * 3600 * 1000;
@@ -19,8 +21,8 @@ constexpr int turns_at_one_time_max = 20'000;
 
 }
 
-Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings)
-    : settings_{std::move(settings)} {
+Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings, Kind kind)
+    : settings_{std::move(settings)}, kind_{kind} {
   settings_.allow_flush = settings_.trusts_clients = true;
   settings_.pops.prefixes = {""};
   settings_.value_bytes_max = 64 * 1024;
@@ -34,14 +36,17 @@ Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings)
   }
   const auto running = std::clamp<std::uint64_t>(size.number(1), 1, 3);
   membership::RosterContents members;
-  for (core::NodeId id{1}; id.value <= std::max(running, size.number(2) % 16); ++id.value) {
+  if (kind == Kind::satellite) next_id_ += satellite_id.value;
+  for (std::uint64_t number = 1; number <= std::max(running, size.number(2) % 16); ++number) {
+    const auto id = kind == Kind::satellite ? satellite_id : core::NodeId{number};
     members.entries.push_back({{.id = id}, name_of_host(id), address_of_host(id)});
   }
-  for (std::uint64_t id = 1; id <= running; ++id) {
+  for (const auto& member : members.entries | std::views::take(running)) {
     auto& host = hosts_.emplace_back();
     const ports::Batch first{
-        .meta = {node::StoredIdentity{node::StoredIdentity::Phase::member, {id}}.fact(),
-                 {ports::Meta::roster, membership::Roster::from(members)->encode()}}};
+        .meta = {
+            node::StoredIdentity{node::StoredIdentity::Phase::member, member.interval.id}.fact(),
+            {ports::Meta::roster, membership::Roster::from(members)->encode()}}};
     app::write_durably(host.store, first).value();
     start(host);
   }
@@ -107,7 +112,8 @@ void Cluster::start(Host& host) {
   }
   const auto identity = app::recall_identity(host.store);
   if (!identity || process_of(identity->id) != nullptr) return;
-  host.process = std::make_unique<Process>(host.store, *identity, now_, settings_);
+  host.process = std::make_unique<Process>(host.store, *identity, now_, settings_, kind_);
+  ++host.starts;
   host.process->checks_key_metadata = !host.has_forged_entry;
   settle();
   link_all();

@@ -20,6 +20,7 @@ struct Host {
   store::Disk disk{core::Prng{1}};
   store::MemoryStore store{disk};
   std::unique_ptr<Process> process;  // Null: stopped.
+  std::uint64_t starts = 0;
   bool is_partitioned = false;
   // An entry was changed in a way that no checksum shows, so its key metadata may be inconsistent.
   bool has_forged_entry = false;
@@ -28,7 +29,8 @@ struct Host {
 class Cluster {
  public:
   // Has one host, unless one of `lines` is "!cluster HOSTS MEMBERS".
-  explicit Cluster(std::span<const Line> lines, resp::RespSettings settings = {});
+  explicit Cluster(std::span<const Line> lines, resp::RespSettings settings = {},
+                   Kind kind = Kind::member);
 
   void run(const Line& line);
   // Runs turns and carries messages until nothing is left to do at the present time.
@@ -63,6 +65,7 @@ class Cluster {
   void run_on_process(Process& process, const Line& line);
 
   resp::RespSettings settings_;
+  Kind kind_;
   core::Now now_{core::Instant{std::chrono::hours{12}}, {1'800'000'000'000}};
   std::deque<Host> hosts_;
   std::set<std::pair<core::NodeId, core::NodeId>> links_;  // Has each link in both directions.

@@ -26,6 +26,7 @@ TARGETS = {
     "frames": "node/replication/ node/roster/ node/overlay/ node/recovery/ node/inspect/ node/removal/ node/horizon/ "
               "node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/bundle. transport/compression.",
+    "satellites": "satellite/ node/satellites/ wire/satellite_ diff/delta_stream. diff/answers. diff/excerpts.",
     "records": "wire/record_list. transport/compression.",
     "archive": "app/data_dir/tar_reader.",
     "proxy": "net/proxy.",

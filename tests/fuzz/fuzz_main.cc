@@ -25,13 +25,19 @@ struct Fuzzer {
   int seconds_max;  // Of processor time, so other processes cannot cause a finding.
   std::int64_t mebibytes_max;
 };
-constexpr Fuzzer fuzzers[] = {
-    {"archive", fuzz_archive, 10, 32},     {"commands", fuzz_commands, 60, 512},
-    {"frames", fuzz_frames, 60, 512},      {"lua", fuzz_lua, 10, 64},
-    {"parts", fuzz_parts, 60, 512},        {"proxy", fuzz_proxy, 10, 32},
-    {"records", fuzz_records, 10, 32},     {"resp", fuzz_resp, 30, 256},
-    {"settings", fuzz_settings, 60, 32},   {"stored", fuzz_stored, 60, 512},
-    {"strangers", fuzz_strangers, 10, 32}, {"users", fuzz_users, 10, 32}};
+constexpr Fuzzer fuzzers[] = {{"archive", fuzz_archive, 10, 32},
+                              {"commands", fuzz_commands, 60, 512},
+                              {"frames", fuzz_frames, 60, 512},
+                              {"lua", fuzz_lua, 10, 64},
+                              {"parts", fuzz_parts, 60, 512},
+                              {"proxy", fuzz_proxy, 10, 32},
+                              {"records", fuzz_records, 10, 32},
+                              {"resp", fuzz_resp, 30, 256},
+                              {"satellites", fuzz_satellites, 60, 512},
+                              {"settings", fuzz_settings, 60, 32},
+                              {"stored", fuzz_stored, 60, 512},
+                              {"strangers", fuzz_strangers, 10, 32},
+                              {"users", fuzz_users, 10, 32}};
 
 const Fuzzer* chosen = nullptr;
 std::optional<Mutator> mutator;

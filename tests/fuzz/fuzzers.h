@@ -13,6 +13,7 @@ void fuzz_parts(std::string_view input);
 void fuzz_proxy(std::string_view input);
 void fuzz_records(std::string_view input);
 void fuzz_resp(std::string_view input);
+void fuzz_satellites(std::string_view input);
 void fuzz_settings(std::string_view input);
 void fuzz_stored(std::string_view input);
 void fuzz_strangers(std::string_view input);

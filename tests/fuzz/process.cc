@@ -14,12 +14,13 @@ namespace starling::fuzz {
 namespace {
 
 // Host 3 has neither a cache nor a sketch, so that both ways to read and to repair are used.
-node::NodeOptions options_of(core::NodeId id, const resp::RespSettings& settings) {
+node::NodeOptions options_of(core::NodeId id, const resp::RespSettings& settings, Kind kind) {
   node::NodeOptions options;
   options.id = id;
   options.name = name_of_host(id);
   options.address = address_of_host(id);
   options.cluster_secret = "a secret of the fuzzer";
+  options.is_satellite = kind == Kind::satellite;
   options.recent_records_bytes = id.value == 3 ? 0 : 64 * 1024;
   options.sketch_cells = id.value == 3 ? 0 : 64;
   options.horizon_step_seconds = 2;
@@ -36,12 +37,13 @@ std::string name_of_host(core::NodeId id) { return "n" + std::to_string(id.value
 std::string address_of_host(core::NodeId id) { return "host-" + std::to_string(id.value) + ":1"; }
 
 Process::Process(ports::Store& store, const app::Identity& identity, const core::Now& now,
-                 const resp::RespSettings& settings)
+                 const resp::RespSettings& settings, Kind kind)
     : id{identity.id},
+      kind_{kind},
       store_{store},
       now_{now},
       service_{settings, *this, *this},
-      node_{options_of(id, settings), identity.persisted, store, core::Prng{id.value}} {
+      node_{options_of(id, settings, kind), identity.persisted, store, core::Prng{id.value}} {
   service_.dice = core::Prng{id.value};
   service_.on_reply = [this](node::ClientId client, std::uint64_t ticket, node::LocalReply reply) {
     if (auto* connection = connection_of(client)) connection->on_reply(ticket, std::move(reply));
@@ -104,6 +106,10 @@ void Process::perform(Effect& effect) {
     datagrams.push_back(std::move(effect));
   } else if constexpr (std::is_same_v<Effect, node::DropLink>) {
     dropped_links.push_back(std::move(effect));
+  } else if constexpr (std::is_same_v<Effect, node::SendOnSatelliteLink>) {
+    satellite_messages.push_back(std::move(effect));
+  } else if constexpr (std::is_same_v<Effect, node::DropSatelliteLink>) {
+    dropped_satellite_links.push_back(std::move(effect));
   } else if constexpr (std::is_same_v<Effect, node::RestartProcess>) {
     trace("restart", effect.reason);
     wants_restart = true;

@@ -17,13 +17,15 @@ namespace starling::fuzz {
 std::string name_of_host(core::NodeId id);
 std::string address_of_host(core::NodeId id);
 
+enum class Kind { member, satellite };
+
 class Process final : resp::World, resp::Administration {
  public:
   static constexpr std::size_t clients = 3;
 
   // `store` and `now` outlive the process.
   Process(ports::Store& store, const app::Identity& identity, const core::Now& now,
-          const resp::RespSettings& settings);
+          const resp::RespSettings& settings, Kind kind = Kind::member);
 
   void deliver(node::Event event) { node_.handle(std::move(event), now_); }
   // Connects first if necessary.
@@ -46,6 +48,8 @@ class Process final : resp::World, resp::Administration {
   std::vector<node::SendFrame> frames;
   std::vector<node::SendDatagram> datagrams;
   std::vector<node::DropLink> dropped_links;
+  std::vector<node::SendOnSatelliteLink> satellite_messages;
+  std::vector<node::DropSatelliteLink> dropped_satellite_links;
 
  private:
   struct Client {
@@ -60,6 +64,11 @@ class Process final : resp::World, resp::Administration {
   std::optional<node::Ran> run(node::LocalCall& call) override { return node_.run(call, now_); }
   bool is_loading() const override { return false; }
   bool has_caught_up() const override { return true; }
+  bool is_satellite() const override { return kind_ == Kind::satellite; }
+  const satellite::Scope* scope() const override { return node_.mirror()->scope().get(); }
+  satellite::Access access_to(core::Space database, core::BytesView user_key) const override {
+    return node_.mirror()->access_to(database, user_key);
+  }
   core::Now now() const override { return now_; }
   reports::Measurements measure() const override { return {status(), {}}; }
   const policy::Documents& documents() const override { return documents_; }
@@ -74,6 +83,7 @@ class Process final : resp::World, resp::Administration {
   template <typename Effect>
   void perform(Effect& effect);
 
+  const Kind kind_;
   ports::Store& store_;
   const core::Now& now_;
   policy::Documents documents_;
