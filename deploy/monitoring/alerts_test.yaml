@@ -155,6 +155,20 @@ tests:
           - {labels: '{alertname="PopsOverlap"}', value: 1}
           - {labels: '{alertname="PopsRefused"}', value: 1}
 
+  - name: satellites that are off for a night, and then for longer; a short download, and a long one
+    interval: 5m
+    input_series:
+      - {series: 'starling_satellites{state="away", job="starling", instance="a"}', values: '40x144 0x12 1x320'}
+      - {series: 'starling_satellites{state="behind", job="starling", instance="a"}', values: '0x144 40x3 0x300 1x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 12h}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 12h20m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 39h
+        exp_samples:
+          - {labels: '{alertname="SatellitesAway"}', value: 1}
+          - {labels: '{alertname="SatellitesBehind"}', value: 1}
+
   - name: a long first sync
     interval: 1m
     input_series:

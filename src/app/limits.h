@@ -28,6 +28,11 @@ inline constexpr std::size_t seed_probes_max = 8;
 // Addresses in one round. A DNS answer has 64 KiB at most, which is room for about this many.
 inline constexpr std::size_t seed_addresses_max = 4096;
 
+// Several times what the largest fleet needs, with all its removed hosts and invitations.
+inline constexpr std::size_t satellite_documents_bytes_max = 64 * 1024 * 1024;
+// The default upstreams of a scope. A satellite waits some seconds for each that does not answer.
+inline constexpr std::size_t own_upstream_addresses_max = 4;
+
 // Blocks of the store that the loop reads from the kernel's page cache in one turn: some
 // milliseconds. Workers read the others, and all blocks above store::limits::cached_read_bytes_max.
 inline constexpr std::size_t cached_reads_per_turn = 512;

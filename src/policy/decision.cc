@@ -15,20 +15,6 @@ constexpr std::size_t packed_parts_max = decision_bytes_max / packed_length_byte
 constexpr std::uint64_t decision_number_max = 1'000'000'000'000;
 constexpr auto decision_format = "1";
 
-// Reads packed parts in order. Missing parts read as empty.
-class PartReader {
- public:
-  explicit PartReader(core::BytesView bytes) : parts_{unpack(bytes)} {}
-  bool has_more() const { return next_ < parts_.size(); }
-  core::BytesView view() { return has_more() ? parts_[next_++] : core::BytesView{}; }
-  core::Bytes bytes() { return core::Bytes{view()}; }
-  std::uint64_t number() { return core::from_little_endian(view()); }
-
- private:
-  std::vector<core::BytesView> parts_;
-  std::size_t next_ = 0;
-};
-
 std::uint64_t weight_in(const VoterList& list, const core::Bytes& key) {
   if (const auto voter = list.find(key); voter != list.end()) return voter->second;
   return core::holds(core::Guard::voters_named) ? 0 : 1;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/little_endian.h"
 #include "core/result.h"
 #include "core/stamp.h"
 
@@ -91,6 +92,20 @@ VoterList decode_voters(core::BytesView bytes);
 // far more parts than any decision.
 core::Bytes pack(const std::vector<core::Bytes>& parts);
 std::vector<core::BytesView> unpack(core::BytesView bytes);
+
+// Reads packed parts in order. Missing parts read as empty.
+class PartReader {
+ public:
+  explicit PartReader(core::BytesView bytes) : parts_{unpack(bytes)} {}
+  bool has_more() const { return next_ < parts_.size(); }
+  core::BytesView view() { return has_more() ? parts_[next_++] : core::BytesView{}; }
+  core::Bytes bytes() { return core::Bytes{view()}; }
+  std::uint64_t number() { return core::from_little_endian(view()); }
+
+ private:
+  std::vector<core::BytesView> parts_;
+  std::size_t next_ = 0;
+};
 
 struct Vote {
   bool is_by_hand = false;

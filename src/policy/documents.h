@@ -19,6 +19,7 @@
 //   decision/NUMBER       a decision with the signatures of its quorum
 //   point/NAME            a restore point; expires at its end
 //   erase/ID              an erasure: its prefix, up to the record's stamp; expires after 30 days
+//   satellites/…          see satellite_documents.h
 
 #include <cstdint>
 #include <map>

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/siblings.h"
+#include "policy/satellite_documents.h"
 #include "reports/json_parts.h"
 
 namespace starling::reports {
@@ -29,6 +30,9 @@ std::string conflict_json(const ports::Kept& conflict, const MemberNames& names,
     report.subject.element.reset();
     return api::to_line(report);
   }
+  // These may contain secrets. Members on release 0.4 have journaled them like any other record.
+  if (key.starts_with(core::begin_of_user_keys(policy::satellite_documents, core::documents)))
+    return api::to_line(report);
   if (!loser.is_bare && !loser.head.tombstone) report.value = readable_value(key, loser);
   if (!is_element && !winner.is_bare && !winner.head.tombstone) report.won_value = winner.value;
   return api::to_line(report);

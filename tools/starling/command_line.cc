@@ -491,6 +491,7 @@ Exit codes: 0 success, 1 a negative answer (differs, not found, not ready), 2 an
                       declare_version(),
                       under_heading("Command groups", kv),
                       cluster,
+                      declare_satellites(),
                       node,
                       declare_backup(),
                       history,

@@ -32,22 +32,6 @@ std::string governing_key(const std::string& key) {
   return parts[4] == "0" ? limit : limit + "/" + std::string{parts[4]};
 }
 
-// Visits the live records with this prefix, until `visit` returns false.
-core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std::uint64_t now_ms,
-                              const auto& visit) {
-  const auto snapshot = store.snapshot();
-  for (auto rest = core::range_of_prefix(prefix, core::documents); !rest.is_empty();) {
-    const auto listing = STARLING_TRY(snapshot->list(
-        rest, {ports::Want::values, documents_max, core::limits::listing_bytes_max}));
-    for (const auto& [encoded, record, bytes] : listing.records) {
-      const auto key = core::decode_key(encoded);
-      if (key && record.head.is_live(now_ms) && !visit(*key, record)) return {};
-    }
-    rest.begin = listing.covered.end;
-  }
-  return {};
-}
-
 // The maximum TTLs in the records of decisions, whoever has signed these. Without its end, such a
 // limit would bind newer values on the members that follow that decision.
 core::Result<std::set<std::string>> decided_limits(const ports::Store& store,
@@ -65,6 +49,21 @@ core::Result<std::set<std::string>> decided_limits(const ports::Store& store,
   return keys;
 }
 
+}
+
+core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std::uint64_t now_ms,
+                              DocumentVisit visit) {
+  const auto snapshot = store.snapshot();
+  for (auto rest = core::range_of_prefix(prefix, core::documents); !rest.is_empty();) {
+    const auto listing = STARLING_TRY(snapshot->list(
+        rest, {ports::Want::values, documents_max, core::limits::listing_bytes_max}));
+    for (const auto& [encoded, record, bytes] : listing.records) {
+      const auto key = core::decode_key(encoded);
+      if (key && record.head.is_live(now_ms) && !visit(*key, record)) return {};
+    }
+    rest.begin = listing.covered.end;
+  }
+  return {};
 }
 
 core::Result<std::map<std::string, core::Record>> read_kind(const ports::Store& store,

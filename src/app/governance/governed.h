@@ -10,6 +10,11 @@ namespace starling::app {
 
 inline constexpr auto specification_use = "starling/spec/v1";
 
+// Blocks. Visits the live records with this prefix, until `visit` returns false. Keys are decoded.
+using DocumentVisit = core::FunctionRef<bool(const std::string& key, const core::Record&)>;
+core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std::uint64_t now_ms,
+                              DocumentVisit visit);
+
 // Blocks. The live records with this prefix, by their decoded keys. Each kind has its own limit, so
 // that none can crowd out another.
 core::Result<std::map<std::string, core::Record>> read_kind(const ports::Store& store,

@@ -64,6 +64,8 @@ bool is_signed_document(core::BytesView key) {
 bool are_copies_of_document(core::BytesView key, core::BytesView one, core::BytesView other) {
   // Voters also store their decision locally, and write it again if another record replaces it.
   if (is_document_under(key, "decision/")) return true;
+  // Two members have admitted the same host. The journal must not keep its secret.
+  if (is_document_under(key, "satellites/host/")) return true;
   constexpr auto header = signed_document_header_bytes;
   return is_signed_document(key) && one.size() > header && other.size() > header &&
          one.substr(header) == other.substr(header);

@@ -39,7 +39,7 @@ std::vector<Command> make_table() {
         commands::random_rows,     commands::element_scan_rows, commands::copy_rows,
         commands::geo_rows,        commands::tracking_rows,     commands::topology_rows,
         commands::stream_rows,     commands::stream_read_rows,  commands::stream_group_rows,
-        commands::list_rows,       commands::pop_rows}) {
+        commands::list_rows,       commands::pop_rows,          commands::satellites_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
   for (auto& row : all) {

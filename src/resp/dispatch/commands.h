@@ -13,7 +13,7 @@ using Group = Rows();
 Group acl_rows, connection_rows, client_rows, string_rows, bit_rows, key_rows, scan_rows,
     transaction_rows, pubsub_rows, script_rows, server_rows, introspection_rows, starling_rows,
     membership_rows, why_rows, conflicts_rows, rescue_rows, past_rows, points_rows, anchors_rows,
-    verify_rows, max_ttl_rows, votes_rows, tracking_rows, topology_rows;
+    verify_rows, max_ttl_rows, votes_rows, satellites_rows, tracking_rows, topology_rows;
 Group counter_rows, hash_rows, field_expiry_rows, set_rows, sorted_set_rows, range_rows,
     combine_rows, random_rows, element_scan_rows, copy_rows, geo_rows;
 Group list_rows, pop_rows;

@@ -71,6 +71,7 @@ std::optional<MaxTtlChange> max_ttl_change(Caller caller, const Request& request
   auto status = caller.service.world.status();
   const auto& schedule = status.max_ttls[database].schedule;
   const bool shortens = !lifts && (!schedule.firm() || seconds < schedule.firm()->seconds);
+  const auto scope = caller.service.world.scope_in(database);
   auto writes = schedule.change_to(seconds);
   if (words.size() > 3 && !allows_zero) {
     reply.error(texts::syntax);
@@ -78,6 +79,9 @@ std::optional<MaxTtlChange> max_ttl_change(Caller caller, const Request& request
     reply.error("ERR the maximum TTL must be between 1 second and 3650 days, or NONE");
   } else if (writes.empty()) {
     reply.ok();
+  } else if (!lifts && scope) {
+    reply.error("ERR the satellites of the scope " + *scope + " mirror " + name +
+                ", so it cannot have a maximum TTL; use another database");
   } else if (!lifts && schedule.size() >= limits::max_ttls_per_database_max) {
     reply.error("ERR " + name +
                 " has had its maximum TTL changed too many times; remove the limit, or use another "

@@ -233,8 +233,8 @@ TEST_CASE("help shows examples before options") {
   CHECK(text.find("Usage: starling diff [OPTIONS] [A] B") < text.find("Options:"));
 }
 
-TEST_CASE("help lists at most 25 commands, under headings") {
-  CHECK(command_tree().subcommands.size() <= 25);
+TEST_CASE("help lists at most 26 commands, under headings") {
+  CHECK(command_tree().subcommands.size() <= 26);
   const auto text = std::get<HelpText>(*parse({"--help"})).text;
   CHECK(text.contains("\nMonitor:\n  status  "));
   CHECK(std::get<HelpText>(*parse({"help", "get"})).text.contains("Usage: starling get "));

@@ -17,7 +17,7 @@
 namespace starling::cli {
 namespace {
 
-std::string scope_text(std::uint64_t database, const api::Binary& prefix) {
+std::string ruled_keys_text(std::uint64_t database, const api::Binary& prefix) {
   const auto shown = escaped(prefix.value_or(""));
   return (database == 0 ? "" : fmt::format("db{} ", database)) +
          (shown.empty() ? "(all keys)" : shown);
@@ -49,7 +49,7 @@ Outcome<Exit> list(Context context) {
   if (context.output.printed_json(reply.line)) return Exit::yes;
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : reply.rules) {
-    rows.push_back({escaped(one.id), scope_text(one.database, one.prefix), rule_text(one),
+    rows.push_back({escaped(one.id), ruled_keys_text(one.database, one.prefix), rule_text(one),
                     state_text(one), date_text(one.approved_ms) + " on " + escaped(one.approved_on),
                     escaped(one.after.value_or(""))});
   }
@@ -62,7 +62,7 @@ Outcome<Exit> list(Context context) {
     context.output.note(targeted(fmt::format(
         "in {} of {} conflicts under {} you chose the same value as \"{}\". To make that the rule, "
         "run: {}",
-        one.hits, one.decisions, scope_text(one.database, one.prefix), escaped(one.rule),
+        one.hits, one.decisions, ruled_keys_text(one.database, one.prefix), escaped(one.rule),
         command_for(one))));
   }
   return Exit::yes;

@@ -45,6 +45,7 @@ Command declare_redis();
 Command declare_report();
 Command declare_rescue();
 Command declare_rotate_key();  // membership.cc
+Command declare_satellites();
 Command declare_scan();
 Command declare_set();
 Command declare_spec();

@@ -214,6 +214,31 @@ groups:
             To avoid conflicts, have each host write its own keys, for example by including the host name in the key.
             The conflict_alarm setting controls the threshold. A single spike after a long network outage is normal.
 
+      # ---- satellites. Every member reports those of the whole cluster.
+      - alert: SatellitesBehind
+        expr: starling_satellites{state="behind"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports satellites that are connected, but not in sync"
+          description: "For 30 minutes, at least one satellite has been behind. At present, there are {{ $value }}."
+          runbook: |
+            To see which ones, run: starling satellites list
+            To see why, run on such a satellite: starling doctor
+            A first download over a slow link can take hours. Other causes are a full disk and a wrong clock.
+
+      - alert: SatellitesAway
+        expr: starling_satellites{state="away"} > 0
+        for: 24h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports satellites that are not connected to any member"
+          description: "For a whole day, at least one satellite has been away. At present, there are {{ $value }}."
+          runbook: |
+            To see which ones, and their last contact, run: starling satellites list
+            If such a host is running, its applications read old data. To see why, run there: starling doctor
+            If it is permanently gone, run: starling satellites remove NAME
+
       # ---- the host
       - alert: DiskFull
         expr: starling_disk_full == 1

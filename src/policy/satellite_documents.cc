@@ -1,0 +1,213 @@
+#include "policy/satellite_documents.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/hex.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "policy/decision.h"
+#include "satellite/admission.h"
+#include "satellite/limits.h"
+
+namespace starling::policy {
+namespace {
+
+constexpr std::string_view placeholder = "{name}";
+constexpr std::string_view name_characters = "abcdefghijklmnopqrstuvwxyz0123456789-";
+// For this long, a host is told that its invitation has expired. Afterwards it is unknown.
+constexpr std::uint64_t expired_invitation_ms = 30ULL * 24 * 60 * 60 * 1000;
+constexpr std::size_t reported_release_bytes_max = 64;
+
+core::Bytes with_name(core::Bytes prefix, std::string_view name) {
+  for (auto at = prefix.find(placeholder); at != prefix.npos; at = prefix.find(placeholder, at))
+    prefix.replace(at, placeholder.size(), name);
+  return prefix;
+}
+
+// Without a separator, s1 could read the keys of s17.
+bool has_separators(core::BytesView prefix) {
+  for (auto at = prefix.find(placeholder); at != prefix.npos; at = prefix.find(placeholder)) {
+    prefix.remove_prefix(at + placeholder.size());
+    if (prefix.empty() || prefix.starts_with(placeholder)) return false;
+    if (name_characters.contains(prefix.front())) return false;
+  }
+  return true;
+}
+
+// Whether one prefix can begin with the other, for the same or for different satellites. Requires
+// has_separators(), so a name extends exactly to the next separator.
+bool may_overlap(core::BytesView one, core::BytesView other) {
+  while (!one.empty() && !other.empty()) {
+    if (other.starts_with(placeholder)) std::swap(one, other);
+    if (!one.starts_with(placeholder)) {
+      if (one.front() != other.front()) return false;
+      one.remove_prefix(1);
+      other.remove_prefix(1);
+      continue;
+    }
+    auto name_bytes = std::min(other.find_first_not_of(name_characters), other.size());
+    if (other.substr(name_bytes).starts_with(placeholder)) name_bytes += placeholder.size();
+    if (name_bytes == 0) return false;
+    one.remove_prefix(placeholder.size());
+    other.remove_prefix(name_bytes);
+  }
+  return true;
+}
+
+std::vector<core::Bytes> unpacked(core::BytesView bytes) {
+  const auto parts = unpack(bytes);
+  return {parts.begin(), parts.end()};
+}
+
+}
+
+bool ScopeDocument::uses_names() const {
+  return std::ranges::any_of(read, [](const auto& prefix) { return prefix.contains(placeholder); });
+}
+
+satellite::Scope ScopeDocument::scope_of(std::string_view satellite, core::Hlc version) const {
+  satellite::Scope scope{
+      .name = name, .version = version, .database = database, .local_databases = local_databases};
+  for (const auto& prefix : read) scope.read.push_back(with_name(prefix, satellite));
+  std::ranges::sort(scope.read);
+  return scope;
+}
+
+core::Result<void> check(const ScopeDocument& scope) {
+  namespace limits = satellite::limits;
+  const auto refuse = [](std::string why) {
+    return core::fail(core::Errc::malformed, std::move(why));
+  };
+  if (scope.read.empty() || scope.read.size() > limits::prefixes_max)
+    return refuse(fmt::format("a scope must have 1 to {} prefixes", limits::prefixes_max));
+  if (scope.addresses.empty() || scope.addresses.size() > satellite::addresses_max)
+    return refuse(fmt::format("a scope must have 1 to {} upstreams", satellite::addresses_max));
+  for (const auto& address : scope.addresses) {
+    if (address.size() > core::limits::address_bytes_max)
+      return refuse("the address of an upstream is too long");
+  }
+  for (auto one = scope.read.begin(); one != scope.read.end(); ++one) {
+    if (one->size() > limits::prefix_bytes_max)
+      return refuse(fmt::format("a prefix may have at most {} bytes", limits::prefix_bytes_max));
+    if (!has_separators(*one)) {
+      return refuse(fmt::format(
+          "in '{}', {{name}} must be followed by a separator such as ':'; otherwise s1 could read "
+          "the keys of s17",
+          *one));
+    }
+    const auto other = std::find_if(scope.read.begin(), one, std::bind_front(may_overlap, *one));
+    if (other != one) {
+      return refuse(fmt::format("the prefixes '{}' and '{}' can match the same key; remove one",
+                                *other, *one));
+    }
+  }
+  return satellite::check(scope.scope_of(std::string(limits::name_bytes_max, 'a'), {}));
+}
+
+// ---- encoding -----------------------------------------------------------------------------------
+
+SatelliteDocument to_document(const ScopeDocument& scope) {
+  using core::little_endian;
+  return {satellite_documents + ("scope/" + scope.name),
+          pack({scope.name, little_endian(scope.database), pack(scope.read),
+                little_endian(scope.local_databases.to_ullong()), pack(scope.addresses)})};
+}
+
+std::optional<ScopeDocument> decode_scope(core::BytesView value) {
+  PartReader in{value};
+  const ScopeDocument scope{.name = in.bytes(),
+                            .database = static_cast<core::Space>(in.number()),
+                            .read = unpacked(in.view()),
+                            .local_databases = in.number(),
+                            .addresses = unpacked(in.view())};
+  return check(scope) ? std::optional{scope} : std::nullopt;
+}
+
+SatelliteDocument to_document(const InvitationDocument& invitation) {
+  using core::little_endian;
+  const auto& [id, key, answer_key, seed, scope, name, generation, until_ms, era] = invitation;
+  return {satellite_documents + ("invitation/" + core::to_hex(id)),
+          pack({little_endian(id), key, answer_key, seed, scope, name, little_endian(generation),
+                little_endian(until_ms), little_endian(era.cluster.value),
+                little_endian(era.expulsions), little_endian(era.digest)}),
+          until_ms == 0 ? 0 : until_ms + expired_invitation_ms};
+}
+
+std::optional<InvitationDocument> decode_invitation(core::BytesView value) {
+  PartReader in{value};
+  const InvitationDocument invitation{
+      .id = in.number(),
+      .key = in.bytes(),
+      .answer_key = in.bytes(),
+      .seed = in.bytes(),
+      .scope = in.bytes(),
+      .name = in.bytes(),
+      .generation = in.number(),
+      .until_ms = in.number(),
+      .era = {.cluster = {in.number()}, .expulsions = in.number(), .digest = in.number()}};
+  if (invitation.key.size() != core::limits::key_hash_bytes) return std::nullopt;
+  if (invitation.seed.size() != satellite::secret_bytes) return std::nullopt;
+  if (!invitation.name.empty() && !satellite::is_name(invitation.name)) return std::nullopt;
+  return satellite::is_name(invitation.scope) ? std::optional{invitation} : std::nullopt;
+}
+
+SatelliteDocument to_document(const HostDocument& host) {
+  using core::little_endian;
+  const auto& [name, key, generation, admitted_ms, invitation, scope, secret] = host;
+  return {fmt::format("{}host/{}/{}", satellite_documents, name, core::to_hex(key)),
+          pack({name, key, little_endian(generation), little_endian(admitted_ms),
+                little_endian(invitation), scope, secret})};
+}
+
+std::optional<HostDocument> decode_host(core::BytesView value) {
+  PartReader in{value};
+  const HostDocument host{.name = in.bytes(),
+                          .key = in.bytes(),
+                          .generation = in.number(),
+                          .admitted_ms = in.number(),
+                          .invitation = in.number(),
+                          .scope = in.bytes(),
+                          .secret = in.bytes()};
+  if (host.key.size() != core::limits::key_hash_bytes) return std::nullopt;
+  if (host.secret.size() != satellite::secret_bytes) return std::nullopt;
+  if (!satellite::is_name(host.name) || !satellite::is_name(host.scope)) return std::nullopt;
+  return host;
+}
+
+SatelliteDocument revocation_of(std::uint64_t invitation) {
+  return {satellite_documents + ("revoked/" + core::to_hex(invitation))};
+}
+
+SatelliteDocument removal_of(std::string_view name, std::uint64_t generation) {
+  return {fmt::format("{}removed/{}/{:x}", satellite_documents, name, generation)};
+}
+
+SatelliteDocument move_of(const HostDocument& host, std::string_view scope) {
+  return {fmt::format("{}move/{}/{:x}", satellite_documents, host.name, host.generation),
+          pack({core::Bytes{scope}})};
+}
+
+SatelliteDocument report_about(const HostDocument& host, core::NodeId member,
+                               const LinkReport& report) {
+  return {fmt::format("{}link/{}/{:x}/{}", satellite_documents, host.name, host.generation,
+                      core::to_text(member)),
+          pack({core::Bytes(1, static_cast<char>(report.state)),
+                report.release.substr(0, reported_release_bytes_max),
+                core::little_endian(report.contact_ms)})};
+}
+
+std::optional<LinkReport> decode_link_report(core::BytesView value) {
+  PartReader in{value};
+  if (!in.has_more()) return std::nullopt;
+  const auto state = in.number();
+  if (state > std::to_underlying(SatelliteState::away)) return std::nullopt;
+  return LinkReport{.state = static_cast<SatelliteState>(state),
+                    .release = core::Bytes{in.view().substr(0, reported_release_bytes_max)},
+                    .contact_ms = in.number()};
+}
+
+}

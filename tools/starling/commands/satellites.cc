@@ -1,0 +1,463 @@
+// satellites: scopes, invitations, and the hosts that hold only part of the data.
+
+#include "api/satellites.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "text/words.h"
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
+#include "tools/starling/commands/commands.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+using SatelliteWords = std::vector<std::string>;
+
+struct SetScope {
+  std::string name;
+  SatelliteWords read{};
+  SatelliteWords local_databases{};
+  SatelliteWords upstreams{};
+  bool has_yes = false;
+};
+
+struct InviteSatellite {
+  std::string scope;
+  std::optional<std::string> name{};
+  std::string valid{};  // As typed.
+  bool lists = false;
+  std::optional<std::string> revoked{};  // An id, or a whole invitation.
+};
+
+struct ChangeSatellite {
+  std::string name;
+  std::string scope{};  // To move it.
+  bool expels = false;
+  bool has_yes = false;
+};
+
+struct AwaitSatellites {
+  std::string scope;
+  Milliseconds timeout{};
+  bool is_only_here = false;
+};
+
+constexpr Milliseconds satellite_poll{200};
+
+SatelliteWords satellites_request(SatelliteWords words) {
+  words.insert(words.begin(), {"STARLING", "SATELLITES"});
+  return words;
+}
+
+// "s1, s2, s3 and 40 more"
+std::string some_names(SatelliteWords names) {
+  constexpr std::size_t named_max = 20;
+  if (names.size() <= named_max) return escaped(text::join(names));
+  const auto more = names.size() - named_max;
+  names.resize(named_max);
+  return escaped(text::join(names)) + " and " + grouped(more) + " more";
+}
+
+// ---- scopes -------------------------------------------------------------------------------------
+
+std::string quoted_prefix(std::string_view prefix) { return "'" + escaped(prefix) + "'"; }
+
+SatelliteWords prefixes_of(const api::ListedScope& scope) {
+  SatelliteWords prefixes;
+  for (const auto& one : scope.read) prefixes.push_back(one.prefix.value_or(""));
+  return prefixes;
+}
+
+// The prefixes of `before` under which satellites would delete keys, quoted; empty: none.
+std::string lost_prefixes(const api::ListedScope& before, unsigned database,
+                          const SatelliteWords& after) {
+  SatelliteWords lost;
+  for (const auto& prefix : prefixes_of(before)) {
+    const auto covers = [&](const std::string& kept) { return prefix.starts_with(kept); };
+    if (before.db != database || std::ranges::none_of(after, covers))
+      lost.push_back(quoted_prefix(prefix));
+  }
+  return text::join(lost);
+}
+
+// Without a terminal, the error says what would happen.
+Outcome<void> confirm_for_satellites(bool has_yes, const std::string& effect,
+                                     const std::string& typed) {
+  auto meant = agreed(has_yes, effect, typed);
+  if (!meant) return failure(effect + " To confirm that, pass --yes", meant.error().remedy);
+  if (!*meant) return failure("not confirmed; nothing was changed", typed + " --yes");
+  return {};
+}
+
+Outcome<Exit> list_scopes(Context context) {
+  const auto list =
+      STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
+  if (context.output.printed_json(list.line)) return Exit::yes;
+  std::vector<SatelliteWords> rows;
+  for (const auto& scope : list.scopes) {
+    SatelliteWords read;
+    SatelliteWords local;
+    for (const auto& prefix : prefixes_of(scope)) read.push_back(quoted_prefix(prefix));
+    for (const auto database : scope.local_dbs) local.push_back(std::to_string(database));
+    rows.push_back({escaped(scope.name), std::to_string(scope.satellites), std::to_string(scope.db),
+                    text::join(read, " "), local.empty() ? "-" : text::join(local, " "),
+                    escaped(text::join(scope.upstreams, " "))});
+  }
+  if (rows.empty()) {
+    context.output.note("this cluster has no scopes; see starling satellites --help");
+  } else {
+    context.output.table({"SCOPE", "SATELLITES", "DB", "READ", "LOCAL DBS", "UPSTREAMS"}, rows);
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> set_scope(const SetScope& command, Context context) {
+  const unsigned database = context.access.database.value_or(0);
+  auto words = satellites_request({"SETSCOPE", command.name, "DB", std::to_string(database)});
+  auto typed = "starling satellites scopes set " + shell_word(command.name);
+  const auto add = [&](const char* option, const char* word, const SatelliteWords& values) {
+    for (const auto& value : values) {
+      words.insert(words.end(), {word, value});
+      typed += fmt::format(" {} {}", option, shell_word(value));
+    }
+  };
+  add("--read", "READ", command.read);
+  add("--local-db", "LOCALDB", command.local_databases);
+  add("--upstream", "UPSTREAM", command.upstreams);
+  if (database != 0) typed += " --db " + std::to_string(database);
+
+  const auto list =
+      STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
+  const auto before = std::ranges::find(list.scopes, command.name, &api::ListedScope::name);
+  const bool is_used = before != list.scopes.end() && before->satellites > 0;
+  if (const auto lost = is_used ? lost_prefixes(*before, database, command.read) : "";
+      !lost.empty()) {
+    const auto effect = fmt::format("{} will delete all keys under {}.",
+                                    plural(before->satellites, "satellite", "satellites"), lost);
+    STARLING_TRY(confirm_for_satellites(command.has_yes, effect, typed));
+  }
+  const auto reply = STARLING_TRY(ask(context.access, words));
+  const auto next =
+      (is_used ? "starling satellites wait " : "starling satellites invite ") + command.name;
+  return show_done(context, reply.text, "scope-set", command.name, next.c_str());
+}
+
+// ---- invitations --------------------------------------------------------------------------------
+
+Outcome<Exit> list_satellite_invitations(Context context) {
+  const auto list = STARLING_TRY(
+      call<api::SatelliteInvitationList>(context.access, satellites_request({"INVITATIONS"})));
+  if (context.output.printed_json(list.line)) return Exit::yes;
+  std::vector<SatelliteWords> rows;
+  for (const auto& one : list.invitations) {
+    if (one.state != api::SatelliteInvitationState::open) continue;
+    const auto end = one.expires_ms;
+    rows.push_back({escaped(one.id), escaped(one.scope), escaped(one.name.value_or("(any)")),
+                    end ? date_text(*end) + " " + clock_text(*end, false) : "never",
+                    std::to_string(one.hosts)});
+  }
+  if (rows.empty()) {
+    context.output.note("this cluster has no open invitations for satellites");
+  } else {
+    context.output.table({"ID", "SCOPE", "NAME", "EXPIRES (UTC)", "HOSTS"}, rows);
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> invite_satellite(const InviteSatellite& command, Context context) {
+  if (command.lists) return list_satellite_invitations(context);
+  if (command.revoked) {
+    // The output must not repeat a whole invitation.
+    const auto shown = command.revoked->contains('@') ? "" : *command.revoked;
+    return carry_out(context, satellites_request({"REVOKE", *command.revoked}), "satellite-revoke",
+                     "starling satellites invite --list", shown);
+  }
+  if (command.scope.empty())
+    return failure("satellites invite: name the scope", "starling satellites scopes");
+  auto words = satellites_request({"INVITE", command.scope});
+  if (command.name) words.insert(words.end(), {"NAME", *command.name});
+  if (command.valid == "forever") {
+    words.emplace_back("FOREVER");
+  } else if (const auto valid = parse_duration(command.valid, std::chrono::days{3650})) {
+    const auto seconds = std::chrono::ceil<std::chrono::seconds>(*valid).count();
+    words.insert(words.end(), {"SECONDS", std::to_string(seconds)});
+  } else {
+    return failure("--valid: expected a time such as 30m, 12h or 7d, up to 3650d, or forever");
+  }
+  restrict_output_file();
+  const auto reply = STARLING_TRY(ask(context.access, words));
+  const Json result{{"type", "satellite-invite"}, {"invitation", reply.text}};
+  if (context.output.printed_json(api::dump(result))) return Exit::yes;
+  context.output.line(escaped(reply.text));
+  if (reply.text.contains("@127."))
+    context.output.note("other hosts cannot reach that address: set the scope with --upstream");
+  context.output.note("run this on the new host: starling join " + escaped(reply.text));
+  return Exit::yes;
+}
+
+// ---- satellites ---------------------------------------------------------------------------------
+
+std::string presence_text(const api::ListedSatellite& satellite, const Output& output) {
+  if (output.is_plain()) return escaped(satellite.state.text);
+  if (satellite.state == api::Presence::in_sync) return output.painted(Paint::good, "in sync");
+  const bool is_removed = satellite.state == api::Presence::removed;
+  return output.painted(is_removed ? Paint::dim : Paint::bad, escaped(satellite.state.text));
+}
+
+std::string contact_text(const api::ListedSatellite& satellite, const Output& output) {
+  const auto& ms = satellite.last_contact_ms;
+  if (output.is_plain()) return ms ? std::to_string(*ms) : "-";
+  if (ms) return age_text(Milliseconds{*ms}) + " ago";
+  return satellite.member ? "connected" : "unknown";
+}
+
+Outcome<Exit> list_satellites(const std::string& scope, Context context) {
+  auto& output = context.output;
+  auto words = satellites_request({"LIST"});
+  if (!scope.empty()) words.push_back(scope);
+  const auto list = STARLING_TRY(call<api::SatelliteList>(context.access, words));
+  if (output.printed_json(list.line)) return Exit::yes;
+  std::vector<SatelliteWords> rows;
+  SatelliteWords contested;
+  for (const auto& one : list.satellites) {
+    rows.push_back({escaped(one.name), escaped(one.scope), presence_text(one, output),
+                    escaped(one.member.value_or("-")), escaped(one.release.value_or("-")),
+                    contact_text(one, output)});
+    if (one.contested) contested.push_back(one.name);
+  }
+  if (rows.empty()) {
+    output.note("there are no satellites; see starling satellites --help");
+  } else {
+    output.table({"NAME", "SCOPE", "STATE", "UPSTREAM", "RELEASE", "LAST CONTACT"}, rows);
+  }
+  if (!contested.empty())
+    output.note("claimed by two hosts: " + some_names(contested) + "; see starling doctor");
+  return Exit::yes;
+}
+
+Outcome<Exit> remove_satellite(const ChangeSatellite& command, Context context) {
+  auto words = satellites_request({"REMOVE", command.name});
+  if (command.expels) words.emplace_back("EXPEL");
+  STARLING_TRY(confirm_for_satellites(
+      command.has_yes,
+      "The satellite will get no more updates, and will need a new invitation to return.",
+      "starling satellites remove " + shell_word(command.name) +
+          (command.expels ? " --expel" : "")));
+  return carry_out(context, words, "satellite-remove", "starling satellites list", command.name);
+}
+
+// The node refuses an unknown name or scope, so these need no confirmation.
+Outcome<std::string> prefixes_lost_by_move(const ChangeSatellite& command, const Access& access) {
+  auto client = STARLING_TRY(Client::connect(access));
+  const auto all = STARLING_TRY(call<api::SatelliteList>(client, satellites_request({"LIST"})));
+  const auto list = STARLING_TRY(call<api::ScopeList>(client, satellites_request({"SCOPES"})));
+  const auto moved = std::ranges::find(all.satellites, command.name, &api::ListedSatellite::name);
+  if (moved == all.satellites.end() || moved->state == api::Presence::removed) return "";
+  const auto before = std::ranges::find(list.scopes, moved->scope, &api::ListedScope::name);
+  const auto after = std::ranges::find(list.scopes, command.scope, &api::ListedScope::name);
+  if (before == list.scopes.end() || after == list.scopes.end()) return "";
+  return lost_prefixes(*before, after->db, prefixes_of(*after));
+}
+
+Outcome<Exit> move_satellite(const ChangeSatellite& command, Context context) {
+  const auto lost = STARLING_TRY(prefixes_lost_by_move(command, context.access));
+  if (!lost.empty()) {
+    STARLING_TRY(confirm_for_satellites(
+        command.has_yes, fmt::format("{} will delete all keys under {}.", command.name, lost),
+        fmt::format("starling satellites move {} {}", command.name, command.scope)));
+  }
+  return carry_out(context, satellites_request({"MOVE", command.name, command.scope}),
+                   "satellite-move", "starling satellites list", command.name);
+}
+
+void show_progress(const api::SatelliteProgress& progress, Output& output) {
+  auto total = progress.complete + progress.behind.size() + progress.away.size();
+  for (const auto& one : progress.elsewhere) total += one.satellites.size();
+  output.line(fmt::format("{} of {} confirmed all writes that this member had",
+                          grouped(progress.complete), plural(total, "satellite", "satellites")));
+  if (!progress.behind.empty()) output.line("still behind: " + some_names(progress.behind));
+  for (const auto& [member, names] : progress.elsewhere) {
+    output.line(fmt::format("not checked, because connected to {}: {}", escaped(member),
+                            some_names(names)));
+  }
+  if (!progress.away.empty()) output.line("away: " + some_names(progress.away));
+}
+
+Outcome<Exit> await_satellites(const AwaitSatellites& command, Context context) {
+  auto& output = context.output;
+  const auto deadline = std::chrono::steady_clock::now() + command.timeout;
+  // A position is valid only for one process of the member, and so is this connection.
+  auto client = STARLING_TRY(Client::connect(context.access));
+  auto words = satellites_request({"PROGRESS", command.scope});
+  auto progress = STARLING_TRY(call<api::SatelliteProgress>(client, words));
+  words.push_back(std::to_string(progress.position));
+  while (!progress.behind.empty() && std::chrono::steady_clock::now() < deadline) {
+    output.progress("waiting for " + plural(progress.behind.size(), "satellite", "satellites"));
+    std::this_thread::sleep_for(satellite_poll);
+    progress = STARLING_TRY(call<api::SatelliteProgress>(client, words));
+  }
+  output.end_progress();
+  if (!output.printed_json(progress.line)) show_progress(progress, output);
+  if (!progress.behind.empty()) return Exit::no;
+  if (progress.elsewhere.empty() || command.is_only_here) return Exit::yes;
+  output.note(fmt::format(
+      "to check those, run starling check here, and then on their member: starling satellites wait "
+      "{} --here",
+      command.scope));
+  return Exit::no;
+}
+
+// ---- declarations -------------------------------------------------------------------------------
+
+Command declare_scopes() {
+  Command list{"list", "List the scopes", R"(
+  starling satellites scopes list
+)"};
+  list.run = list_scopes;
+
+  Command set{"set", "Create a scope, or replace all of it", R"(
+  starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
+  starling satellites scopes set tills --read price: --db 2 --upstream a.example.org:7381
+
+{name} stands for each satellite's name, and needs a separator such as ":" after it. The
+prefixes are in the database of --db (default 0), which cannot have a maximum TTL.
+
+Satellites download a prefix that you add, and delete their keys under one that you leave out.
+Those that are offline do so when they return. A local database cannot be taken away.
+)"};
+  auto& options = set.runs<SetScope>(set_scope);
+  set.add("NAME", options.name, "The scope's name: a-z, 0-9 and -");
+  set.add("--read PREFIX", options.read, "Satellites mirror the keys with this prefix")
+      .is_required = true;
+  set.add("--local-db N", options.local_databases,
+          "A database that each satellite may write to, and that never leaves it");
+  set.add("--upstream ADDRESS", options.upstreams,
+          "The HOST:PORT of a member that satellites connect to; by default, this member");
+  set.add_yes(options.has_yes);
+
+  Command command{"scopes", "Define which keys satellites get", R"(
+  starling satellites scopes
+  starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
+)"};
+  command.subcommands = {list, set};
+  command.has_default = true;
+  return command;
+}
+
+Command declare_satellite_invite() {
+  Command command{"invite", "Create an invitation for satellites", R"(
+  starling satellites invite shops --name s17       # for one host, valid for an hour
+  starling satellites invite shops --valid forever  # for any number of hosts
+  starling satellites invite --list
+  starling satellites invite --revoke 5d0c7e21a9b34f68
+
+The host runs starling join INVITATION, or reads it from the join setting under [peers]. Without
+--name, each host claims the name in its settings, which no other host may ever have used.
+
+An invitation works through any member. Keep it secret, because anyone who has it can read the
+scope. Expelling a member, or restoring the cluster from a backup, revokes all invitations.
+)"};
+  auto& options = command.runs<InviteSatellite>(invite_satellite);
+  command.add("[SCOPE]", options.scope, "The scope that the hosts get");
+  command.add("--name NAME", options.name, "Admit only one host, under this name");
+  command.add("--valid TIME", options.valid, "How long it is valid, or forever").default_value =
+      "1h";
+  command.add("--list", options.lists, "List the open invitations").excludes = {"SCOPE", "--name",
+                                                                                "--valid"};
+  command.add("--revoke ID", options.revoked, "Revoke an invitation, given by its id or in full")
+      .excludes = {"SCOPE", "--name", "--valid", "--list"};
+  return command;
+}
+
+Command declare_satellite_list() {
+  Command command{"list", "List the satellites and their states", R"(
+  starling satellites list
+  starling satellites list shops --plain | grep -w away
+
+  in sync   It is connected, and has held all keys of its scope within the last minute.
+  behind    It is connected, but is still downloading or cannot store everything.
+  away      It is not connected to any member that is alive.
+  removed   It is refused by all members.
+
+The state of a satellite that uses another member is that member's last report. It is usually
+less than a minute old.
+)"};
+  auto& options = command.runs<std::string>(list_satellites);
+  command.add("[SCOPE]", options, "List only the satellites of this scope");
+  return command;
+}
+
+Command declare_satellite_wait() {
+  Command command{"wait", "Wait until the connected satellites have all writes made so far", R"(
+  starling set price:4711 1.99 && starling satellites wait shops
+
+Waits for the writes that this member has, and for the satellites that are connected to it or
+have just lost their link. All others are named.
+
+Exits with 0 if every connected satellite has confirmed the writes, even if others are away.
+Exits with 1 after the timeout, or if satellites are connected to another member. In that case,
+run starling check, and then this command with --here on each of those members.
+)"};
+  auto& options = command.runs<AwaitSatellites>(await_satellites);
+  command.add("SCOPE", options.scope, "The scope whose satellites to wait for");
+  command.add("--timeout TIME", options.timeout, "How long to wait").default_value = "60s";
+  command.add("--here", options.is_only_here, "Ignore satellites that use another member");
+  return command;
+}
+
+Command declare_satellite_move() {
+  Command command{"move", "Move a satellite to another scope", R"(
+  starling satellites move s17 outlets
+
+The satellite downloads the keys that it gains, and deletes those that it loses. The new scope
+must have all local databases of the old one.
+)"};
+  auto& options = command.runs<ChangeSatellite>(move_satellite);
+  command.add("NAME", options.name, "The satellite");
+  command.add("SCOPE", options.scope, "Its new scope");
+  command.add_yes(options.has_yes);
+  return command;
+}
+
+Command declare_satellite_remove() {
+  Command command{"remove", "Disconnect a satellite permanently", R"(
+  starling satellites remove s17
+  starling satellites remove s17 --expel  # it was stolen
+
+The host keeps the data that it has. Each member refuses it as soon as it hears of the removal,
+so a member that is cut off serves it until then. The invitations for this name are revoked, and
+only a new one with --name can use the name again.
+)"};
+  auto& options = command.runs<ChangeSatellite>(remove_satellite);
+  command.add("NAME", options.name, "The satellite");
+  command.add("--expel", options.expels, "Also revoke the shared invitation that it used");
+  command.add_yes(options.has_yes);
+  return command;
+}
+
+}
+
+Command declare_satellites() {
+  Command command{"satellites", "Manage hosts that hold only some key prefixes", R"(
+  starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
+  starling satellites invite shops --name s17  # then, on that host: starling join INVITATION
+  starling satellites list
+  starling satellites wait shops
+
+A satellite is not a member. It mirrors only the prefixes of its scope, cannot change them, and
+works offline. No member waits for it. Run these commands on any member.
+)"};
+  command.subcommands = {declare_satellite_list(),   declare_scopes(),
+                         declare_satellite_invite(), declare_satellite_wait(),
+                         declare_satellite_move(),   declare_satellite_remove()};
+  return command;
+}
+
+}
