@@ -32,6 +32,7 @@ sub_layers(src/node api context overlay progress sync_replication "calls horizon
 sub_layers(src/resp protocol lua dispatch "data server operator")
 sub_layers(tools/starling format copy client commands assurance)
 sub_layers(src/replica cache state write "jobs merge")
+sub_layers(src/reports satellites)
 sub_layers(src/store encoding)
 
 # Each foreign library is linked to one folder, and only that folder's sources include it.

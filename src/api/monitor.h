@@ -157,8 +157,9 @@ struct Monitor {
   std::vector<RecentConflict> conflicts{};  // The newest first.
   std::vector<AssuranceLine> assurance{};
   std::optional<RulesSummary> rules{};
+  Omittable<SatelliteStatus> satellite{};  // Only on a satellite.
   STARLING_FIELDS(type, time_ms, node, findings, figures, counters, members, difference,
-                  horizon_held_by, rejoining, refused_peers, conflicts, assurance, rules)
+                  horizon_held_by, rejoining, refused_peers, conflicts, assurance, rules, satellite)
 };
 
 }

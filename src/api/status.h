@@ -2,9 +2,11 @@
 // The reports about one node: STARLING STATUS, METRICS, VERIFY and ADOPT. A stamp is given as
 // "<milliseconds>+<logical>", and a cut in seconds since 1970. Ids and digests are hexadecimal.
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -61,6 +63,35 @@ struct RestoredNode {
   STARLING_FIELDS(advice)
 };
 
+// How a satellite's read prefixes compare with those of its upstream.
+enum class MirrorState : std::uint8_t { offline, catching_up, incomplete, in_sync };
+constexpr auto spellings(MirrorState) {
+  return std::to_array<std::string_view>({"offline", "catching_up", "incomplete", "in_sync"});
+}
+
+// What a satellite reports about itself.
+struct SatelliteStatus {
+  Code<MirrorState> state{};
+  std::string why_not_in_sync{};       // A clause for people; empty if it is in sync.
+  bool needs_operator = false;         // It has no link, and waiting will not change that.
+  std::string refusal{};               // By a member: "removed", "copied", ..., or "none".
+  std::string name{};                  // Under which the members know it.
+  std::optional<std::string> scope{};  // Null until it has reached an upstream.
+  std::uint64_t database = 0;          // Of the prefixes.
+  std::vector<std::string> read{};
+  std::vector<std::string> loading{};  // The prefixes whose first download has not ended.
+  std::vector<std::uint64_t> local_databases{};
+  std::optional<std::string> upstream{};  // The name of the linked member.
+  std::string upstream_address{};         // Without a link, the one that was tried last.
+  // The time since the data was last known to equal the upstream's. Null: it never was.
+  std::optional<std::int64_t> data_age_ms{};
+  std::uint64_t records_stored = 0;  // Since the start.
+  STARLING_FIELDS(state, why_not_in_sync, needs_operator, refusal, name, scope, database, read,
+                  loading, local_databases, upstream, upstream_address, data_age_ms, records_stored)
+
+  bool is_in_sync() const { return state == MirrorState::in_sync; }
+};
+
 // The fields of a status that are not metrics.
 struct NodeState {
   std::string type = "status";
@@ -85,9 +116,11 @@ struct NodeState {
   Omittable<std::vector<AbsentHost>> absent{};
   Omittable<RestoredNode> restored{};
   std::vector<RefusedPeer> refused_peers{};
+  Omittable<SatelliteStatus> satellite{};  // Only on a satellite.
   STARLING_FIELDS(type, id, name, why_not_ready, refuses_writes, hlc, root, roster_hash, version,
                   first_sync, horizon, horizon_held_by, completeness, acknowledged, former_id,
-                  max_ttl, stalled, clock_problem, removed, absent, restored, refused_peers)
+                  max_ttl, stalled, clock_problem, removed, absent, restored, refused_peers,
+                  satellite)
 };
 
 // The gauges that the CLI reads. The daemon sends all that reports/catalogue.cc describes.
@@ -127,13 +160,17 @@ struct StatusGauges {
   std::uint64_t horizon_age_ms = 0;
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_used_bytes = 0;
+  std::uint64_t satellites_in_sync = 0;
+  std::uint64_t satellites_behind = 0;
+  std::uint64_t satellites_away = 0;
   STARLING_FIELDS(uptime_ms, ready, in_first_sync, frozen, current, rejoining, keys, elements,
                   tombstones, expired_records, expired_bytes, dead_bytes, keep_deletes_bytes,
                   keep_deletes_ms, tombstone_window_ms, leaves, cut, rescued_records,
                   rescued_unmarked, history_on, history_reach_ms, history_hourly_reach_ms,
                   history_daily_reach_ms, history_step_ms, history_bytes, history_gaps,
                   sessions_open, roster_members, members_alive, members_equal, members_not_compared,
-                  clock_lead_ms, horizon_age_ms, disk_free_bytes, disk_used_bytes)
+                  clock_lead_ms, horizon_age_ms, disk_free_bytes, disk_used_bytes,
+                  satellites_in_sync, satellites_behind, satellites_away)
 };
 
 // Likewise for the counters.

@@ -53,6 +53,13 @@ const char* reason_of(Refusal refusal) {
   return "overloaded";
 }
 
+// A prefix that is added later leaves a satellite ready. Otherwise one change of a scope would take
+// all its satellites out of service at once.
+bool awaits_first_download(const satellite::MirrorStatus& mirror) {
+  if (!mirror.scope) return true;
+  return !mirror.loading.empty() && mirror.loading.size() == mirror.scope->read.size();
+}
+
 }
 
 core::WallTime Node::time(core::Now now) {
@@ -78,6 +85,8 @@ Status Node::status(core::Now now, Members members) {
   // Only the verdict ends a catch-up: until then the node may still go back, and then repair.
   if (status.is_catching_up() && clock_guard_.is_off()) status.readiness = Readiness::clock_off;
   if (mirror() != nullptr) status.satellite = mirror()->status();
+  if (status.satellite && status.is_running() && awaits_first_download(*status.satellite))
+    status.readiness = Readiness::loading;
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();

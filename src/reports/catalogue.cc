@@ -18,6 +18,7 @@ using membership::MemberState;
 using node::Counters;
 using node::MemberStatus;
 using node::Status;
+using satellite::MirrorStatus;
 using Number = std::optional<double>;
 
 Number number(core::Duration value) { return std::chrono::duration<double>{value}.count(); }
@@ -112,6 +113,18 @@ Number of_voters(const Measurements& from) {
   return from.daemon.voters ? number(*from.daemon.voters.*field) : Number{};
 }
 
+template <std::uint64_t SatelliteMetrics::* field>
+Number of_satellites(const Measurements& from) {
+  return from.daemon.satellites ? number(*from.daemon.satellites.*field) : Number{};
+}
+template <auto direction>
+Number satellite_bytes(const Measurements& from) {
+  return from.daemon.satellites ? number(from.daemon.satellites->traffic.*direction) : Number{};
+}
+Number contested_names(const Measurements& from) {
+  return from.daemon.satellites ? number(from.daemon.satellites->contested.size()) : Number{};
+}
+
 template <auto member>
 Number of_own_pair(const Measurements& from) {
   return from.node.pairs.is_in_use() ? number(from.node.pairs.day.*member) : std::nullopt;
@@ -161,6 +174,18 @@ Number disk_free_ratio(const Measurements& from) {
 Number horizon_held(const Measurements& from) {
   return from.node.held_by ? number(from.node.held_by->held_for) : std::nullopt;
 }
+
+template <auto member>
+Number of_mirror(const Measurements& from) {
+  return from.node.satellite ? number(*from.node.satellite.*member) : Number{};
+}
+template <auto holds>
+Number mirror_that(const Measurements& from) {
+  return from.node.satellite ? number(holds(*from.node.satellite)) : Number{};
+}
+bool has_link(const MirrorStatus& mirror) { return mirror.state != MirrorStatus::State::offline; }
+bool is_in_sync(const MirrorStatus& mirror) { return mirror.state == MirrorStatus::State::in_sync; }
+std::size_t prefixes_loading(const MirrorStatus& mirror) { return mirror.loading.size(); }
 
 // ---- ways to write a row
 
@@ -375,6 +400,28 @@ constexpr Metric all_metrics[] = {
         "clock_confirmed", Unit::flag,
         "1 if another member has confirmed this node's time since the last restart or clock jump.",
         status<&Status::is_clock_confirmed>),
+
+    // A satellite and its upstream.
+    gauge("upstream_linked", Unit::flag, "On a satellite: 1 while it has a link to a member.",
+          mirror_that<has_link>),
+    gauge("upstream_in_sync", Unit::flag,
+          "On a satellite: 1 if its upstream has confirmed within 45 seconds that it has all "
+          "changes.",
+          mirror_that<is_in_sync>),
+    gauge("upstream_data_age", Unit::duration,
+          "On a satellite: time since its data was last known to equal the upstream's.",
+          of_mirror<&MirrorStatus::data_age>),
+    gauge("upstream_prefixes_loading", Unit::count,
+          "On a satellite: prefixes whose first download has not finished.",
+          mirror_that<prefixes_loading>),
+    total("upstream_comparisons", "On a satellite: comparisons of its prefixes with an upstream.",
+          of_mirror<&MirrorStatus::comparisons>),
+    total("upstream_records_stored", {"upstream_records", "result=stored"},
+          "On a satellite: records downloaded, and records removed because the upstream no longer "
+          "has them.",
+          of_mirror<&MirrorStatus::records_stored>),
+    total("upstream_records_removed", {"upstream_records", "result=removed"}, "",
+          of_mirror<&MirrorStatus::records_removed>),
 
     // The horizon.
     gauge("horizon_age", Unit::duration,
@@ -600,6 +647,36 @@ constexpr Metric all_metrics[] = {
     gauge("voters_records_ignored", Unit::count,
           "Invalid ballots and decisions ignored since startup.",
           of_voters<&VoterMetrics::records_ignored>),
+
+    // A member's view of the satellites.
+    gauge("satellites_in_sync", Unit::count, {"satellites", "state=in_sync"},
+          "Satellites of the whole cluster. Those that are in sync or behind are connected to a "
+          "member.",
+          of_satellites<&SatelliteMetrics::in_sync>),
+    gauge("satellites_behind", Unit::count, {"satellites", "state=behind"}, "",
+          of_satellites<&SatelliteMetrics::behind>),
+    gauge("satellites_away", Unit::count, {"satellites", "state=away"}, "",
+          of_satellites<&SatelliteMetrics::away>),
+    gauge("satellites_removed", Unit::count, {"satellites", "state=removed"}, "",
+          of_satellites<&SatelliteMetrics::removed>),
+    gauge("satellite_names_contested", Unit::count,
+          "Satellite names that two hosts have claimed concurrently. The later host is refused.",
+          contested_names),
+    gauge("satellite_links", Unit::count, "Satellites that are connected to this member.",
+          of_satellites<&SatelliteMetrics::links>),
+    total("satellite_bytes_in", {"satellite_bytes", "direction=in"},
+          "Bytes that this member has exchanged with satellites, including IP headers.",
+          satellite_bytes<&Traffic::in>),
+    total("satellite_bytes_out", {"satellite_bytes", "direction=out"}, "",
+          satellite_bytes<&Traffic::out>),
+    total("satellites_refused", {"satellites_rejected", "reason=refused"},
+          "Connections of satellites that this member has refused, postponed because too many "
+          "arrived together, or ended because of an invalid message.",
+          of_satellites<&SatelliteMetrics::refused>),
+    total("satellites_postponed", {"satellites_rejected", "reason=postponed"}, "",
+          of_satellites<&SatelliteMetrics::postponed>),
+    total("satellites_invalid", {"satellites_rejected", "reason=invalid"}, "",
+          of_satellites<&SatelliteMetrics::violations>),
 
     // Anchors.
     gauge("anchor_hours", Unit::count,

@@ -36,6 +36,10 @@ struct Metric {
   // Returns nullopt if the value is unknown or does not currently apply.
   std::optional<double> (*read)(const Measurements&);
 
+  // Only the status of a satellite has the metrics about an upstream.
+  bool applies_to(const Measurements& from) const {
+    return from.node.satellite || !name.starts_with("upstream_");
+  }
   // "uptime_ms", "counters.rumours_sent": where to find the metric in the JSON of STARLING STATUS.
   std::string path() const;
   // "starling_uptime_seconds", "starling_rumours_total"

@@ -15,6 +15,7 @@
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "reports/pairs.h"
+#include "reports/satellites/own_state.h"
 #include "stability/date.h"
 
 namespace starling::reports {
@@ -586,6 +587,10 @@ std::string assumed_error_text(const Status& status) {
 
 std::optional<Finding> clock(const Facts& facts) {
   const auto& status = facts.node;
+  if (status.satellite) {
+    if (auto found = upstream_clock_finding(status); found && found->level == Level::failure)
+      return found;
+  }
   if (const auto* const member = status.member_apart()) {
     const auto& gap = *member->clock_gap;
     const auto name = called(*member, status);
@@ -610,6 +615,7 @@ std::optional<Finding> clock(const Facts& facts) {
                    "let this host reach its time server, or a member that has one"};
   }
   const auto judged = judge(Check::clock, facts);
+  if (status.satellite) return upstream_clock_finding(status);
   if (status.members.size() <= 1)
     return Finding{"clock", Level::ok, "no other clock to compare with"};
   if (!judged.about) return std::nullopt;
@@ -645,6 +651,10 @@ bool would_purge_make_space(const Status& status) {
 }
 
 std::string advice_about_disk(const Status& status) {
+  if (status.satellite) {
+    return "delete other files from the disk that holds data_dir, or keys from the local "
+           "databases; or remove prefixes from the scope, on a member";
+  }
   if (!would_purge_make_space(status)) {
     return "delete other files from the disk that holds data_dir, or delete keys (starling del "
            "KEY); drain queues and streams instead of deleting them: see \"The disk is full\" in "
@@ -940,6 +950,22 @@ void stale_preferences(const policy::Precedents& precedents, const Status& statu
   }
 }
 
+// Its roster has only itself, so the findings about members would all pass without evidence.
+Findings findings_of_satellite(const Measurements& from, core::Now now) {
+  const auto facts = from.facts(now.wall);
+  Findings findings{writes(from.node)};
+  add_mirror_findings(from.node, *from.daemon.upstream, findings);
+  for (const auto& finding :
+       {clock(facts), disk(facts, from.daemon.data_dir), data_permissions(from)}) {
+    if (finding) findings.push_back(*finding);
+  }
+  findings.insert(findings.end(), {memory(facts), certificate(from, now), integrity(from)});
+  if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
+  if (!from.daemon.unsupported.empty())
+    findings.push_back(unsupported_commands(from.daemon.unsupported));
+  return findings;
+}
+
 }
 
 std::string impostor_text(const std::string& denying_seed) {
@@ -988,6 +1014,7 @@ std::vector<core::Cut> lost_points(const node::HistoryStatus& status) {
 }
 
 std::vector<Finding> findings_of(const Measurements& from, const Sights& sights, core::Now now) {
+  if (from.is_satellite()) return findings_of_satellite(from, now);
   const auto& status = from.node;
   const auto facts = from.facts(now.wall);
   Findings findings{writes(status)};
@@ -1032,6 +1059,7 @@ std::vector<Finding> findings_of(const Measurements& from, const Sights& sights,
   add_queue_findings(from, now.instant, findings);
   if (from.daemon.voters && !from.daemon.is_restored)
     findings.push_back(voters(*from.daemon.voters, facts));
+  if (from.daemon.satellites) findings.push_back(satellites_finding(*from.daemon.satellites));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {
     findings.push_back({"history", Level::warning,

@@ -12,6 +12,7 @@
 #include "reports/catalogue.h"
 #include "reports/findings.h"
 #include "reports/json_parts.h"
+#include "reports/satellites/own_state.h"
 
 namespace starling::reports {
 namespace {
@@ -65,6 +66,10 @@ std::string why_unequal(const node::MemberStatus& member) {
   if (member.differs) return "differs";
   if (!member.equal_at) return "not compared yet";
   return member.is_outdated ? "not compared" : "";
+}
+
+bool is_mirror_in_sync(const node::Status& status) {
+  return status.satellite && status.satellite->state == satellite::MirrorStatus::State::in_sync;
 }
 
 api::SurveyAnswer survey_answer_of(const node::MemberMetrics& metrics) {
@@ -156,10 +161,16 @@ std::optional<api::HorizonHolder> holder_of(const node::Status& status) {
                             .advice = advice_about_holder(status)};
 }
 
+std::optional<api::SatelliteStatus> satellite_of(const Measurements& from) {
+  if (!from.is_satellite()) return std::nullopt;
+  return satellite_status(from.node, *from.daemon.upstream);
+}
+
 Json gauges(const Measurements& from) {
   Json json = Json::object();
   for (const auto& metric : catalogue()) {
-    if (!metric.is_counter) json[metric.path()] = api::encode(value_of(metric, from));
+    if (!metric.is_counter && metric.applies_to(from))
+      json[metric.path()] = api::encode(value_of(metric, from));
   }
   return json;
 }
@@ -167,7 +178,8 @@ Json gauges(const Measurements& from) {
 Json counters(const Measurements& from) {
   Json json = Json::object();
   for (const auto& metric : catalogue()) {
-    if (metric.is_counter) json[metric.name] = api::encode(value_of(metric, from));
+    if (metric.is_counter && metric.applies_to(from))
+      json[metric.name] = api::encode(value_of(metric, from));
   }
   return json;
 }
@@ -186,7 +198,8 @@ std::string status_json(const Measurements& from) {
                        .completeness = text_of(status.completeness),
                        .acknowledged = status.acknowledged.second,
                        .max_ttl = max_ttls_of(status),
-                       .refused_peers = refused_peers_of(status)};
+                       .refused_peers = refused_peers_of(status),
+                       .satellite = satellite_of(from)};
   if (status.root) {
     const auto& digest = status.root->digest;
     state.root = {.count = status.root->count,
@@ -245,6 +258,11 @@ std::string members_json(const Measurements& from) {
 
 std::string check_json(const node::Status& status) {
   api::SyncCheck check{.cut = status.cut.second, .frozen = status.is_frozen};
+  if (status.satellite) {
+    check.others = 1;
+    if (!is_mirror_in_sync(status))
+      check.unequal.push_back({.name = "upstream", .why = "not in sync"});
+  }
   for (const auto& member : status.members) {
     if (member.is_self) continue;
     ++check.others;
@@ -263,7 +281,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
     return Json{{"check", name}, {"ok", is_ok}, {"reason", is_ok ? "" : reason}};
   };
   const auto caught_up = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
-  const Json checks = {
+  Json checks = {
       check("store", is_alive, "the store is not responding"),
       check("index", status.is_ready(), status.why_not_ready()),
       check("writes", status.refuses_writes.empty(), status.refuses_writes),
@@ -274,6 +292,10 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
       check("rescue", status.rescued_records == 0,
             "records need your decision: see starling conflicts rescue list"),
       check("running", !is_draining, "draining")};
+  if (status.satellite) {
+    checks.push_back(
+        check("upstream", is_mirror_in_sync(status), "not in sync: see starling doctor"));
+  }
   return dump({{"type", "health"},
                {"ready", status.is_ready() && !is_draining},
                {"checks", checks},

@@ -47,6 +47,8 @@ api::Member member_of(const node::MemberStatus& member);
 api::Member member_of(const node::MemberStatus& member, const Daemon& daemon);
 std::vector<api::RefusedPeer> refused_peers_of(const node::Status& status);
 std::optional<api::HorizonHolder> holder_of(const node::Status& status);
+// None on a member.
+std::optional<api::SatelliteStatus> satellite_of(const Measurements& from);
 // Every metric that is not a counter, by its path.
 Json gauges(const Measurements& from);
 // Every counter, by its name.

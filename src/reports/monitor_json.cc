@@ -186,7 +186,8 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
                       .rejoining = node.is_joiner,
                       .refused_peers = refused_peers_of(node),
                       .conflicts = recent_conflicts(sights, names_of(node)),
-                      .assurance = assurance_lines(from)};
+                      .assurance = assurance_lines(from),
+                      .satellite = satellite_of(from)};
   report.difference = largest_difference(report.members, sights);
   if (sights.rules != nullptr) report.rules = rules_summary(*sights.rules, now.instant);
   if (names == KeyNames::hidden) {

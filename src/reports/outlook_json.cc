@@ -111,6 +111,7 @@ std::vector<api::AssuranceLine> assurance_lines(const Measurements& from) {
         share(pairs->coherence_least) + " / " + share(pairs->coherence_median));
     add("Times alone, 24 h", std::to_string(pairs->times_alone));
   }
+  if (const auto& satellites = from.daemon.satellites) add("Satellites", states_text(*satellites));
   if (const auto& anchors = from.daemon.anchors) {
     add("Hours confirmed", fmt::format("{} / {}", anchors->confirmed, anchors->hours));
     add("Hours disputed by witnesses", std::to_string(anchors->disputed));

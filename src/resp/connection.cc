@@ -407,9 +407,9 @@ void Connection::note_command() {
 // The row of the command. `error` is set if the command is unknown or not allowed now.
 const Command* Connection::resolve(const Arguments& arguments, std::string& error) {
   const auto& transaction = session_.transaction;
+  const auto database = transaction ? transaction->database : session_.database;
   const auto [command, has_arity, denial] =
-      look_up(arguments, service_.settings, session_.user.get(),
-              transaction ? transaction->database : session_.database, session_.last_command);
+      look_up(arguments, service_.settings, session_.user.get(), database, session_.last_command);
   if (command == nullptr) {
     const auto* const first = find_command(arguments[0]);
     const bool is_container =
@@ -435,6 +435,8 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& erro
     error = texts::only_listening(command->name);
   } else if (!command->has(flag_loading) && service_.world.is_loading()) {
     error = text_of(node::Refused{node::Refusal::first_sync});
+  } else if (service_.is_satellite) {
+    error = satellite_refusal(service_.world, *command, arguments, database);
   }
   return command;
 }

@@ -311,6 +311,21 @@ def states(browser, server):
         clean(page)
         page.close()
 
+    with checks.case("a satellite shows its upstream and its scope instead of members, and says when it has no link"):
+        satellite = {"state": "in_sync", "name": "s17", "scope": "shops", "read": ["price:"], "loading": [], "local_databases": [1],
+                     "upstream": "office", "upstream_address": "10.0.0.1:7381", "data_age_ms": 3000}
+        server.answers["monitor"] = monitor([], satellite=satellite)
+        page = browser.open(server.url)
+        page.wait(heading("edge-a is in sync with office"))
+        contains(page.text(), "scope shops", "price:", "10.0.0.1:7381")
+        assert "ember" not in page.text(), page.text()
+        server.answers["monitor"] = monitor([], satellite=satellite | {"state": "offline", "upstream": None}, findings=[
+            {"topic": "upstream", "level": "failure", "text": "no link to 10.0.0.1:7381", "fix": "check this host's network"}])
+        page.wait(heading("no link to 10.0.0.1:7381"))
+        contains(page.text(), "not connected", "check this host's network")
+        clean(page)
+        page.close()
+
 
 def many(browser, server):
     server.answers.update(monitor=large(), members=report_of_members(1250))

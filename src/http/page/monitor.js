@@ -395,7 +395,8 @@ function of_rules(rules) {
 
 // The page looks at members and data itself. All else the node says in the sentences of `starling doctor`.
 function of_doctor(monitor) {
-  const own = new Set(["node", "member", "data", "refused", "sync", "replication", "rescue", "conflicts"]);
+  const own = new Set(monitor.satellite ? ["node"]
+    : ["node", "member", "data", "refused", "sync", "replication", "rescue", "conflicts"]);
   return list(monitor.findings).filter(found => text(found.level) && found.level !== "ok" && !own.has(found.topic))
     .map(found => ({level: found.level === "failure" ? bad : warning, kind: `doctor ${found.topic}`,
                     title: escaped(text(found.text) ?? "?"), more: escaped(text(found.fix) ?? ""), commands: []}));
@@ -437,6 +438,11 @@ function all_well(monitor) {
   const others = others_of(members);
   const here = name_of(object(monitor.node));
   const equal = number(members.equal);
+  if (monitor.satellite) {
+    const {state, upstream} = object(monitor.satellite);
+    return state === "in_sync" ? {level: remark, kind: "equal", title: `${here} is in sync with ${shown(upstream)}`, commands: []}
+      : {level: notice, kind: "unknown", title: `${here} is not confirmed to be in sync`, commands: [["starling check"]]};
+  }
   if (others === 0) return {level: remark, kind: "alone", title: `${here} is the only member`,
     commands: [["starling invite", "prints an invitation for another host"]]};
   if (equal === null || equal < others) return {level: notice, kind: "some equal",
@@ -484,7 +490,20 @@ function say(first, monitor) {
   at("spoken").textContent = words;
 }
 
+function satellite_view(satellite) {
+  const words = values => Array.isArray(values) && values.length > 0 ? escaped(values.join(", ")) : null;
+  const loading = words(satellite.loading);
+  return facts([
+    ["Satellite", shown(satellite.name), `scope ${shown(satellite.scope)}`],
+    ["Upstream", escaped(text(satellite.upstream) ?? "not connected"), escaped(text(satellite.upstream_address) ?? "")],
+    ["Last in sync", satellite.data_age_ms === null ? "never" : ago(satellite.data_age_ms)],
+    ["Prefixes", words(satellite.read) ?? "none", loading && `loading ${loading}`],
+    ["Local databases", words(satellite.local_databases) ?? "none"],
+  ]);
+}
+
 function metrics_view(monitor) {
+  if (monitor.satellite) return satellite_view(object(monitor.satellite));
   const metrics = object(monitor.figures);
   const members = object(monitor.members);
   const others = others_of(members);
@@ -508,14 +527,17 @@ function node_view(monitor) {
   const metrics = object(monitor.figures);
   const held = object(monitor.horizon_held_by);
   const holder = text(held.name) || text(held.id) ? link(held) : "no member";
-  return [make("h2", null, "This node"), facts([
-    ["Keys", count(metrics.keys),
-     (metrics.elements > 0 ? `${count(metrics.elements)} elements, ` : "") + `${count(metrics.tombstones)} deletes kept`],
+  const of_members = [
     ["Purge waiting for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
     metrics.history_on === false ? ["History covers", "off"]
       : ["History covers", age(metrics.history_daily_reach_ms), `${age(metrics.history_reach_ms)} at 1 s resolution`],
     ["Conflicts, last hour", count(metrics.conflicts_last_hour)],
     ["Open repair sessions", count(metrics.sessions_open)],
+  ];
+  return [make("h2", null, "This node"), facts([
+    ["Keys", count(metrics.keys),
+     (metrics.elements > 0 ? `${count(metrics.elements)} elements, ` : "") + `${count(metrics.tombstones)} deletes kept`],
+    ...(monitor.satellite ? [] : of_members),
     metrics.metered_links > 0 && ["Metered traffic per month", monthly_text(metrics.metered_monthly_bytes),
                                   plural(metrics.metered_links, "link", "links")],
     ["Disk free", percent(metrics.disk_free_ratio)],
@@ -574,6 +596,7 @@ function traffic_view(member) {
 }
 
 function members_view(monitor) {
+  if (monitor.satellite) return null;
   const members = object(monitor.members);
   const worst = list(members.worst);
   const all = object(monitor.difference);
@@ -830,7 +853,8 @@ function shade_gaps(times, rows, colour) {
 function draw_history() {
   const history = object(seen.history);
   const times = times_of(history);
-  at("history").hidden = times.length < 2 || !window.Dygraph;
+  // The charts are about replication between members.
+  at("history").hidden = times.length < 2 || !window.Dygraph || Boolean(object(seen.monitor).satellite);
   if (at("history").hidden || at("overview").hidden) return;
   const style = getComputedStyle(document.documentElement);
   const colour = name => style.getPropertyValue(`--${name}`).trim();

@@ -20,6 +20,13 @@ std::string progress_text(const FirstSyncProgress& progress) {
                      100 * records / *expected);
 }
 
+std::string first_download_text(const satellite::MirrorStatus& mirror) {
+  if (!mirror.scope) return "it has not reached an upstream yet";
+  if (mirror.state == satellite::MirrorStatus::State::offline)
+    return "its first download is waiting for an upstream";
+  return fmt::format("its first download is running: {} records so far", mirror.records_stored);
+}
+
 }
 
 std::string span_text(std::int64_t ms) {
@@ -66,6 +73,7 @@ std::string Status::why_not_ready() const {
     case Readiness::starting:
       return is_index_loaded ? "no member has responded yet" : "it is opening its store";
     case Readiness::loading:
+      if (satellite) return first_download_text(*satellite);
       if (awaits_cluster()) return "it is " + first_sync_text();
       return "its first sync is running: " + first_sync_text();
     case Readiness::searching:

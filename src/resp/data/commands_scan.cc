@@ -386,7 +386,8 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply, 
   ArgumentReader in{request.arguments, 1};
   if (in.has_more() && !in.accept_last("sync") && !in.accept_last("async"))
     return refuse(reply, texts::syntax);
-  if (!caller.service.settings.allow_flush) {
+  // On a satellite, this is a local database, so no other host loses anything.
+  if (!caller.service.settings.allow_flush && !caller.service.is_satellite) {
     if (!is_one)
       return refuse(reply, "ERR FLUSHALL is disabled; set resp.allow_flush to enable it");
     if (caller.service.world.status().max_ttl_seconds[request.database] == 0) {

@@ -84,6 +84,8 @@ std::optional<PopOptions> parse_multiple_pop(DataCall& call, Type type) {
 }
 
 bool may_pop(DataCall& call, const PopOptions& options) {
+  // A satellite can pop only in its local databases, which no other host has.
+  if (call.service.is_satellite) return reserve_space_for_job(call);
   for (auto at = options.first_key; at < options.end_of_keys; ++at) {
     note_queue(call, at);
     if (call.service.settings.pops.covers(call.request.database, call.argument(at))) continue;

@@ -76,8 +76,6 @@ std::vector<std::string_view> derive_categories(const Command& command) {
 
 // ---- what a command needs -----------------------------------------------------------------------
 
-enum class KeyUse : std::uint8_t { read, write, both };
-
 // Their replies do not show what the key held. So the right to write is enough, as in Redis.
 constexpr std::string_view blind_writes =
     " append mset msetnx psetex set setex setnx setrange"
@@ -89,8 +87,7 @@ constexpr std::string_view blind_writes =
     " xgroup|destroy xgroup|setid xsetid xtrim ";
 constexpr std::string_view transfers = " blmove brpoplpush lmove rename renamenx rpoplpush smove ";
 
-// The uses of the first key, and of all further keys.
-std::pair<KeyUse, KeyUse> key_uses_of(const Command& command) {
+std::pair<KeyUse, KeyUse> derive_key_uses(const Command& command) {
   const auto name = command.name;
   if (!command.has(flag_write) || name.starts_with("georadius"))
     return {KeyUse::read, KeyUse::read};
@@ -218,7 +215,7 @@ const CommandNeeds& needs_of(const Command& command) {
     for (const auto& row : command_table()) {
       const auto names = derive_categories(row);
       const bool uses_database = row.keys.first != 0 || names[0] == "read" || names[0] == "write";
-      needs.push_back({names, uses_database, key_uses_of(row), further_needs_of(row)});
+      needs.push_back({names, uses_database, derive_key_uses(row), further_needs_of(row)});
     }
     return needs;
   }();
@@ -267,6 +264,8 @@ std::span<const std::string_view> categories_of(const Command& command) {
 bool is_in_category(const Command& command, std::string_view name) {
   return std::ranges::contains(categories_of(command), name);
 }
+
+std::pair<KeyUse, KeyUse> key_uses_of(const Command& command) { return needs_of(command).key_uses; }
 
 std::string Denial::text(const User& user) const {
   const auto begin = "User " + user.name + " has no permissions to ";

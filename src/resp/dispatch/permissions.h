@@ -4,7 +4,7 @@
 //
 // Required permissions are derived from the command table, so new commands are safe by default: a
 // write command needs read and write access to each key, and a STARLING subcommand is restricted to
-// administrators.
+// administrators. On a satellite, the scope restricts all users further (satellite_rules.cc).
 
 #include <cstdint>
 #include <deque>
@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "core/bytes.h"
 #include "core/time.h"
@@ -19,6 +20,7 @@
 
 namespace starling::resp {
 
+class World;
 struct Command;
 struct RespSettings;
 struct Session;
@@ -28,6 +30,10 @@ std::span<const std::string_view> all_categories();
 bool is_category(std::string_view name);
 std::span<const std::string_view> categories_of(const Command& command);
 bool is_in_category(const Command& command, std::string_view name);
+
+enum class KeyUse : std::uint8_t { read, write, both };
+// The uses of the first key, and of all further keys.
+std::pair<KeyUse, KeyUse> key_uses_of(const Command& command);
 
 struct Denial {
   enum class Reason : std::uint8_t { command, key, all_keys, channel, database, password };
@@ -50,6 +56,11 @@ struct Lookup {
 // the search if it is the right one.
 Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings, const User* user,
                core::Space database, const Command* guess = nullptr);
+
+// The error with which a satellite refuses this command now; empty: it may run. `words` must have
+// the command's arity.
+std::string satellite_refusal(const World& world, const Command& command,
+                              std::span<const core::Bytes> words, core::Space database);
 
 // Whether an authenticated client may run those commands with flag_operator that its rules allow.
 bool is_operator(const Session& session, const RespSettings& settings);

@@ -35,6 +35,15 @@ bool has_too_large_element(const Arguments& arguments) {
   return false;
 }
 
+// The scope may have changed while the command was queued, blocked or waiting for the disk. True:
+// an error has been written.
+[[gnu::noinline]] bool has_left_scope(const Request& request, Service& service, Reply& reply) {
+  const auto refusal =
+      satellite_refusal(service.world, *request.command, request.arguments, request.database);
+  if (!refusal.empty()) reply.error(refusal);
+  return !refusal.empty();
+}
+
 }
 
 void DataCall::count_lookup(bool is_found) {
@@ -160,6 +169,7 @@ ports::Want want_of(const Request& request) {
 
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
          const core::Bytes* key, PartBudget* budget) {
+  if (service.is_satellite && has_left_scope(request, service, reply)) return true;
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
   if (request.tracked_for.value != 0 && request.command->has(flag_readonly)) {

@@ -157,6 +157,7 @@ class Service {
   RespSettings settings;
   World& world;
   Administration& administration;
+  bool is_satellite = world.is_satellite();  // Each command asks.
   // Gives an answer to the connection of the client, if it is still there.
   std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
   // Whether the client has closed its socket, even if that has not been read yet.

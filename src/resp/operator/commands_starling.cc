@@ -213,6 +213,11 @@ void starling_ack(Caller caller, const Request& request, Reply& reply) {
       names, [&](std::string_view one) { return core::equals_ignoring_case(asked, one); });
   if (name == names.end() || words.size() > 4) return reply.error(texts::syntax);
   const auto ack = static_cast<node::Ack>(name - names.begin());
+  if (node::needs_second_host(ack) && caller.service.is_satellite) {
+    return reply.error(
+        "ERR this host is a satellite, so no second host can confirm its writes; use STARLING ACK "
+        "DURABLE");
+  }
   if (ack == node::Ack::two_sites && !caller.service.settings.has_site) {
     return reply.error(
         "ERR this node has no site: set [peers] site and restart it, or use STARLING ACK 2");

@@ -138,9 +138,17 @@ class AwaitOperation final : public AskingOperation {
   // Empty if waiting longer may help.
   std::string cause(const char* without_stall = "") const {
     const auto status = service_.world.status();
+    if (status.satellite) return cause_on_satellite(*status.satellite);
     if (const auto clock = status.clock_text(); !clock.empty()) return "; " + clock;
     const auto stall = status.stall_text();
     return stall.empty() ? without_stall : "; it " + stall;
+  }
+
+  static std::string cause_on_satellite(const satellite::MirrorStatus& mirror) {
+    using enum satellite::MirrorStatus::State;
+    if (mirror.state == offline) return "; it has no link to an upstream";
+    if (mirror.state == incomplete) return "; its copy is incomplete, see starling doctor";
+    return mirror.is_loading() ? "; it is downloading a prefix" : "";
   }
 
   const Session& session_;
@@ -155,7 +163,9 @@ std::unique_ptr<Operation> wait(Caller caller, Request& request, Reply& reply) {
   if (!peers) return refuse(reply, texts::not_an_integer);
   const auto deadline = deadline_of_wait(caller, request.arguments[2]);
   if (!deadline) return refuse(reply, deadline.error());
-  const auto asked = static_cast<std::uint64_t>(std::max<std::int64_t>(*peers, 0));
+  // No other host will ever hold a satellite's writes, so waiting would not change the answer.
+  const auto asked =
+      caller.service.is_satellite || *peers < 0 ? 0 : static_cast<std::uint64_t>(*peers);
   return std::make_unique<WaitOperation>(caller, asked, *deadline);
 }
 
@@ -164,6 +174,13 @@ std::unique_ptr<Operation> starling_await(Caller caller, Request& request, Reply
   if (prefix.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
   const auto deadline = deadline_of_wait(caller, request.arguments[3]);
   if (!deadline) return refuse(reply, deadline.error());
+  const auto& service = caller.service;
+  // A local database has no other writers.
+  if (service.is_satellite &&
+      service.world.access_to(request.database, prefix) == satellite::Access::full) {
+    reply.ok();
+    return nullptr;
+  }
   return std::make_unique<AwaitOperation>(caller, core::range_of_prefix(prefix, request.database),
                                           *deadline);
 }

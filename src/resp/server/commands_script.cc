@@ -59,6 +59,7 @@ class CommandsOfScript final : public ScriptCommands {
       reply.error(error);
       return std::nullopt;
     }
+    if (auto refusal = scope_refusal(request)) return refusal;
     if (auto limit = limit_reached_by(request); !limit.empty()) return limit;
     if (call_.service.subscriptions.has_monitors()) show_to_monitors(call_.service, request, "lua");
     if (command->has(flag_lists_keys)) return list_keys(request, reply, steps);
@@ -99,6 +100,15 @@ class CommandsOfScript final : public ScriptCommands {
     const auto& user = *call_.request.user;
     call_.service.denials.note({denial, user.name, "lua"}, call_.service.world.now().wall);
     return "NOPERM " + denial.text(user);
+  }
+
+  // As a denial, it stops the script.
+  std::optional<std::string> scope_refusal(const Request& request) const {
+    if (!call_.service.is_satellite) return std::nullopt;
+    const auto refusal = satellite_refusal(call_.service.world, *request.command, request.arguments,
+                                           request.database);
+    if (refusal.empty()) return std::nullopt;
+    return call_.records.has_cache_misses() ? "" : refusal;
   }
 
   std::optional<std::string> list_keys(Request& request, Reply& reply, std::uint64_t& steps) {

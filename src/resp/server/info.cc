@@ -85,6 +85,7 @@ std::string_view loading_reason(const node::Status& status) {
   if (status.is_serving()) return "";
   if (status.readiness == node::Readiness::stopping) return "stopping";
   if (!status.is_index_loaded) return "opening_store";
+  if (status.satellite) return status.satellite->scope ? "first_download" : "waiting_for_upstream";
   if (!status.is_running() || status.roster_members == 1) return "waiting_for_cluster";
   return "first_sync";
 }
@@ -94,8 +95,8 @@ void persistence(Section section, Service&, const reports::Measurements& from) {
   if (const auto reason = loading_reason(from.node); !reason.empty())
     section.add("loading_reason", reason);
   section.add("async_loading", 0);
-  const auto loaded =
-      from.node.first_sync ? from.node.first_sync->records : from.node.records_loaded;
+  auto loaded = from.node.first_sync ? from.node.first_sync->records : from.node.records_loaded;
+  if (from.node.satellite) loaded += from.node.satellite->records_stored;
   section.add("loading_loaded_keys", from.node.is_serving() ? 0 : loaded);
   section.add("aof_enabled", 1);
   section.add("unsynced_bytes", from.node.unsynced_bytes);
@@ -179,6 +180,8 @@ void starling(Section section, Service&, const reports::Measurements& from) {
   section.add("node_id", core::to_text(status.id));
   section.add("node_name", status.name);
   section.add("refuses_writes", status.refuses_writes);
+  if (status.satellite && status.satellite->scope)
+    section.add("satellite_scope", status.satellite->scope->name);
   section.add("horizon_ms", status.horizon.ms());
   section.add("horizon_held_by", status.held_by ? status.held_by->name : "");
   if (status.root) {  // With a sign, because some digests look like numbers.

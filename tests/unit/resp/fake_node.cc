@@ -13,6 +13,15 @@ namespace starling::resp::testing {
 FakeNode::FakeNode() = default;
 FakeNode::~FakeNode() = default;
 
+satellite::Access FakeWorld::access_to(core::Space database, core::BytesView key) const {
+  using enum satellite::Access;
+  if (!node_.scope) return no_scope;
+  if (node_.scope->local_databases[database]) return full;
+  const auto prefix = node_.scope->prefix_of(core::encode_key(key, database));
+  if (!prefix) return none;
+  return node_.loading_prefixes.contains(node_.scope->read[*prefix]) ? loading : read_only;
+}
+
 core::Now FakeWorld::now() const {
   return {core::Instant{core::Duration{node_.now * 1'000'000}},
           core::WallTime{static_cast<std::int64_t>(node_.now - node_.lead_ms)}};
@@ -43,6 +52,8 @@ void FakeWorld::carry_out(const node::ReplyTo& reply_to, const AdminRequest& req
     }
     std::string operator()(const policy::VoteOrder& one) { return "VOTE " + one.hash; }
     std::string operator()(const TokenCommand&) { return "TOKEN"; }
+    std::string operator()(const SatelliteOrder&) { return "SATELLITES"; }
+    std::string operator()(const SatelliteJoinRequest&) { return "ENROL"; }
   };
   node_.say(reply_to.answer, std::visit(Describe{}, request));
 }

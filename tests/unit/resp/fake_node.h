@@ -39,6 +39,9 @@ class FakeNode final : public node::RecordAccess {
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
+  // For a satellite, which also needs Service::is_satellite.
+  std::optional<satellite::Scope> scope;
+  std::set<core::Bytes> loading_prefixes;
   reports::Daemon daemon;
   std::vector<node::LocalReply> comparison;  // The replies to a LocalCompare.
   node::LocalReply why = node::WhyReport{};  // The reply to a LocalWhy; the key is added.
@@ -153,6 +156,8 @@ class FakeWorld : public World, public Administration {
   std::optional<node::Ran> run(node::LocalCall& call) override;
   bool is_loading() const override { return node_.is_loading; }
   bool has_caught_up() const override { return node_.has_caught_up; }
+  const satellite::Scope* scope() const override { return node_.scope ? &*node_.scope : nullptr; }
+  satellite::Access access_to(core::Space database, core::BytesView key) const override;
   core::Now now() const override;
   node::Status status() const override { return node_.status; }
   reports::Measurements measure() const override { return {node_.status, node_.daemon}; }

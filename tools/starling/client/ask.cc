@@ -20,7 +20,12 @@ Failure with_loading_reason(Failure failed, const Access& access) {
   const auto status = call<api::Status>(access, {"STARLING", "STATUS"});
   if (!status) return failed;
   const auto& reason = status->ready ? status->refuses_writes : status->why_not_ready;
-  if (!reason.empty()) failed.what = "the node is not ready: " + escaped(reason);
+  if (!reason.empty()) {
+    failed.what = "the node is not ready: " + escaped(reason);
+  } else if (status->satellite && !status->satellite->loading.empty()) {
+    failed.what = "this satellite has not finished downloading the keys under '" +
+                  escaped(text::join(status->satellite->loading, "', '")) + "'";
+  }
   return failed;
 }
 

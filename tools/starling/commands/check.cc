@@ -17,6 +17,7 @@
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -142,9 +143,8 @@ bool seeks_cluster(const api::Status& status) {
 // Members are compared one by one. This node may have been equal to one of them, and then have got
 // a record from another that the first still lacks. So if records have come, a second round
 // follows.
-Outcome<Checked> await_equality(const Check& command, Context context) {
-  auto client = STARLING_TRY(Client::connect(context.access));
-  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+Outcome<Checked> await_equality(const Check& command, Client& client, const api::Status& status,
+                                Context context) {
   const auto first = STARLING_TRY(round_from(status));
   auto cut = first.cut;
   bool is_last_round = false;
@@ -186,6 +186,56 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     // The list of a thousand members takes the node some milliseconds.
     const auto pause = std::max(between_looks, Milliseconds{roster.members.size() / 2});
     std::this_thread::sleep_for(std::min(pause, command.within - took));
+  }
+}
+
+void report_upstream(const api::SatelliteStatus& satellite, bool is_confirmed, Milliseconds took,
+                     Output& output) {
+  const auto why = satellite.is_in_sync() ? "its upstream has not confirmed that it has all writes"
+                                          : satellite.why_not_in_sync;
+  if (output.is_json()) {
+    return output.line(api::dump({{"type", "check"},
+                                  {"equal", is_confirmed},
+                                  {"why", is_confirmed ? "" : why},
+                                  {"took_ms", took.count()},
+                                  {"satellite", api::encode(satellite)}}));
+  }
+  if (is_confirmed) {
+    return output.line(fmt::format("{}: this satellite matches {}, after {}",
+                                   output.painted(Paint::good, "in sync"), upstream_text(satellite),
+                                   took_text(took)));
+  }
+  output.line(fmt::format("{} after {}: {}", output.painted(Paint::bad, "not in sync"),
+                          took_text(took), escaped(why)));
+  output.line(data_age_text(satellite));
+  output.next("starling doctor");
+}
+
+// The upstream's first reply may have been on its way before this command began. The satellite asks
+// for the second one only after that, so it covers all writes that the upstream had by then.
+Outcome<Exit> await_upstream(const Check& command, Client& client, Output& output) {
+  const auto start = Clock::now();
+  std::int64_t last_age_ms = 0;
+  for (int replies = 0;;) {
+    // While somebody asks, the upstream replies even if nothing has changed.
+    STARLING_TRY(client.ask({"STARLING", "CHECK"}));
+    const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+    const auto satellite = status.satellite.value_or(api::SatelliteStatus{});
+    // Only a reply that leaves nothing to fetch makes the data younger.
+    const auto age_ms = satellite.data_age_ms.value_or(INT64_MAX);
+    if (age_ms < last_age_ms) ++replies;
+    last_age_ms = age_ms;
+    const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
+    const bool is_confirmed = replies >= 2 && satellite.is_in_sync();
+    if (is_confirmed || satellite.needs_operator || took >= command.within) {
+      output.end_progress();
+      report_upstream(satellite, is_confirmed, took, output);
+      return is_confirmed ? Exit::yes : Exit::no;
+    }
+    output.progress(fmt::format(
+        "waiting for {}: {}", took_text(took),
+        satellite.is_in_sync() ? "asking the upstream" : escaped(satellite.why_not_in_sync)));
+    std::this_thread::sleep_for(std::min(between_looks, command.within - took));
   }
 }
 
@@ -238,7 +288,10 @@ std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Check
 }
 
 Outcome<Exit> run(const Check& command, Context context) {
-  const auto checked = STARLING_TRY(await_equality(command, context));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+  if (status.satellite) return await_upstream(command, client, context.output);
+  const auto checked = STARLING_TRY(await_equality(command, client, status, context));
   if (context.output.is_json()) {
     report_json(checked.verdict, checked.took, context.output);
   } else {
@@ -262,7 +315,9 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
   }
   const Check check{
       .is_whole_roster = true, .skips_offline = command.skips_offline, .within = command.within};
-  const auto checked = STARLING_TRY(await_equality(check, context));
+  auto client = STARLING_TRY(Client::connect(context.access));
+  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+  const auto checked = STARLING_TRY(await_equality(check, client, status, context));
   auto& output = context.output;
   const auto blockers = upgrade_blockers(command, checked);
   const auto exit = blockers.empty() ? Exit::yes : Exit::no;
@@ -312,6 +367,9 @@ sync (unless this node is the only member).
 --skip-offline is stricter. It skips and names the members that have stopped or are dead, but
 not one that may still be running. It skips none on a spoke that reaches no hub, because that
 node may be the one that is cut off.
+
+On a satellite, check waits until the satellite has every write in its scope that its upstream
+had when the command started. It does not compare the upstream with the other members.
 )"};
   auto& options = command.runs<Check>(run);
   command.add("--all", options.is_whole_roster, "Include members that are not alive");

@@ -9,6 +9,7 @@
 #include "api/json.h"
 #include "api/keys.h"
 #include "api/legacy.h"
+#include "api/status.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
@@ -178,8 +179,20 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   return pairs;
 }
 
+// A satellite knows no members, but its keys can be compared with a server or a file.
+Outcome<Exit> compare_satellite(const Diff& command, const api::Status& status, Context context) {
+  Roster alone;
+  alone.members.push_back({.id = status.id, .name = status.name, .self = true});
+  if (has_outside_side(command, alone)) return run_outside_diff(command, alone, context);
+  return failure("this host is a satellite, and cannot list how it differs from a member",
+                 "starling check   (waits until it is in sync with its upstream)");
+}
+
 Outcome<Exit> run(const Diff& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
+  // A user without the permission for STATUS may still compare members.
+  const auto status = call<api::Status>(client, {"STARLING", "STATUS"});
+  if (status && status->satellite) return compare_satellite(command, *status, context);
   const auto roster = STARLING_TRY(ask_roster(client));
   if (has_outside_side(command, roster)) return run_outside_diff(command, roster, context);
   if (command.ttl_tolerance) {

@@ -9,6 +9,7 @@
 #include "api/json.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
+#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -146,6 +147,16 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const api::Stat
   }
 }
 
+void add_fleet(std::vector<std::vector<std::string>>& rows, const api::Status& status) {
+  const auto all = status.satellites_in_sync + status.satellites_behind + status.satellites_away;
+  if (all == 0) return;
+  rows.push_back(
+      {"fleet",
+       fmt::format("{}: {} in sync, {} behind, {} away", plural(all, "satellite", "satellites"),
+                   grouped(status.satellites_in_sync), grouped(status.satellites_behind),
+                   grouped(status.satellites_away))});
+}
+
 // The rows of --plain. Scripts depend on their names and order.
 std::vector<std::vector<std::string>> rows_of(const api::Status& status, const Output& output) {
   const auto refusal = escaped(status.refuses_writes);
@@ -172,6 +183,7 @@ std::vector<std::vector<std::string>> rows_of(const api::Status& status, const O
       {"sync", currency_text(status, output)},
       {"history", history_reach_text(status)},
   };
+  add_fleet(rows, status);
   add_exceptions(rows, status, output);
   return rows;
 }
@@ -179,6 +191,17 @@ std::vector<std::vector<std::string>> rows_of(const api::Status& status, const O
 // A new member can be alive before it is on the roster.
 std::uint64_t other_members(const api::Status& status) {
   return std::max({status.roster_members, status.members_alive, std::uint64_t{1}}) - 1;
+}
+
+std::string node_text(const api::Status& status) {
+  return fmt::format("{} (id {}), version {}, up {}", escaped(status.name), escaped(status.id),
+                     escaped(status.version), age_of(status.uptime_ms));
+}
+
+std::string disk_text(const api::Status& status) {
+  const auto bytes = status.disk_free_bytes + status.disk_used_bytes;
+  if (bytes == 0) return "not measured yet";
+  return size_text(status.disk_free_bytes) + " free of " + size_text(bytes);
 }
 
 std::vector<std::vector<std::string>> summary_rows(const api::Status& status,
@@ -190,15 +213,12 @@ std::vector<std::vector<std::string>> summary_rows(const api::Status& status,
                            plural(others, "other", "others"));
   if (const auto uncompared = status.members_not_compared)
     members += "; " + grouped(uncompared) + " not compared";
-  const auto disk = status.disk_free_bytes + status.disk_used_bytes;
-  std::vector<std::vector<std::string>> rows{
-      {"node", fmt::format("{} (id {}), version {}, up {}", escaped(status.name),
-                           escaped(status.id), escaped(status.version), age_of(status.uptime_ms))},
-      {"members", members},
-      {"keys", grouped(status.keys)},
-      {"disk", disk == 0 ? "not measured yet"
-                         : size_text(status.disk_free_bytes) + " free of " + size_text(disk)},
-      {"history", history_reach_text(status)}};
+  std::vector<std::vector<std::string>> rows{{"node", node_text(status)},
+                                             {"members", members},
+                                             {"keys", grouped(status.keys)},
+                                             {"disk", disk_text(status)},
+                                             {"history", history_reach_text(status)}};
+  add_fleet(rows, status);
   if (status.in_first_sync) rows.push_back({"sync", currency_text(status, output)});
   add_exceptions(rows, status, output);
   return rows;
@@ -208,9 +228,28 @@ void add_internals(std::vector<std::vector<std::string>>& rows, const api::Statu
                    const Output& output) {
   for (auto& row : rows_of(status, output)) {
     if (row[0] == "keys") row[0] = "store";
+    // The others are about replication between members.
+    if (status.satellite && row[0] != "store" && row[0] != "writes") continue;
     const auto is_same = [&](const auto& shown) { return shown[0] == row[0]; };
     if (std::ranges::none_of(rows, is_same)) rows.push_back(std::move(row));
   }
+}
+
+// Scripts depend on the names and the order of these rows, too.
+std::vector<std::vector<std::string>> satellite_rows(const api::Status& status,
+                                                     const Output& output) {
+  const auto& satellite = *status.satellite;
+  const auto sync = satellite.is_in_sync() ? output.painted(Paint::good, "in sync")
+                                           : output.painted(Paint::bad, "not in sync") + ": " +
+                                                 escaped(satellite.why_not_in_sync);
+  return {{"node", node_text(status)},
+          {"satellite", escaped(satellite.name)},
+          {"scope", scope_text(satellite)},
+          {"upstream", upstream_text(satellite)},
+          {"sync", sync},
+          {"data", data_age_text(satellite)},
+          {"keys", grouped(status.keys)},
+          {"disk", disk_text(status)}};
 }
 
 Outcome<Exit> run(const Status& command, Context context) {
@@ -218,14 +257,15 @@ Outcome<Exit> run(const Status& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
   if (output.is_json()) output.line(status.line);
-  if (output.is_plain()) output.table({}, rows_of(status, output));
+  if (output.is_plain())
+    output.table({}, status.satellite ? satellite_rows(status, output) : rows_of(status, output));
   if (output.shape() != Shape::people) return Exit::yes;
 
   const auto monitor = client.ask({"STARLING", "MONITOR", "PASSIVE"});
   const auto checks = api::parse<api::Monitor>(monitor ? monitor->text : "");
   const auto verdict = status_verdict(status, checks.value_or(api::Monitor{}).findings);
   output.line(output.painted(verdict.paint, verdict.label) + ": " + targeted(verdict.text) + "\n");
-  auto rows = summary_rows(status, output);
+  auto rows = status.satellite ? satellite_rows(status, output) : summary_rows(status, output);
   if (!monitor) rows.push_back({"checks", "unavailable: " + monitor.error().what});
   if (command.is_verbose) add_internals(rows, status, output);
   for (const auto& row : rows)
@@ -233,6 +273,7 @@ Outcome<Exit> run(const Status& command, Context context) {
   const bool is_alone = other_members(status) == 0 && !status.absent;
   output.next(status.frozen                 ? "starling node thaw"
               : verdict.paint == Paint::bad ? "starling doctor"
+              : status.satellite            ? "starling check"
               : is_alone                    ? "starling invite"
                                             : "starling members");
   return Exit::yes;
@@ -273,6 +314,12 @@ StatusVerdict status_verdict(const api::Status& status, const std::vector<api::F
     return {"READY", name + " serves clients, but its health checks could not be read",
             Paint::strong};
 
+  if (const auto& satellite = status.satellite) {
+    if (satellite->is_in_sync())
+      return {"OK", name + " is ready, and in sync with its upstream", Paint::good};
+    return {"READY", name + " serves clients, but is not confirmed to be in sync", Paint::strong};
+  }
+
   const auto others = other_members(status);
   const auto equal = status.members_equal;
   if (others == 0)
@@ -300,6 +347,8 @@ The first line is a verdict:
   WARNING     Something needs attention. Run starling doctor for advice.
   PROBLEM     Something has failed, on this node or on another member.
   NOT READY   The node is not ready for clients, for example during its first sync.
+
+A satellite shows its scope, its upstream and the age of its data instead of the members.
 
 Exits with 0 whenever the node responds. In scripts, use starling health or starling check.
 )"};

@@ -27,6 +27,7 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 #include "tools/starling/format/watched.h"
 
@@ -167,6 +168,7 @@ class Watcher {
     auto events = STARLING_TRY(Client::connect(access_));
     auto data = STARLING_TRY(Client::connect(access_));
     STARLING_TRY(wait_while_loading(data));
+    STARLING_TRY(check_scope(data));
     const auto channel = "__keyspace@" + std::to_string(access_.database.value_or(0)) + "__:";
     STARLING_TRY(events.ask({"PSUBSCRIBE", channel + pattern_of_prefix(command_.prefix)}));
     // From here on, every later change is an event. What changed before is found by comparing.
@@ -224,7 +226,8 @@ class Watcher {
   // A node in its first sync refuses SCAN. Any other error is left to the commands that follow.
   Outcome<void> wait_while_loading(Client& data) {
     for (bool is_first = true;; is_first = false) {
-      STARLING_TRY(data.send({"SCAN", "0", "COUNT", "1"}));
+      STARLING_TRY(
+          data.send({"SCAN", "0", "MATCH", pattern_of_prefix(command_.prefix), "COUNT", "1"}));
       const auto reply = STARLING_TRY(data.receive());
       if (!reply.text.starts_with("LOADING ")) return {};
       if (is_first)
@@ -232,6 +235,19 @@ class Watcher {
       has_begun_ = true;
       std::this_thread::sleep_for(retry_least);
     }
+  }
+
+  // A satellite would never report a key outside its scope.
+  Outcome<void> check_scope(Client& data) {
+    const auto status = call<api::Status>(data, {"STARLING", "STATUS"});
+    if (!status || !status->satellite) return {};
+    if (holds_keys_under(*status->satellite, access_.database.value_or(0), command_.prefix))
+      return {};
+    // Waiting for a first download does not make this a passing error.
+    has_begun_ &= !is_first_look_;
+    return failure("this satellite holds no keys with the prefix '" + escaped(command_.prefix) +
+                       "' in this database; it has the scope " + scope_text(*status->satellite),
+                   "starling watch PREFIX, with a prefix of that scope");
   }
 
   // Keys, and how often each has got another value or none. Empty: it is time to try a command
@@ -361,6 +377,8 @@ class Watcher {
         if (reply.kind != Reply::Kind::error) {
           const bool is_there = reply.kind == Reply::Kind::text;
           see(key, is_there ? Watched::Value{std::move(reply.text)} : std::nullopt, changes > 1);
+        } else if (reply.text.starts_with("NOPERM this satellite")) {
+          see(key, std::nullopt);  // It has left the scope.
         } else if (reply.text.starts_with("WRONGTYPE")) {
           collections.insert(*begin);
         } else {

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -123,11 +124,15 @@ ftxui::Element members_and_data(const api::Monitor& reply) {
        row("Per-second / daily", metrics.history_on ? reach : "off")});
 }
 
+ftxui::Element memory_and_disk(const api::MonitorGauges& metrics) {
+  const auto& ratio = metrics.disk_free_ratio;
+  const auto free = ratio ? fmt::format("{} %", static_cast<int>(*ratio * 100)) : "?";
+  return row("Memory / free disk", slashed(size(metrics.resident_bytes), free));
+}
+
 ftxui::Element clock_and_store(const View& view) {
   const auto& metrics = view.reply.figures;
   const auto& held = view.reply.horizon_held_by;
-  const auto& ratio = metrics.disk_free_ratio;
-  const auto free = ratio ? fmt::format("{} %", static_cast<int>(*ratio * 100)) : "?";
   ftxui::Elements rows{heading("Clocks and links"),
                        row("Largest clock offset", largest_offset(view.reply)),
                        row("Future records refused", count(view.reply.counters.future_records)),
@@ -138,7 +143,24 @@ ftxui::Element clock_and_store(const View& view) {
   rows.push_back(
       row("Purge blocked by",
           held ? fmt::format("{}  {}", escaped(held->name), age(held->held_ms)) : "none"));
-  rows.push_back(row("Memory / free disk", slashed(size(metrics.resident_bytes), free)));
+  rows.push_back(memory_and_disk(metrics));
+  return ftxui::vbox(std::move(rows));
+}
+
+ftxui::Element satellite_and_store(const View& view) {
+  const auto& satellite = *view.reply.satellite;
+  const auto& metrics = view.reply.figures;
+  ftxui::Elements rows{heading("Satellite " + escaped(satellite.name)),
+                       ftxui::hbox({ftxui::text("  Scope  "),
+                                    ftxui::paragraphAlignRight(scope_text(satellite)) | ftxui::flex,
+                                    ftxui::text(" ")}),
+                       row("Upstream", upstream_text(satellite)),
+                       row("Data", data_age_text(satellite)),
+                       row("Records received", grouped(satellite.records_stored))};
+  if (!view.peer_traffic.empty()) rows.push_back(row("Traffic in / out", view.peer_traffic));
+  rows.push_back(heading("Store"));
+  rows.push_back(row("Keys / tombstones", slashed(count(metrics.keys), count(metrics.tombstones))));
+  rows.push_back(memory_and_disk(metrics));
   return ftxui::vbox(std::move(rows));
 }
 
@@ -299,6 +321,9 @@ ftxui::Element help() {
 }
 
 ftxui::Element panel_of(const View& view) {
+  // The other panels are about members.
+  if (view.reply.satellite)
+    return view.panel == Panel::health ? health(view.reply) : satellite_and_store(view);
   switch (view.panel) {
     case Panel::members:
       break;
@@ -375,7 +400,8 @@ ftxui::Element draw(const View& view, int columns, int rows) {
           {ftxui::text(" STARLING  " + escaped(node.name)) | ftxui::bold,
            ftxui::text(fmt::format("  up {}  ", age(node.uptime_ms))), ftxui::filler(),
            ftxui::text(view.is_paused ? "paused  " : "") | ftxui::inverted,
-           ftxui::text(columns < standard_columns
+           ftxui::text(view.reply.satellite ? "h health  q quit "
+                       : columns < standard_columns
                            ? "? help  q quit "
                            : "d diff  c conflicts  h health  a assurance  ? help  q quit ") |
                ftxui::dim}),
@@ -386,7 +412,7 @@ ftxui::Element draw(const View& view, int columns, int rows) {
   }
   parts.push_back(verdict(view.reply.findings));
   parts.push_back(ftxui::separator());
-  if (!is_low) {
+  if (!is_low && !view.reply.satellite) {
     parts.push_back(std::move(metrics));
     parts.push_back(ftxui::separator());
     const auto lines = std::ssize(view.reply.assurance);

@@ -1,0 +1,310 @@
+#include "reports/satellites/own_state.h"
+
+#include <fmt/core.h>
+
+#include <chrono>
+#include <cstdlib>
+
+#include "core/limits.h"
+#include "satellite/limits.h"
+#include "text/words.h"
+
+namespace starling::reports {
+namespace {
+
+using api::Finding;
+using api::Level;
+using satellite::ConnectionFailure;
+using satellite::ConnectionStatus;
+using satellite::MirrorStatus;
+
+// `doctor` fails once the data is this old, as it does for members that have not been compared.
+constexpr std::chrono::seconds stale_after{90};
+// A satellite that has just started has old data, but needs this long at most to connect.
+constexpr std::chrono::seconds connect_grace{10};
+
+constexpr auto enrol_again =
+    "run starling satellites invite SCOPE on a member, and starling join INVITATION here";
+
+// ---- the link -----------------------------------------------------------------------------------
+
+struct Remedy {
+  std::string advice;
+  bool needs_operator = false;  // Waiting will not help.
+};
+
+Remedy remedy_for(satellite::Refusal refusal) {
+  using enum satellite::Refusal;
+  switch (refusal) {
+    case none:
+    case busy:
+    case unknown:
+      break;
+    case removed:
+      return {
+          "it keeps serving its old data; to admit it again, run starling satellites invite SCOPE "
+          "--name NAME on a member, and starling join INVITATION here",
+          true};
+    case copied:
+      return {fmt::format("stop the other copy; or, if both should run, {}", enrol_again), true};
+    case name_taken:
+    case bad_name:
+      return {
+          "run starling satellites invite SCOPE --name NEW_NAME on a member, and starling join "
+          "INVITATION here",
+          true};
+    case expired:
+    case revoked:
+    case spent:
+      return {enrol_again, true};
+    case too_many:
+      return {"on a member, remove satellites that are no longer used: starling satellites list",
+              true};
+    case other_version:
+      return {"upgrade whichever of the two hosts has the older release", true};
+  }
+  return {"wait; if this lasts, run starling doctor on that member"};
+}
+
+Remedy remedy_for(satellite::LinkProblem problem) {
+  using enum satellite::LinkProblem;
+  switch (problem) {
+    case none:
+    case not_ready:
+    case behind:
+      break;
+    case frozen:
+      return {"on that member: starling node thaw"};
+    case clock_off:
+      return {"correct that member's date; starling doctor there shows how far it is off"};
+    case rolled_back:
+      return {
+          fmt::format("wait until that member has caught up with the others; if the whole "
+                      "cluster was restored from a backup, {}",
+                      enrol_again)};
+    case older_scope:
+      return {
+          "wait until that member has caught up with the others; if the cluster was restored "
+          "from a backup, run starling satellites scopes set on a member again"};
+    case local_database:
+      return {
+          "on a member, give the scope another --db with starling satellites scopes set; or "
+          "empty this host's data directory, which deletes its local keys, and enrol it again",
+          true};
+    case protocol:
+      return {"compare the releases of both hosts with starling version, and report this as a bug"};
+  }
+  return {"wait; if this lasts, run starling doctor on that member"};
+}
+
+Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror) {
+  if (connection.state == ConnectionStatus::State::no_invitation) return {enrol_again, true};
+  switch (connection.failure.kind) {
+    case ConnectionFailure::Kind::none:
+    case ConnectionFailure::Kind::unreachable:
+      break;
+    case ConnectionFailure::Kind::outdated:
+      return {"upgrade that member", true};
+    case ConnectionFailure::Kind::unproven:
+      return {
+          fmt::format("check that this address is a member's; if its cluster was restored or "
+                      "replaced, {}",
+                      enrol_again)};
+    case ConnectionFailure::Kind::dropped:
+      return remedy_for(mirror.problem);
+    case ConnectionFailure::Kind::refused:
+      return remedy_for(connection.failure.refusal);
+  }
+  return {
+      "check this host's network, and that the member is running; if its address has changed, "
+      "set [peers] upstream here and restart starlingd"};
+}
+
+std::string why_offline(const ConnectionStatus& connection) {
+  const auto& failure = connection.failure;
+  if (connection.state == ConnectionStatus::State::no_invitation)
+    return "this satellite is not enrolled, and has no invitation";
+  if (failure.kind == ConnectionFailure::Kind::none)
+    return "it is connecting to " + text::join(connection.addresses);
+  const bool is_named = failure.detail.contains(failure.address);
+  return fmt::format("there is no link to {}: {}", is_named ? "an upstream" : failure.address,
+                     failure.detail);
+}
+
+// ---- the data -----------------------------------------------------------------------------------
+
+struct Shortage {
+  const char* cause;
+  const char* advice;
+};
+
+Shortage shortage_of(satellite::Shortfall shortfall) {
+  using enum satellite::Shortfall;
+  switch (shortfall) {
+    case disk_full:
+      return {"the disk is too full for the upstream's records",
+              "free up space on the disk that holds data_dir; the download then continues"};
+    case early_records:
+      return {"some of the upstream's records are stamped in this host's future",
+              "run timedatectl status here and on the upstream, and correct whichever date is "
+              "wrong"};
+    case unconfirmed_deletes:
+      return {
+          "keys may have been deleted while this satellite was away, and the upstream cannot "
+          "confirm that until it has compared its data with all members",
+          "on the upstream, run starling check --all, and start the members that it names"};
+    case none:
+    case refused:
+      break;
+  }
+  return {"some of the upstream's records could not be stored or read",
+          "run starling node verify here and on the upstream; the satellite retries by itself"};
+}
+
+// Empty if it is in sync.
+std::string why_not_in_sync(const MirrorStatus& mirror, const ConnectionStatus& connection) {
+  switch (mirror.state) {
+    case MirrorStatus::State::offline:
+      return why_offline(connection);
+    case MirrorStatus::State::catching_up:
+      return fmt::format("it is {} {}, and has received {} records since its start",
+                         mirror.is_loading() ? "downloading from" : "catching up with",
+                         connection.upstream_name, mirror.records_stored);
+    case MirrorStatus::State::incomplete:
+      return shortage_of(mirror.shortfall).cause;
+    case MirrorStatus::State::in_sync:
+      break;
+  }
+  return {};
+}
+
+std::string last_in_sync_text(const MirrorStatus& mirror) {
+  if (!mirror.data_age) return {};
+  return "; last in sync " + node::span_text(core::ms_of(*mirror.data_age)) + " ago";
+}
+
+Level level_by_age(const node::Status& status) {
+  const auto age = status.satellite->data_age.value_or(status.uptime);
+  return age >= stale_after && status.uptime >= connect_grace ? Level::failure : Level::warning;
+}
+
+Finding offline_finding(const node::Status& status, const ConnectionStatus& connection) {
+  const auto& mirror = *status.satellite;
+  const auto remedy = remedy_for(connection, mirror);
+  return {"upstream", remedy.needs_operator ? Level::failure : level_by_age(status),
+          why_offline(connection) + last_in_sync_text(mirror) +
+              node::retry_text(connection.retry_in.value_or(core::Duration{})),
+          remedy.advice};
+}
+
+Finding mirrored_data_finding(const node::Status& status, const ConnectionStatus& connection) {
+  const auto& mirror = *status.satellite;
+  if (mirror.state == MirrorStatus::State::in_sync)
+    return {"data", Level::ok, sync_text(status, connection)};
+  const auto text = why_not_in_sync(mirror, connection) + last_in_sync_text(mirror);
+  if (mirror.state == MirrorStatus::State::incomplete)
+    return {"data", Level::failure, text, shortage_of(mirror.shortfall).advice};
+  // Every large write leaves a satellite behind for a moment.
+  if (mirror.data_age && *mirror.data_age < satellite::limits::in_sync_for)
+    return {"data", Level::ok, text};
+  return {"data", level_by_age(status), text,
+          "wait; starling check shows the progress. If there is none, run starling doctor on " +
+              connection.upstream_name};
+}
+
+Finding scope_finding(const MirrorStatus& mirror) {
+  const auto& name = mirror.scope->name;
+  if (!mirror.loading.empty()) {
+    return {"scope", Level::warning,
+            fmt::format("keys under '{}' answer LOADING until they are downloaded",
+                        text::join(mirror.loading, "', '")),
+            "keep this host connected; starling check waits for the download"};
+  }
+  return {"scope", Level::ok,
+          fmt::format("all prefixes of the scope {} are downloaded{}", name,
+                      mirror.is_erasing ? "; keys that have left it are being removed" : "")};
+}
+
+api::MirrorState code_of(MirrorStatus::State state) {
+  switch (state) {
+    case MirrorStatus::State::offline:
+      break;
+    case MirrorStatus::State::catching_up:
+      return api::MirrorState::catching_up;
+    case MirrorStatus::State::incomplete:
+      return api::MirrorState::incomplete;
+    case MirrorStatus::State::in_sync:
+      return api::MirrorState::in_sync;
+  }
+  return api::MirrorState::offline;
+}
+
+}
+
+api::SatelliteStatus satellite_status(const node::Status& status,
+                                      const ConnectionStatus& connection) {
+  const auto& mirror = status.satellite.value();
+  const bool is_linked = mirror.state != MirrorStatus::State::offline;
+  api::SatelliteStatus report{
+      .state = code_of(mirror.state),
+      .why_not_in_sync = why_not_in_sync(mirror, connection),
+      .needs_operator = !is_linked && remedy_for(connection, mirror).needs_operator,
+      .refusal = std::string{satellite::word_of(connection.failure.refusal)},
+      .name = connection.name,
+      .loading = mirror.loading,
+      .upstream_address = is_linked ? connection.upstream_address : connection.failure.address,
+      .data_age_ms = mirror.data_age.transform([](auto age) { return core::ms_of(age); }),
+      .records_stored = mirror.records_stored};
+  if (is_linked) report.upstream = connection.upstream_name;
+  if (!mirror.scope) return report;
+  report.scope = mirror.scope->name;
+  report.database = mirror.scope->database;
+  report.read = mirror.scope->read;
+  for (core::Space database = 0; database < core::databases; ++database) {
+    if (mirror.scope->local_databases[database]) report.local_databases.push_back(database);
+  }
+  return report;
+}
+
+std::string sync_text(const node::Status& status, const ConnectionStatus& connection) {
+  const auto why = why_not_in_sync(status.satellite.value(), connection);
+  return why.empty() ? "in sync with " + connection.upstream_name : "not in sync: " + why;
+}
+
+void add_mirror_findings(const node::Status& status, const ConnectionStatus& connection,
+                         std::vector<Finding>& findings) {
+  const auto& mirror = status.satellite.value();
+  if (mirror.state == MirrorStatus::State::offline) {
+    findings.push_back(offline_finding(status, connection));
+  } else {
+    findings.push_back(
+        {"upstream", Level::ok,
+         fmt::format("connected to {} at {}, as the satellite {}", connection.upstream_name,
+                     connection.upstream_address, connection.name)});
+    findings.push_back(mirrored_data_finding(status, connection));
+  }
+  if (mirror.scope) findings.push_back(scope_finding(mirror));
+  if (!status.pairs.is_in_use()) return;
+  findings.push_back({"pairs", Level::failure,
+                      "the setting ack asks for a second host, but a satellite's writes never "
+                      "leave it",
+                      "set ack = \"durable\", and restart starlingd"});
+}
+
+std::optional<Finding> upstream_clock_finding(const node::Status& status) {
+  const auto ahead_ms = status.satellite.value().clock_ahead_ms;
+  if (!ahead_ms) return std::nullopt;
+  // The measurement includes the time that a reply takes on a slow link.
+  constexpr std::int64_t close_ms = 60'000;
+  if (std::abs(*ahead_ms) <= close_ms)
+    return Finding{"clock", Level::ok, "this node's time is within a minute of its upstream's"};
+  const bool is_ahead = *ahead_ms > 0;
+  return Finding{
+      "clock", std::abs(*ahead_ms) > core::limits::clock_near_ms ? Level::failure : Level::warning,
+      fmt::format("this node's time is {} {} its upstream's, so {}",
+                  node::span_text(std::abs(*ahead_ms)), is_ahead ? "ahead of" : "behind",
+                  is_ahead ? "keys with a TTL expire early here" : "new writes arrive late"),
+      "run timedatectl status here and on the upstream, and correct whichever date is wrong"};
+}
+
+}

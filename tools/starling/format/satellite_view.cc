@@ -1,0 +1,49 @@
+#include "tools/starling/format/satellite_view.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+
+std::string scope_text(const api::SatelliteStatus& satellite) {
+  if (!satellite.scope) return "not known yet";
+  std::vector<std::string> prefixes;
+  for (const auto& prefix : satellite.read) {
+    const bool is_loading = std::ranges::contains(satellite.loading, prefix);
+    prefixes.push_back(fmt::format("'{}'{}", escaped(prefix), is_loading ? " (loading)" : ""));
+  }
+  auto shown = fmt::format("{}: reads {}", escaped(*satellite.scope),
+                           prefixes.empty() ? "nothing" : text::join(prefixes));
+  if (satellite.database != 0) shown += fmt::format(" in database {}", satellite.database);
+  std::vector<std::string> locals;
+  for (const auto database : satellite.local_databases) locals.push_back(std::to_string(database));
+  if (locals.empty()) return shown;
+  return fmt::format("{}; local database{} {}", shown, locals.size() == 1 ? "" : "s",
+                     text::join(locals));
+}
+
+std::string upstream_text(const api::SatelliteStatus& satellite) {
+  const auto address = escaped(satellite.upstream_address);
+  if (satellite.upstream) return fmt::format("{} at {}", escaped(*satellite.upstream), address);
+  return address.empty() ? "not connected" : "not connected; last tried " + address;
+}
+
+std::string data_age_text(const api::SatelliteStatus& satellite) {
+  if (!satellite.data_age_ms) return "never in sync so far";
+  return "last in sync " + age_text(Milliseconds{*satellite.data_age_ms}) + " ago";
+}
+
+bool holds_keys_under(const api::SatelliteStatus& satellite, std::uint64_t database,
+                      std::string_view prefix) {
+  if (std::ranges::contains(satellite.local_databases, database)) return true;
+  if (database != satellite.database) return false;
+  return std::ranges::any_of(satellite.read, [&](const std::string& read) {
+    return read.starts_with(prefix) || prefix.starts_with(read);
+  });
+}
+
+}
