@@ -4,8 +4,8 @@
 # is made with the digest key, or with any other bytes by a host that is not enrolled.
 #
 #   member      an empty frame. A member that does not know satellites sends its Hello instead
-#   satellite   Hello
-#   member      Answer. The connection ends here unless it is a grant for an enrolled satellite
+#   satellite   SatelliteHello
+#   member      SatelliteAnswer. Unless it admits an enrolled satellite, the connection ends here
 #   satellite   Request
 #   member      Reply, and so on. A Request before the end of the previous Reply ends the link
 #
@@ -18,6 +18,7 @@ $Cxx.namespace("starling::schema::satellite");
 
 using Common = import "common.capnp";
 using Diff = import "diff.capnp";
+using Gossip = import "gossip.capnp";
 using Node = import "node.capnp";
 
 const currentVersion :UInt16 = 1;
@@ -30,7 +31,7 @@ struct Item {
 
 # ---- admission -----------------------------------------------------------------------------------
 
-struct Hello {
+struct SatelliteHello {
   # At most 8 KiB. The member knows the sender's key from TLS.
   version @0 :UInt16;
   digestVersion @1 :UInt16;
@@ -64,7 +65,7 @@ struct Scope {
   version @1 :UInt64;
   # The hlc of its last change.
   database @2 :UInt8;
-  read @3 :List(Item);
+  prefixes @3 :List(Item);
   # At most 16 prefixes of users' keys, each of at most 512 bytes. Sorted; none contains another.
   localDatabases @4 :UInt16;
   # Bit n: database n never leaves the satellite.
@@ -88,7 +89,7 @@ struct Grant {
   # Of the scope's upstreams; at most 8.
 }
 
-struct Answer {
+struct SatelliteAnswer {
   # At most 2 MiB. The satellite believes nothing in it unless `proof` is right.
   proof @0 :Data;
   # The HMAC-SHA-256 of the channel binding, with the satellite's secret or else the invitation's
@@ -123,17 +124,11 @@ struct Fetch {
   keys @0 :List(Item);
 }
 
-struct Bound {
-  # All writes of the node `origin` up to `hlc`.
-  origin @0 :UInt64;
-  hlc @1 :UInt64;
-}
-
 struct Poll {
   # Asks for the next changes. Answered by Changed at most once a second, and after 20 s if empty.
   after @0 :UInt64;
   # The position in the last Changed from the same process, or zero.
-  bounds @1 :List(Bound);
+  bounds @1 :List(Gossip.Stamp);
   # The satellite's, for at most 64 writers. The upstream replies as soon as it has a higher one.
   wantsReply @2 :Bool;
   # Even if nothing has changed.
@@ -197,7 +192,7 @@ struct Fetched {
 
 struct Changed {
   position @0 :UInt64;
-  bounds @1 :List(Bound);
+  bounds @1 :List(Gossip.Stamp);
   # At most 64. With this reply, the satellite has those writes.
   records @2 :Common.RecordList;
   # The base of the first stamp is the first bound, if there is one.

@@ -50,7 +50,7 @@ class DataDirectory {
   std::unique_ptr<store::RocksStore> store_;
   bool was_exposed_ = false;  // At the start.
   bool is_satellite_ = false;
-  bool is_mended_ = false;    // This start has repaired the store.
+  bool is_mended_ = false;  // This start has repaired the store.
   std::size_t files_in_quarantine_ = 0;
   std::pair<std::uint64_t, std::uint32_t> roster_seen_;  // Its two hashes, at the last copy.
   core::Instant copy_due_at_{};

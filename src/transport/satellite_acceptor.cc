@@ -86,6 +86,10 @@ struct SatelliteAcceptor::Impl {
   net::Timer deliver_soon{loop, [this] { deliver_delayed(); }};
   std::shared_ptr<int> alive = std::make_shared<int>(0);  // An enrolment may end after this.
 
+  Impl(net::EventLoop& on, identity::Tls& own_tls, SatelliteAcceptorOptions chosen,
+       std::move_only_function<void(node::Event)> told)
+      : loop{on}, tls{own_tls}, options{std::move(chosen)}, sink{std::move(told)} {}
+
   Link* find(LinkId id) {
     const auto found = links.find(id);
     return found == links.end() ? nullptr : &found->second;
@@ -348,7 +352,7 @@ struct SatelliteAcceptor::Impl {
 SatelliteAcceptor::SatelliteAcceptor(net::EventLoop& loop, identity::Tls& tls,
                                      SatelliteAcceptorOptions options,
                                      std::move_only_function<void(node::Event)> sink)
-    : impl_{new Impl{loop, tls, std::move(options), std::move(sink)}} {}
+    : impl_{std::make_unique<Impl>(loop, tls, std::move(options), std::move(sink))} {}
 
 SatelliteAcceptor::~SatelliteAcceptor() = default;
 

@@ -80,7 +80,7 @@ void SatelliteConnection::on_bytes(core::BytesView bytes) {
 void SatelliteConnection::on_frame(FrameKind kind, core::BytesView payload) {
   if (kind == FrameKind::whole && payload.empty()) return handlers_.on_keepalive();
   if (kind == FrameKind::whole && is_greeting_)
-    return end(End::member_hello, "it does not support satellites; upgrade it");
+    return end(End::member_hello, "its release does not support satellites");
   if (kind != FrameKind::part && kind != FrameKind::end)
     return end(End::violation, "it sent a frame of the wrong kind");
   if (incoming_.size() + payload.size() > message_bytes_max_)

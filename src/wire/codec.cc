@@ -197,19 +197,19 @@ core::Result<Welcome> decode_welcome(core::BytesView bytes) {
 // ---- satellite_codec.h --------------------------------------------------------------------------
 
 core::Bytes encode_satellite_hello(const SatelliteHello& hello) {
-  return encode<schema::satellite::Hello>(hello, {});
+  return encode<schema::satellite::SatelliteHello>(hello, {});
 }
 core::Result<SatelliteHello> decode_satellite_hello(core::BytesView bytes) {
-  return decode<schema::satellite::Hello, SatelliteHello>(bytes, limits::satellite_hello_bytes_max,
-                                                          {});
+  return decode<schema::satellite::SatelliteHello, SatelliteHello>(
+      bytes, limits::satellite_hello_bytes_max, {});
 }
 
 core::Bytes encode_satellite_answer(const SatelliteAnswer& answer) {
-  return encode<schema::satellite::Answer>(answer, {});
+  return encode<schema::satellite::SatelliteAnswer>(answer, {});
 }
 core::Result<SatelliteAnswer> decode_satellite_answer(core::BytesView bytes) {
-  return decode<schema::satellite::Answer, SatelliteAnswer>(bytes,
-                                                            limits::satellite_answer_bytes_max, {});
+  return decode<schema::satellite::SatelliteAnswer, SatelliteAnswer>(
+      bytes, limits::satellite_answer_bytes_max, {});
 }
 
 core::Bytes encode_satellite_request(const satellite::Request& request) {

@@ -50,7 +50,7 @@ void fields(auto& pass, Is<satellite::Scope> auto& scope) {
   pass(FIELD(Name), scope.name, satellite_name);
   pass(FIELD(Version), scope.version);
   pass(FIELD(Database), scope.database);
-  pass(FIELD(Read), scope.read, AtMost{satellite::limits::prefixes_max, "prefixes"},
+  pass(FIELD(Prefixes), scope.read, AtMost{satellite::limits::prefixes_max, "prefixes"},
        Each<Blob>{{satellite::limits::prefix_bytes_max, "prefix"}});
   auto local_databases = static_cast<std::uint16_t>(scope.local_databases.to_ulong());
   pass(FIELD(LocalDatabases), local_databases);

@@ -80,16 +80,27 @@ def joins():
 
 
 def outages(invitation):
+    with checks.case("a satellite applies the conflict rules of its scope"):
+        office.cli("conflicts", "rules", "add", "max", "--prefix", "price:top", check=True)
+        cluster.wait_equal([office.name, second.name])
+        cluster.partition([office.name], [second.name])
+        office.redis("SET", "price:top", 9)
+        second.redis("SET", "price:top", 3)
+        cluster.heal()
+        cluster.wait_equal([office.name, second.name])
+        shop.cli("check", "--within", "60s", check=True)
+        equal(shop.redis("GET", "price:top"), b"9")
     with checks.case("a satellite fails over to the second office"):
         equal(shop.wait_satellite()["upstream"], office.name)
         office.kill()
         receives(shop, second)
         equal(shop.wait_satellite()["upstream"], second.name)
-    with checks.case("without any office, a satellite restarts with its data, and an unattended host boots"):
+    with checks.case("without any office, a satellite restarts with its data and rules, and an unattended host boots"):
         price = shop.redis("GET", "price:1")
         second.stop()
         shop.kill()
         equal(shop.start().wait_ready().redis("GET", "price:1"), price)
+        equal(shop.redis("GET", "price:top"), b"9")
         kiosk.start(peers__join=invitation, peers__await_join=True, host_id="first").wait_satellite(state="offline", scope=None)
     with checks.case("both link when the offices return"):
         for member in office, second:

@@ -57,8 +57,7 @@ def structs_of_schema(root):
         for number, line in enumerate(schema.read_text().splitlines(), 1):
             code = line.split("#")[0]
             if struct := re.match(r"struct (\w+)", code):
-                parts = set()
-                structs[struct[1]] = (schema, number, parts)
+                parts = structs.setdefault(struct[1], (schema, number, set()))[2]  # Two files may use one name.
             field = re.search(r"@\d+ *:(?:List\()?(?:\w+\.)?(\w+)", code)
             if field and inside and inside[-1] != "union":
                 parts.add(field[1])

@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 using ConnectionKind = satellite::ConnectionFailure::Kind;
 
 // `starling join` keeps trying for this long, because a new invitation has to reach that member.
-constexpr core::Duration enrolment_patience = 5s;
+constexpr core::Duration enrolment_timeout = 5s;
 // After `[peers] join` has failed locally, as on a full disk.
 constexpr core::Duration enrolment_pause = 10s;
 
@@ -48,8 +48,8 @@ std::string_view advice_for_enrolment(const satellite::ConnectionFailure& failur
   using enum satellite::Refusal;
   if (failure.kind == ConnectionKind::unreachable)
     return "check that address, or set [peers] upstream to one that this host can reach";
-  if (failure.kind == ConnectionKind::outdated || failure.refusal == other_version)
-    return "run the same release on both hosts";
+  if (failure.kind == ConnectionKind::outdated) return "upgrade that member";
+  if (failure.refusal == other_version) return "run the same release on both hosts";
   if (failure.refusal == name_taken || failure.refusal == removed || failure.refusal == bad_name)
     return "rename this host, or run on a member: starling satellites invite SCOPE --name NAME";
   if (failure.refusal == too_many) return "run on a member: starling satellites remove NAME";
@@ -97,6 +97,7 @@ core::Result<UpstreamService::Caller> UpstreamService::call(
     const identity::NodeKey& key, transport::UpstreamLinkOptions options,
     transport::UpstreamLink::Callbacks callbacks) {
   const auto& peers = parts_.settings.peers;
+  options.dial.from = peers.listen;  // As for members, so the same firewall rules apply.
   options.dial.proxy = proxy_options_of(peers);
   options.compression = {peers.compression, peers.uncompressed_databases};
   auto tls = STARLING_TRY(identity::Tls::make(key));
@@ -173,6 +174,7 @@ void UpstreamService::on_granted(const wire::SatelliteAnswer& granted, const std
   }
   if (addresses() != addresses_before) return upstream_.link->redirect(addresses());
 
+  was_linked_ = true;
   // A member that declines to serve grants the link each time.
   const auto logged = logged_.find(address);
   if (logged != logged_.end() && logged->second.kind == ConnectionKind::dropped) return;
@@ -190,6 +192,12 @@ void UpstreamService::apply_conflict_rules() {
 
 // Once for each address and cause.
 void UpstreamService::log(const satellite::ConnectionFailure& failure) {
+  // A member ends the link whenever the scope changes, so only a failure to reconnect is a warning.
+  if (std::exchange(was_linked_, false) && failure.kind == ConnectionKind::unreachable) {
+    logged_.clear();
+    return parts_.notice({core::Severity::info, "upstream",
+                          fmt::format("lost the link to {}: {}", failure.address, failure.detail)});
+  }
   const auto before = std::exchange(logged_[failure.address], failure);
   const bool is_same_kind = before.kind == failure.kind;
   if (is_same_kind &&
@@ -269,7 +277,7 @@ void UpstreamService::on_enrolment_failed(const satellite::ConnectionFailure& fa
   if (!attempt.answer) return log(failure);
   const auto status = attempt.caller.link->status();
   const bool has_tried_all = ++attempt.failures >= status.addresses.size();
-  const bool is_late = parts_.loop.now().instant >= attempt.began_at + enrolment_patience;
+  const bool is_late = parts_.loop.now().instant >= attempt.began_at + enrolment_timeout;
   if (!is_refused_for_good(failure) && !(has_tried_all && is_late)) return;
   // The answer to an earlier attempt was lost, and an operator has removed that key since.
   if (failure.refusal == satellite::Refusal::removed) enrolment_.next_key.reset();

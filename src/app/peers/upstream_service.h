@@ -86,6 +86,7 @@ class UpstreamService {
   Caller upstream_;  // Empty unless the host is enrolled.
   std::shared_ptr<Attempt> attempt_;
   std::map<std::string, satellite::ConnectionFailure> logged_;  // By address.
+  bool was_linked_ = false;                                     // Since the last failure.
   net::Timer enrol_again_{parts_.loop, [this] { enrol_configured(); }};
 };
 

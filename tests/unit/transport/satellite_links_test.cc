@@ -164,7 +164,8 @@ struct Rogue {
 };
 
 satellite::Reply reply_with(std::size_t value_bytes) {
-  const auto value = testing::make_value(1, testing::make_noise(value_bytes, 1));
+  const auto value =
+      starling::testing::make_value(1, starling::testing::make_noise(value_bytes, 1));
   return {.body = satellite::Fetched{1, {{core::encode_key("price:1"), value}}}};
 }
 
@@ -254,7 +255,7 @@ TEST_CASE("the largest value crosses a link, and a compressible one shrinks unle
     CHECK((std::get<satellite::Reply>(shop.events.messages[0]) == reply));
     return shop.link.status().traffic.in - before;
   };
-  const auto text = testing::make_value(1, core::Bytes(100'000, 'v'));
+  const auto text = starling::testing::make_value(1, core::Bytes(100'000, 'v'));
   const auto bytes =
       exchange({.body = satellite::Fetched{1, {{core::encode_key("price:1"), text}}}});
   CHECK((bytes > 100'000) == options.compression.uncompressed_databases.any());

@@ -39,7 +39,6 @@ TEST_CASE("an idle poll and its reply take 50 bytes, and one write adds 55 to it
   changed.records = {{core::encode_key("price:4711"), record}};
   changed.bounds = {written};
   const auto busy = encode_satellite_reply({written.hlc, {}, changed});
-  MESSAGE(poll.size(), " ", idle.size(), " ", busy.size());
   CHECK(busy.size() - idle.size() <= 10 + 100 + 55);
 }
 
