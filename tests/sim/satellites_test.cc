@@ -185,7 +185,7 @@ TEST_CASE("a satellite follows a restored office back in time") {
   chain.set_prices(0, 50, 100, "new");
   chain.erase_price(0);
   chain.await_purge(149);
-  fleet.run_for(2 * satellite::limits::standing_pause);
+  fleet.run_for(2 * satellite::limits::watermarks_pause);
   REQUIRE(chain.count_of("new") == 100);
 
   fleet.lose_power(0);
@@ -215,6 +215,23 @@ TEST_CASE_FIXTURE(Chain,
   shop->set_online(true);
   REQUIRE(becomes_equal_to(0));
   CHECK(shop->host().everything().records.size() == 1);
+}
+
+TEST_CASE("a satellite replaces a corrupt record, or removes it if the members have purged it") {
+  Chain chain{1, true};
+  auto& shop = *chain.shop;
+  chain.set_prices(0, 0, 10, "9.99");
+  REQUIRE(chain.becomes_equal_to(0));
+  shop.kill();
+  REQUIRE(shop.host().rot(price_key(3)));
+  REQUIRE(shop.host().rot(price_key(4)));
+  chain.erase_price(3);
+  chain.await_purge(9);
+
+  shop.start();
+  CHECK(chain.becomes_equal_to(0));
+  CHECK(shop.host().everything().corrupt.empty());
+  CHECK(shop.host().status()->live_records[0] == 9);
 }
 
 TEST_CASE_FIXTURE(Chain, "expired local keys leave the disk of a satellite that is offline") {

@@ -179,7 +179,11 @@ void Storage::look_again(const core::Bytes& key) {
   records.forget(key);  // The cache may hold a copy from before the bytes went bad.
   when_readable({key}, ports::Want::values, key.size(), [this, key] {
     const auto& stored = records.pinned(key);
-    if (stored.presence == ports::Presence::corrupt) note_corrupt(key, stored.record.head);
+    if (stored.presence != ports::Presence::corrupt) return;
+    note_corrupt(key, stored.record.head);
+    // If the members have purged its key, nothing would ever replace a mirrored record.
+    if (options.is_satellite && !core::is_derived(key) && !is_local(key))
+      records.remove_pinned(key);
   });
 }
 
