@@ -146,7 +146,7 @@ struct Reply {
   # At most 24 MiB. It is sent once its records are durable.
   hlc @0 :UInt64;
   # The upstream's time, read after the records.
-  standing @1 :Standing;
+  watermarks @1 :Watermarks;
   # In the first reply of a link, with each Fetched, and otherwise once a minute.
   body :union {
     divided @2 :Diff.Divided;
@@ -157,7 +157,7 @@ struct Reply {
   }
 }
 
-struct Standing {
+struct Watermarks {
   # What the upstream knows about its data and its date, read before the reply's records.
   completeness @0 :UInt64;
   removableUpTo @1 :UInt64;

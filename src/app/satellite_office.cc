@@ -186,10 +186,10 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
   if (!check_may_change() || enrolling_.contains(key)) return done(Refusal::busy);
   auto host = directory_.admit(*invitation, key, applicant.wanted_name, era(), now_ms());
   if (!host) {
+    // Without the name that the host has chosen, so that the log can fold repeats.
     parts_.notice({core::Severity::warning, "satellites",
-                   fmt::format("refused a host that calls itself {} and has the invitation {}: {}",
-                               applicant.wanted_name, core::to_hex(invitation->id),
-                               satellite::word_of(host.error()))});
+                   fmt::format("refused a host that has the invitation {}: {}",
+                               core::to_hex(invitation->id), satellite::word_of(host.error()))});
     return done(host.error());
   }
   if (!host->secret.empty()) return done(Refusal::none);

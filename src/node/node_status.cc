@@ -57,7 +57,7 @@ const char* reason_of(Refusal refusal) {
 // all its satellites out of service at once.
 bool awaits_first_download(const satellite::MirrorStatus& mirror) {
   if (!mirror.scope) return true;
-  return !mirror.loading.empty() && mirror.loading.size() == mirror.scope->read.size();
+  return !mirror.loading.empty() && !mirror.has_loaded_any;
 }
 
 }

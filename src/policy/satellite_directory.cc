@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <limits>
 #include <tuple>
 
 #include "core/hex.h"
@@ -116,7 +117,8 @@ void SatelliteDirectory::add_invitation(core::BytesView value) {
 
 void SatelliteDirectory::add_host(core::BytesView value) {
   const auto host = decode_host(value);
-  if (!host) return;
+  // No removal could follow the last generation.
+  if (!host || host->generation == std::numeric_limits<std::uint64_t>::max()) return;
   names_by_key_[host->key].insert(host->name);
   update(host->name, [&](Entry& entry) {
     entry.generation = std::max(entry.generation, host->generation);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <ranges>
+#include <unordered_set>
 
 #include "core/assert.h"
 #include "core/key.h"
@@ -111,18 +112,20 @@ void ChangeLog::clear() {
   bytes_ = 0;
 }
 
-std::vector<const ChangeLog::Entry*> ChangeLog::entries_after(LogPosition position,
-                                                              std::span<const Topic* const> topics,
-                                                              std::size_t count) {
+std::vector<const ChangeLog::Entry*> ChangeLog::last_entries(LogPosition after, LogPosition up_to,
+                                                             std::span<const Topic* const> topics) {
   std::vector<const Entry*> found;
+  std::unordered_set<core::BytesView> seen;
   for (const auto* const topic : topics) {
-    const auto& entries = topic->entries_;
-    const auto first = std::ranges::upper_bound(entries, position, {}, &Entry::position);
-    for (const auto& entry : std::ranges::subrange{first, entries.end()} | std::views::take(count))
-      found.push_back(&entry);
+    const auto behind = [&](LogPosition position) {
+      return std::ranges::upper_bound(topic->entries_, position, {}, &Entry::position);
+    };
+    for (const auto& entry :
+         std::views::reverse(std::ranges::subrange{behind(after), behind(up_to)})) {
+      if (seen.insert(entry.key).second) found.push_back(&entry);
+    }
   }
   std::ranges::sort(found, {}, &Entry::position);
-  found.resize(std::min(found.size(), count));
   return found;
 }
 

@@ -62,11 +62,10 @@ class ChangeLog {
   LogPosition end() const { return end_; }
   // All writes of this node up to here are in the log, or precede its topics.
   core::Hlc own_writes_up_to() const { return own_writes_up_to_; }
-  // The first `count` entries of these topics after `position`, in order. They are valid until the
-  // log changes.
-  static std::vector<const Entry*> entries_after(LogPosition position,
-                                                 std::span<const Topic* const> topics,
-                                                 std::size_t count);
+  // The last entry of each key among those of these topics in (after, up_to], in order. They are
+  // valid until the log changes.
+  static std::vector<const Entry*> last_entries(LogPosition after, LogPosition up_to,
+                                                std::span<const Topic* const> topics);
   std::size_t bytes() const { return bytes_; }
 
  private:

@@ -32,8 +32,8 @@ inline constexpr auto poll_pause = 1s;
 inline constexpr auto poll_timeout = 20s;
 // How often an upstream looks at the polls that wait. A write therefore never visits links.
 inline constexpr auto poll_scan_pause = 50ms;
-// The replies to polls repeat the upstream's Standing this often.
-inline constexpr auto standing_pause = 60s;
+// The replies to polls repeat the upstream's Watermarks this often.
+inline constexpr auto watermarks_pause = 60s;
 // The writers whose bounds one request or reply names. The others follow in later polls.
 inline constexpr std::size_t bounds_max = 64;
 

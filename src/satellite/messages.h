@@ -108,7 +108,7 @@ struct Declined {
 };
 
 // What the upstream knows about its own data and date. It is read before the reply's records.
-struct Standing {
+struct Watermarks {
   core::Hlc completeness{};
   // Up to here, a record that the upstream lacks has been deleted, replaced or lost. This is below
   // `completeness` while records that a joining or returning host has brought are spreading.
@@ -119,7 +119,7 @@ struct Standing {
   std::uint64_t lead_ms = 0;
   std::uint64_t vouched_ms = 0;
   std::uint64_t epoch_ms = 0;
-  friend bool operator==(const Standing&, const Standing&) = default;
+  friend bool operator==(const Watermarks&, const Watermarks&) = default;
 };
 
 struct Reply {
@@ -127,7 +127,7 @@ struct Reply {
 
   core::Hlc hlc{};  // The upstream's time, read after the records.
   // The first reply of a link has it, and so does each Fetched. Most others leave it out.
-  std::optional<Standing> standing{};
+  std::optional<Watermarks> watermarks{};
   Body body{};
   friend bool operator==(const Reply&, const Reply&) = default;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
 
 #include "core/assert.h"
@@ -38,7 +39,14 @@ Mirror::Mirror(replica::Replica& replica, const replica::Clock& clock, diff::Hos
                       prng.fork("repeats")} {
   STARLING_ASSERT(storage_.options.is_satellite);
   storage_.own_databases = state_.own_databases;
+  on_loaded_changed();
 }
+
+Mirror::Link::Link(Mirror& mirror, LinkId link_id)
+    : id{link_id},
+      download{mirror.replica_, mirror.host_, mirror.state_.scope, mirror.prng_.next(),
+               Download::Callbacks{.send = std::bind_front(mirror.callbacks_.send, link_id),
+                                   .on_removed = std::bind_front(&Mirror::on_removed, &mirror)}} {}
 
 // ---- the link -----------------------------------------------------------------------------------
 
@@ -50,10 +58,7 @@ void Mirror::on_link_up(LinkId id, std::shared_ptr<const Scope> scope, std::uint
   }
   if (!state_.scope || scope->version >= state_.scope->version) adopt(std::move(scope));
   if (std::exchange(process_, process) != process) position_ = 0;
-  Download::Callbacks of_download{
-      .send = [this, id](Request request) { callbacks_.send(id, std::move(request)); },
-      .on_removed = std::bind_front(&Mirror::on_removed, this)};
-  link_.reset(new Link{id, {replica_, host_, state_.scope, prng_.next(), std::move(of_download)}});
+  link_ = std::make_unique<Link>(*this, id);
 }
 
 void Mirror::on_link_down(LinkId id) {
@@ -74,33 +79,33 @@ void Mirror::on_reply(LinkId id, Reply reply) {
   auto& link = *link_;
   if (const auto* const declined = std::get_if<Declined>(&reply.body))
     return drop_link(problem_of(declined->reason));
-  if (reply.standing) link.standing = reply.standing;
-  if (!link.standing) return drop_link(LinkProblem::protocol);
-  callbacks_.on_time(reply.hlc, *link.standing);
+  if (reply.watermarks) link.watermarks = reply.watermarks;
+  if (!link.watermarks) return drop_link(LinkProblem::protocol);
+  callbacks_.on_time(reply.hlc, *link.watermarks);
   reported_.clock_ahead_ms = clock_.hlc().signed_ms() - reply.hlc.signed_ms();
-  if (const auto problem = on_standing(link, *link.standing); problem != LinkProblem::none)
+  if (const auto problem = on_watermarks(link, *link.watermarks); problem != LinkProblem::none)
     return drop_link(problem);
   if (!link.download.on_reply(std::move(reply.body))) return drop_link(LinkProblem::protocol);
   reported_.problem = LinkProblem::none;
 }
 
-LinkProblem Mirror::on_standing(Link& link, const Standing& standing) {
+LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
   // Such a member may hold values that were deleted and purged.
-  if (standing.completeness < state_.horizon) return LinkProblem::rolled_back;
+  if (watermarks.completeness < state_.horizon) return LinkProblem::rolled_back;
   // A member with a wrong date must not lock out all others.
   const auto now = clock_.hlc();
   const auto remember = [&](core::Hlc& highest, core::Hlc reported) {
     if (reported <= highest || reported > now) return;
     highest = reported;
-    has_unsaved_standing_ = true;
+    has_unsaved_watermarks_ = true;
   };
-  remember(state_.horizon, standing.horizon);
-  remember(state_.latest_join, standing.latest_join);
+  remember(state_.horizon, watermarks.horizon);
+  remember(state_.latest_join, watermarks.latest_join);
   // A host that joins or returns brings records with old stamps. This satellite may have got them
   // from another member, and the upstream's completeness says nothing about them yet.
-  const bool has_all_brought = standing.completeness > state_.latest_join;
-  link.download.horizon = standing.horizon;
-  link.download.removable_up_to = has_all_brought ? standing.removable_up_to : core::Hlc{};
+  const bool has_all_brought = watermarks.completeness > state_.latest_join;
+  link.download.horizon = watermarks.horizon;
+  link.download.removable_up_to = has_all_brought ? watermarks.removable_up_to : core::Hlc{};
   return LinkProblem::none;
 }
 
@@ -122,9 +127,12 @@ void Mirror::adopt(std::shared_ptr<const Scope> scope) {
   if (!before || before->ranges() != ranges) {
     const auto was_loaded = std::exchange(state_.loaded, {});
     for (const auto& range : ranges) {
-      const auto has_it = [&](const auto& prefix) { return range.begin.starts_with(prefix); };
-      if (std::ranges::any_of(was_loaded, has_it)) state_.loaded.insert(range.begin);
+      for (const auto& prefix : was_loaded) {
+        if (range.begin.starts_with(prefix)) state_.loaded.insert(range.begin);
+        if (prefix.starts_with(range.begin)) state_.loaded.insert(prefix);
+      }
     }
+    on_loaded_changed();
     for (const auto& range : before ? before->ranges() : std::vector<core::Range>{}) {
       if (!state_.scope->reads(range)) state_.erasing.insert(range.begin);
     }
@@ -142,25 +150,29 @@ Access Mirror::access_to(core::Space database, core::BytesView user_key) const {
   const auto& scope = *state_.scope;
   if (state_.own_databases[database]) return Access::full;
   if (database != scope.database) return Access::none;
-  for (std::size_t prefix = 0; prefix < scope.read.size(); ++prefix) {
-    if (user_key.starts_with(scope.read[prefix]))
-      return is_loaded(prefix) ? Access::read_only : Access::loading;
-  }
-  return Access::none;
+  const auto has_key = [&](const auto& prefix) { return user_key.starts_with(prefix); };
+  if (std::ranges::none_of(scope.read, has_key)) return Access::none;
+  return !is_loading_ || has_loaded(user_key) ? Access::read_only : Access::loading;
 }
 
 Mirror::Prefixes Mirror::all_prefixes() const {
   return static_cast<Prefixes>((1U << state_.scope->read.size()) - 1);
 }
 
-bool Mirror::is_loaded(std::size_t prefix) const {
-  const auto& scope = *state_.scope;
-  return !is_loading() ||
-         state_.loaded.contains(core::begin_of_user_keys(scope.read[prefix], scope.database));
+bool Mirror::has_loaded(core::BytesView user_prefix) const {
+  const auto encoded = core::begin_of_user_keys(user_prefix, state_.scope->database);
+  return std::ranges::any_of(state_.loaded,
+                             [&](const auto& prefix) { return encoded.starts_with(prefix); });
 }
 
-bool Mirror::is_loading() const {
-  return !state_.scope || state_.loaded.size() < state_.scope->read.size();
+void Mirror::on_loaded_changed() {
+  is_loading_ = !state_.scope || !std::ranges::all_of(state_.scope->read,
+                                                      std::bind_front(&Mirror::has_loaded, this));
+}
+
+// Keys with a TTL are then missing here, although their records are not.
+bool Mirror::is_clock_ahead() const {
+  return reported_.clock_ahead_ms.value_or(0) > core::limits::clock_near_ms;
 }
 
 // ---- a turn -------------------------------------------------------------------------------------
@@ -170,7 +182,7 @@ void Mirror::end_turn() {
     erase();
     if (link_) advance(*link_);
   }
-  replica_.prefix_waits.set_paused(is_loading() || has_open_removals_);
+  replica_.prefix_waits.set_paused(is_loading_ || has_open_removals_);
 }
 
 std::optional<core::Instant> Mirror::next_deadline() const {
@@ -197,7 +209,7 @@ void Mirror::advance(Link& link) {
       if (!link.comparison->advance()) return;
       end_comparison(link);
       poll(link);
-    } else if (link.standing && position_ != 0 && is_comparison_due(link)) {
+    } else if (link.watermarks && position_ != 0 && is_comparison_due(link)) {
       begin_comparison(link);
     } else {
       poll(link);
@@ -208,7 +220,9 @@ void Mirror::advance(Link& link) {
 // ---- polls --------------------------------------------------------------------------------------
 
 void Mirror::poll(Link& link) {
-  Poll request{.after = position_, .wants_reply = !link.at_end_at, .is_incomplete = !is_complete()};
+  Poll request{.after = position_,
+               .wants_reply = !link.at_end_at,
+               .is_incomplete = !is_complete() || is_clock_ahead()};
   if (is_complete()) request.bounds = replica_.writer.heard().gaps(limits::bounds_max);
   link.is_polling = true;
   link.is_hurried = request.wants_reply;
@@ -313,7 +327,8 @@ void Mirror::end_comparison(Link& link) {
     if (has_all && (link.compared & bit) != 0) state_.loaded.insert(std::move(range.begin));
     bit = static_cast<Prefixes>(bit << 1);
   }
-  if (has_unsaved_standing_ || state_.loaded.size() > loaded_before) save();
+  on_loaded_changed();
+  if (has_unsaved_watermarks_ || state_.loaded.size() > loaded_before) save();
 }
 
 void Mirror::take_findings(Link& link) {
@@ -329,7 +344,7 @@ void Mirror::take_findings(Link& link) {
 
 void Mirror::on_removed(const core::Bytes& key, bool was_visible) {
   // From now on, a member that is not complete up to that horizon could bring the record back.
-  if (has_unsaved_standing_) save();
+  if (has_unsaved_watermarks_) save();
   if (!was_visible) return;
   has_open_removals_ |= state_.scope->reads(key);
   storage_.outbox.after_written([this, key] { callbacks_.on_dropped(key); });
@@ -354,7 +369,7 @@ void Mirror::erase() {
 
 void Mirror::save() {
   storage_.records.write_meta(ports::Meta::satellite, state_.encode());
-  has_unsaved_standing_ = false;
+  has_unsaved_watermarks_ = false;
 }
 
 MirrorStatus Mirror::status() const {
@@ -363,8 +378,12 @@ MirrorStatus Mirror::status() const {
   status.scope = state_.scope;
   status.is_erasing = !state_.erasing.empty();
   status.shortfall = shortfall_;
-  for (std::size_t prefix = 0; state_.scope && prefix < state_.scope->read.size(); ++prefix) {
-    if (!is_loaded(prefix)) status.loading.push_back(state_.scope->read[prefix]);
+  if (link_ && shortfall_ == Shortfall::none && is_clock_ahead())
+    status.shortfall = Shortfall::clock_ahead;
+  status.has_loaded_any = !state_.loaded.empty();
+  if (state_.scope && is_loading_) {
+    std::ranges::remove_copy_if(state_.scope->read, std::back_inserter(status.loading),
+                                std::bind_front(&Mirror::has_loaded, this));
   }
   if (state_.in_sync_at != core::Hlc{}) {
     const auto age_ms = clock_.hlc().signed_ms() - state_.in_sync_at.signed_ms();
@@ -376,7 +395,7 @@ MirrorStatus Mirror::status() const {
   const auto& at_end_at = link_->at_end_at;
   const bool is_recent = at_end_at && clock_.instant() < *at_end_at + limits::in_sync_for;
   const bool has_all = is_recent && to_compare_ == 0 && losses() == losses_;
-  status.state = shortfall_ != Shortfall::none ? incomplete : has_all ? in_sync : catching_up;
+  status.state = status.shortfall != Shortfall::none ? incomplete : has_all ? in_sync : catching_up;
   return status;
 }
 

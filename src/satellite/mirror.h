@@ -4,9 +4,8 @@
 //   link up ──▶ polling ◀──────────────────────┐      A gap in the upstream's change log is
 //                  │ Changed                   │      followed by a comparison. The first poll of
 //                  ▼                           │      each upstream process reports one, so the
-//                  log's
-//               merging ──a gap──▶ comparing ──┤      position is always taken before comparing.
-//                  └───────────────────────────┘
+//               merging ──a gap──▶ comparing ──┤      log's position is always taken before
+//                  └───────────────────────────┘      comparing.
 //
 // A satellite never purges mirrored records. A comparison removes those that the members have
 // purged, so no purge has to wait for a satellite.
@@ -36,7 +35,7 @@ class Mirror {
     // This upstream cannot be used now. The link is already forgotten here.
     std::function<void(LinkId, LinkProblem)> drop;
     // A reply has arrived with the upstream's time. Called before its records are merged.
-    std::function<void(core::Hlc, const Standing&)> on_time;
+    std::function<void(core::Hlc, const Watermarks&)> on_time;
     // The store has removed a record that clients may have read, and no other one replaces it.
     std::function<void(const core::Bytes& key)> on_dropped;
   };
@@ -68,9 +67,11 @@ class Mirror {
   using Prefixes = std::uint16_t;
 
   struct Link {
+    Link(Mirror& mirror, LinkId link_id);
+
     LinkId id;
     Download download;
-    std::optional<Standing> standing{};
+    std::optional<Watermarks> watermarks{};
     // At most one of these three is under way.
     bool is_polling = false;
     std::optional<Intake> intake{};  // Of `changed`.
@@ -83,7 +84,7 @@ class Mirror {
 
   LinkProblem problem_with(const Scope& scope) const;
   void adopt(std::shared_ptr<const Scope> scope);
-  LinkProblem on_standing(Link& link, const Standing& standing);
+  LinkProblem on_watermarks(Link& link, const Watermarks& watermarks);
   void drop_link(LinkProblem problem);
 
   bool may_work() const;
@@ -99,8 +100,9 @@ class Mirror {
   void on_removed(const core::Bytes& key, bool was_visible);
 
   Prefixes all_prefixes() const;
-  bool is_loaded(std::size_t prefix) const;
-  bool is_loading() const;
+  bool has_loaded(core::BytesView user_prefix) const;
+  void on_loaded_changed();
+  bool is_clock_ahead() const;
   bool is_complete() const { return to_compare_ == 0 && shortfall_ == Shortfall::none; }
   // The records that were lost here, or whose values are needed again, since the start.
   std::pair<std::uint64_t, core::Hlc> losses() const;
@@ -113,8 +115,9 @@ class Mirror {
   core::Prng prng_;
   Callbacks callbacks_;
   SavedState state_;
+  bool is_loading_ = true;  // There is no scope, or `state_.loaded` does not cover it.
   std::optional<core::Instant> age_saved_at_;
-  bool has_unsaved_standing_ = false;
+  bool has_unsaved_watermarks_ = false;
   std::unique_ptr<Link> link_;
   std::optional<Eraser> eraser_;
 

@@ -14,10 +14,10 @@ namespace starling::satellite {
 struct SavedState {
   std::shared_ptr<const Scope> scope{};  // Null until the first link.
   // These two hold encoded prefixes: see core::begin_of_user_keys.
-  std::set<core::Bytes> loaded{};   // Those of the scope whose first download has ended.
+  std::set<core::Bytes> loaded{};   // Parts of the scope whose first download has ended.
   std::set<core::Bytes> erasing{};  // They have left the scope, and may still have records.
   Databases own_databases{};        // Those that were ever local. Their keys are never erased.
-  // The highest values that any upstream has reported: see Standing.
+  // The highest values that any upstream has reported: see Watermarks.
   core::Hlc horizon{};
   core::Hlc latest_join{};
   core::Hlc in_sync_at{};  // Zero: never.

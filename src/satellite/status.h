@@ -50,6 +50,7 @@ enum class Shortfall : std::uint8_t {
   // Keys were deleted while the satellite was away, but a member has joined since, and the upstream
   // cannot confirm the deletes until it has compared its data with all members.
   unconfirmed_deletes,
+  clock_ahead,  // Of the upstream's, by more than core::limits::clock_near_ms. Keys expire early.
 };
 
 struct MirrorStatus {
@@ -63,6 +64,7 @@ struct MirrorStatus {
   State state = State::offline;
   std::shared_ptr<const Scope> scope{};  // Null until the first link.
   std::vector<core::Bytes> loading{};    // The prefixes whose first download has not ended.
+  bool has_loaded_any = false;           // Clients can read at least a part of the scope.
   bool is_erasing = false;               // Keys that have left the scope are being removed.
   // The time since the data was last known to equal the upstream's. After a restart, it may be up
   // to limits::save_pause too long. None: that has never been known.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <ranges>
-#include <set>
 #include <utility>
 
 #include "core/assert.h"
@@ -56,7 +55,6 @@ Changed with_records(const Scope& scope, const std::vector<ChangeLog::Entry>& en
     changed.position = entries[fetched.keys - 1].position;
     changed.is_at_end = false;
   }
-  const bool has_later_entries = !changed.is_at_end;
   std::map<core::BytesView, core::Record*> found;
   for (auto& [key, record] : fetched.records) found.emplace(key, &record);
   for (const auto& entry : std::views::take(entries, fetched.keys)) {
@@ -68,12 +66,9 @@ Changed with_records(const Scope& scope, const std::vector<ChangeLog::Entry>& en
       continue;
     }
     auto& record = *present->second;
-    if (record.head.made() > entry.made) {
-      // Its own entry follows. The last reply of a backlog must not wait for that, or a key that is
-      // written all the time would never arrive.
-      if (has_later_entries) continue;
-      if (stability::is_replacement(entry.key, record.head)) changed.is_at_end = false;
-    }
+    // The elements of such a replacement are further on in the log.
+    if (record.head.made() > entry.made && stability::is_replacement(entry.key, record.head))
+      changed.is_at_end = false;
     changed.records.push_back({entry.key, std::move(record)});
   }
   if (!changed.is_at_end) changed.bounds.clear();
@@ -125,6 +120,8 @@ void Upstream::on_request(LinkId id, Request request) {
     return drop("it asked for keys outside its scope");
   const auto* const poll = std::get_if<Poll>(&request);
   if (poll != nullptr && poll->after > log_.end()) return drop("it named a change of the future");
+  if (poll != nullptr && poll->after < link.sent_up_to)
+    return drop("it asked for the same changes again");
 
   link.asked_at = clock_.instant();
   link.stage = poll != nullptr ? Stage::waiting : Stage::queued;
@@ -237,7 +234,7 @@ void Upstream::serve(std::deque<LinkId>& queue) {
   auto& link = found->second;
   STARLING_ASSERT(link.stage == Stage::queued);
   if (const auto reason = callbacks_.refusal())
-    return send(id, link, standing(), Declined{*reason});
+    return send(id, link, watermarks(), Declined{*reason});
   link.stage = Stage::reading;
   if (std::holds_alternative<Poll>(link.request)) return serve_poll(id, link);
   serve_comparison(id, link.request);
@@ -248,7 +245,7 @@ void Upstream::serve(std::deque<LinkId>& queue) {
 void Upstream::serve_comparison(LinkId id, Request request) {
   ++comparisons_served_;
   // Completeness is read first. Otherwise it could cover a record that arrives after the reading.
-  auto done = [this, id, before = standing()](Reply::Body body) {
+  auto done = [this, id, before = watermarks()](Reply::Body body) {
     const bool has_stepped = storage_.stability.horizon() != before.horizon;
     const bool is_valid = !has_stepped && !replica_.is_stepping() && !callbacks_.refusal();
     if (is_valid) {
@@ -276,9 +273,9 @@ void Upstream::serve_comparison(LinkId id, Request request) {
 
 // ---- polls --------------------------------------------------------------------------------------
 
-void Upstream::serve_poll(LinkId id, const Link& link) {
+void Upstream::serve_poll(LinkId id, Link& link) {
   ++polls_served_;
-  const auto before = standing();
+  const auto before = watermarks();
   auto window = window_for(link, std::get<Poll>(link.request));
   if (window.entries.empty()) return reply(id, polls_served_, before, std::move(window.changed));
   std::vector<core::Bytes> keys;
@@ -290,7 +287,7 @@ void Upstream::serve_poll(LinkId id, const Link& link) {
                });
 }
 
-Upstream::Window Upstream::window_for(const Link& link, const Poll& poll) const {
+Upstream::Window Upstream::window_for(Link& link, const Poll& poll) const {
   Window window;
   auto& changed = window.changed;
   std::vector<const ChangeLog::Topic*> whole;
@@ -301,16 +298,18 @@ Upstream::Window Upstream::window_for(const Link& link, const Poll& poll) const 
       whole.push_back(link.topics[index]);
     }
   }
-  auto entries = ChangeLog::entries_after(poll.after, whole, limits::changes_per_reply_max + 1);
-  changed.is_at_end = entries.size() <= limits::changes_per_reply_max;
-  if (!changed.is_at_end) entries.pop_back();
-  changed.position = changed.is_at_end ? log_.end() : entries.back()->position;
-
-  std::set<core::BytesView> seen;
-  for (const auto* const entry : std::views::reverse(entries)) {
-    if (seen.insert(entry->key).second) window.entries.push_back(*entry);
+  if (poll.after >= link.round_end || changed.gaps != 0) link.round_end = log_.end();
+  const auto entries = ChangeLog::last_entries(poll.after, link.round_end, whole);
+  for (const auto* const entry : std::views::take(entries, limits::changes_per_reply_max))
+    window.entries.push_back(*entry);
+  if (window.entries.size() < entries.size()) {
+    changed.position = window.entries.back().position;
+    changed.is_at_end = false;
+    return window;
   }
-  std::ranges::reverse(window.entries);
+  changed.is_at_end = std::ranges::none_of(
+      whole, [&](const auto* topic) { return topic->has_news_after(link.round_end); });
+  changed.position = changed.is_at_end ? log_.end() : link.round_end;
   if (changed.is_at_end) changed.bounds = bounds_for(poll, window);
   return window;
 }
@@ -335,7 +334,7 @@ core::Hlc Upstream::bound_of(core::NodeId writer) const {
     const auto heard = std::min(replica_.writer.heard().bound_for_peers(writer), clock_.hlc());
     // The bound of a former member stands still, but what no member has will never arrive.
     const bool is_former = storage_.stability.membership_history().is_forgotten(writer);
-    return is_former ? std::max(heard, standing().removable_up_to) : heard;
+    return is_former ? std::max(heard, watermarks().removable_up_to) : heard;
   }
   const auto& own = replica_.writer;
   const auto last = own.last_stamp();
@@ -345,7 +344,7 @@ core::Hlc Upstream::bound_of(core::NodeId writer) const {
 
 // ---- replies ------------------------------------------------------------------------------------
 
-Standing Upstream::standing() const {
+Watermarks Upstream::watermarks() const {
   const auto& stability = storage_.stability;
   const auto& date = clock_.date();
   const auto unsigned_ms = [](std::int64_t ms) {
@@ -360,31 +359,34 @@ Standing Upstream::standing() const {
           .epoch_ms = unsigned_ms(date.epoch_ms)};
 }
 
-void Upstream::reply(LinkId id, std::size_t& served, const Standing& standing, Reply::Body body) {
-  storage_.outbox.after_next_sync([this, id, &served, standing, body = std::move(body)]() mutable {
-    --served;
-    if (const auto link = links_.find(id); link != links_.end())
-      send(id, link->second, standing, std::move(body));
-  });
+void Upstream::reply(LinkId id, std::size_t& served, const Watermarks& watermarks,
+                     Reply::Body body) {
+  storage_.outbox.after_next_sync(
+      [this, id, &served, watermarks, body = std::move(body)]() mutable {
+        --served;
+        if (const auto link = links_.find(id); link != links_.end())
+          send(id, link->second, watermarks, std::move(body));
+      });
 }
 
-void Upstream::send(LinkId id, Link& link, const Standing& standing, Reply::Body body) {
+void Upstream::send(LinkId id, Link& link, const Watermarks& watermarks, Reply::Body body) {
   const auto now = clock_.instant();
   link.stage = Stage::idle;
   if (const auto* const changed = std::get_if<Changed>(&body)) {
+    link.sent_up_to = changed->position;
     link.was_at_end = changed->is_at_end && changed->gaps == 0;
     link.next_poll_at = link.was_at_end ? now + limits::poll_pause : now;
   }
-  // The standing is a sixth of an idle link's traffic.
+  // The watermarks are a sixth of an idle link's traffic.
   const bool is_due =
-      !link.standing_sent_at || now >= *link.standing_sent_at + limits::standing_pause;
-  const bool has_other_date = standing.epoch_ms != link.epoch_sent_ms ||
-                              standing.lead_ms > std::uint64_t{core::limits::clock_close_ms};
+      !link.watermarks_sent_at || now >= *link.watermarks_sent_at + limits::watermarks_pause;
+  const bool has_other_date = watermarks.epoch_ms != link.epoch_sent_ms ||
+                              watermarks.lead_ms > std::uint64_t{core::limits::clock_close_ms};
   Reply reply{.hlc = clock_.hlc(), .body = std::move(body)};
   if (is_due || has_other_date || std::holds_alternative<Fetched>(reply.body)) {
-    reply.standing = standing;
-    link.standing_sent_at = now;
-    link.epoch_sent_ms = standing.epoch_ms;
+    reply.watermarks = watermarks;
+    link.watermarks_sent_at = now;
+    link.epoch_sent_ms = watermarks.epoch_ms;
   }
   callbacks_.send(id, std::move(reply));
 }

@@ -63,8 +63,12 @@ class Upstream {
     Request request{};  // The open request, or else the last one.
     core::Instant asked_at{};
     core::Instant next_poll_at{};  // No poll is answered earlier.
-    std::optional<core::Instant> standing_sent_at{};
+    std::optional<core::Instant> watermarks_sent_at{};
     std::uint64_t epoch_sent_ms = 0;
+    // A backlog is sent in rounds, each of which has every changed key once. Later changes wait for
+    // the next round, so keys that are rewritten all the time cannot keep the others back.
+    LogPosition round_end = 0;
+    LogPosition sent_up_to = 0;
     LogPosition holds_up_to = 0;
     std::optional<core::Instant> in_sync_at{};
     bool was_at_end = false;  // The last poll was answered without a gap, and up to the end.
@@ -85,15 +89,15 @@ class Upstream {
   void serve(std::deque<LinkId>& queue);
 
   void serve_comparison(LinkId id, Request request);
-  void serve_poll(LinkId id, const Link& link);
-  Window window_for(const Link& link, const Poll& poll) const;
+  void serve_poll(LinkId id, Link& link);
+  Window window_for(Link& link, const Poll& poll) const;
   std::vector<core::Stamp> bounds_for(const Poll& poll, const Window& window) const;
   core::Hlc bound_of(core::NodeId writer) const;
 
-  Standing standing() const;
+  Watermarks watermarks() const;
   // Sends the reply once its records are durable, and frees its slot in `served`.
-  void reply(LinkId id, std::size_t& served, const Standing& standing, Reply::Body body);
-  void send(LinkId id, Link& link, const Standing& standing, Reply::Body body);
+  void reply(LinkId id, std::size_t& served, const Watermarks& watermarks, Reply::Body body);
+  void send(LinkId id, Link& link, const Watermarks& watermarks, Reply::Body body);
 
   replica::Replica& replica_;
   replica::Storage& storage_ = replica_.storage;

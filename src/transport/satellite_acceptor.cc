@@ -12,6 +12,7 @@
 #include "identity/satellite_invitation.h"
 #include "net/watches.h"
 #include "net/worker_pool.h"
+#include "pacing/token_bucket.h"
 #include "transport/admission.h"
 #include "transport/limits.h"
 #include "wire/limits.h"
@@ -22,6 +23,9 @@ namespace {
 
 using satellite::LinkId;
 using satellite::Refusal;
+
+// Far more than any satellite sends, and too few to keep the event loop busy.
+constexpr pacing::BucketOptions keepalive_allowance{.per_second = 50, .burst = 100};
 
 // A rule for other keys would reveal their prefix.
 satellite::Grant without_other_rules(satellite::Grant grant) {
@@ -52,6 +56,8 @@ struct SatelliteAcceptor::Impl {
     std::uint64_t run = 0;
     std::vector<std::uint64_t> displaced_runs{};  // Of the same key; the oldest first.
     bool has_open_request = false;
+    bool may_hurry = false;  // Once for each request.
+    pacing::TokenBucket keepalives{keepalive_allowance, {}};
   };
   // Its peer has been reported as up.
   struct EndedLink {
@@ -126,13 +132,19 @@ struct SatelliteAcceptor::Impl {
     link.connection->start(
         wire::limits::satellite_hello_bytes_max,
         {.on_ready = [&link] { link.connection->send_keepalive(); },
-         .on_keepalive = [] {},
+         .on_keepalive = [this, &link] { on_keepalive(link); },
          .on_message = [this, &link](core::Bytes message) { on_message(link, std::move(message)); },
          .on_closed =
              [this, id](SatelliteConnection::End end, const std::string& reason) {
                if (end != SatelliteConnection::End::lost) ++counters.violations;
                close(id, reason);
              }});
+  }
+
+  void on_keepalive(Link& link) {
+    if (link.stage == Stage::up && link.keepalives.take(1, loop.now().instant)) return;
+    ++counters.violations;
+    close(link.peer.link, "it sent too many keepalives");
   }
 
   void on_message(Link& link, core::Bytes message) {
@@ -272,6 +284,8 @@ struct SatelliteAcceptor::Impl {
     auto request = STARLING_TRY(wire::decode_satellite_request(plain));
     const auto id = link.peer.link;
     const bool is_hurry = std::holds_alternative<satellite::Hurry>(request);
+    if (!std::exchange(link.may_hurry, !is_hurry) && is_hurry)
+      return core::fail(core::Errc::malformed, "a request was hurried twice");
     if (!is_hurry) {
       // Replies would pile up here if a satellite could ask without reading.
       if (link.has_open_request || link.connection->queued_bytes() > limits::satellite_part_bytes)

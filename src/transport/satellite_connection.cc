@@ -83,6 +83,8 @@ void SatelliteConnection::on_frame(FrameKind kind, core::BytesView payload) {
     return end(End::member_hello, "its release does not support satellites");
   if (kind != FrameKind::part && kind != FrameKind::end)
     return end(End::violation, "it sent a frame of the wrong kind");
+  if (kind == FrameKind::part && payload.size() < limits::satellite_part_bytes)
+    return end(End::violation, "it sent a part that is too short");
   if (incoming_.size() + payload.size() > message_bytes_max_)
     return end(End::violation, "it sent a message that is too long");
   incoming_ += payload;

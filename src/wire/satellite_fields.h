@@ -115,7 +115,7 @@ void fields(auto&, Is<satellite::Hurry> auto&) {}
 
 void fields(auto& pass, Is<satellite::Reply> auto& reply) {
   pass(FIELD(Hlc), reply.hlc);
-  pass.optional(FIELD(Standing), reply.standing);
+  pass.optional(FIELD(Watermarks), reply.watermarks);
   pass(FIELD(Body), reply.body);
 }
 
@@ -124,14 +124,14 @@ void fields(auto& pass, Is<satellite::Reply::Body> auto& body) {
               FIELD(Declined));
 }
 
-void fields(auto& pass, Is<satellite::Standing> auto& standing) {
-  pass(FIELD(Completeness), standing.completeness);
-  pass(FIELD(RemovableUpTo), standing.removable_up_to);
-  pass(FIELD(Horizon), standing.horizon);
-  pass(FIELD(LatestJoin), standing.latest_join);
-  pass(FIELD(LeadMs), standing.lead_ms);
-  pass(FIELD(VouchedMs), standing.vouched_ms);
-  pass(FIELD(EpochMs), standing.epoch_ms);
+void fields(auto& pass, Is<satellite::Watermarks> auto& watermarks) {
+  pass(FIELD(Completeness), watermarks.completeness);
+  pass(FIELD(RemovableUpTo), watermarks.removable_up_to);
+  pass(FIELD(Horizon), watermarks.horizon);
+  pass(FIELD(LatestJoin), watermarks.latest_join);
+  pass(FIELD(LeadMs), watermarks.lead_ms);
+  pass(FIELD(VouchedMs), watermarks.vouched_ms);
+  pass(FIELD(EpochMs), watermarks.epoch_ms);
 }
 
 void fields(auto& pass, Is<satellite::Matched> auto& matched) {

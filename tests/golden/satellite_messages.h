@@ -62,16 +62,16 @@ inline std::map<std::string, satellite::Reply> satellite_replies() {
   const ports::KeyedRecord value{core::encode_key("price:1"), testing::make_value(2000, "4.99")};
   const ports::KeyedRecord deleted{core::encode_key("price:2"), testing::make_tombstone(2001)};
   const auto now = core::Hlc::from_ms(3000);
-  const satellite::Standing standing{{1}, {2}, {3}, {4}, 5, 6, 7};
+  const satellite::Watermarks watermarks{{1}, {2}, {3}, {4}, 5, 6, 7};
   const reconcile::Division division{.range = core::range_of_prefix("price:", 0),
                                      .level = 1,
                                      .boundaries = {11},
                                      .fingerprints = {12, 13}};
   return {
-      {"divided", {now, standing, satellite::Divided{{division}}}},
+      {"divided", {now, watermarks, satellite::Divided{{division}}}},
       {"matched", {now, {}, satellite::Matched{8, core::encode_key("price:3"), {value}, {9}}}},
       {"fetched",
-       {now, standing, satellite::Fetched{3, {value}, {deleted}, {core::encode_key("price:3")}}}},
+       {now, watermarks, satellite::Fetched{3, {value}, {deleted}, {core::encode_key("price:3")}}}},
       {"changed",
        {now, {}, satellite::Changed{301, {value, deleted}, 0b10, true, {{now, core::NodeId{7}}}}}},
       {"declined", {now, {}, satellite::Declined{satellite::Declined::Reason::frozen}}}};

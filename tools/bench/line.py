@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the traffic on a shop's line with Starling, NATS and Valkey. deploy/manual/operations/bandwidth.md describes the setup.
 
-    line.py [--systems starling star5] [--parts idle set vpn] [--publish]
+    line.py [--systems starling star5 satellite] [--parts idle set vpn] [--publish]
 
 Without options, it runs everything in about 16 minutes, and writes the results into that page and its plot.
 It needs a quiet machine: under load, writes bunch together and the kernel retransmits packets.

@@ -13,6 +13,7 @@
 #include "core/range.h"
 #include "membership/roster.h"
 #include "node/recovery/rescue.h"
+#include "satellite/saved_state.h"
 #include "store/discard.h"
 #include "store/set_aside.h"
 
@@ -218,6 +219,12 @@ core::Result<void> note_loss(ports::Store& store) {
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::purge_progress, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
+  if (const auto saved = STARLING_TRY(store.read_meta(ports::Meta::satellite))) {
+    // A lost key must not read as a missing one.
+    auto state = satellite::SavedState::decode(*saved);
+    state.loaded.clear();
+    if (state.scope) batch.meta.emplace_back(ports::Meta::satellite, state.encode());
+  }
   if (roster.contains(identity.id)) {
     auto membership_history = roster.membership_history();
     // No record in this store is stamped above the clock lease.

@@ -41,13 +41,13 @@ satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
                     DropSatelliteLink{link, std::string{satellite::text_of(problem)}});
               },
           .on_time =
-              [this](core::Hlc timestamp, const satellite::Standing& standing) {
+              [this](core::Hlc timestamp, const satellite::Watermarks& watermarks) {
                 clock_guard_.on_heard(ClockGuard::upstream, timestamp,
-                                      {.lead_ms = standing.lead_ms,
-                                       .vouched_ms = standing.vouched_ms,
-                                       .epoch_ms = std::max<std::uint64_t>(standing.epoch_ms, 1),
+                                      {.lead_ms = watermarks.lead_ms,
+                                       .vouched_ms = watermarks.vouched_ms,
+                                       .epoch_ms = std::max<std::uint64_t>(watermarks.epoch_ms, 1),
                                        .has_date = true,
-                                       .has_source = standing.vouched_ms != 0});
+                                       .has_source = watermarks.vouched_ms != 0});
               },
           .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); }};
 }

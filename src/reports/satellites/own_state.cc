@@ -153,6 +153,10 @@ Shortage shortage_of(satellite::Shortfall shortfall) {
           "keys may have been deleted while this satellite was away, and the upstream cannot "
           "confirm that until it has compared its data with all members",
           "on the upstream, run starling check --all, and start the members that it names"};
+    case clock_ahead:
+      return {"this node's time is ahead of its upstream's, so keys with a TTL expire early here",
+              "run timedatectl status here and on the upstream, and correct whichever date is "
+              "wrong; if both are right, this node's time runs slowly until they agree"};
     case none:
     case refused:
       break;

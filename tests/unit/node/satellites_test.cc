@@ -202,6 +202,35 @@ struct Fleet : testing::FakePair {
 
 // ---- downloads ----------------------------------------------------------------------------------
 
+TEST_CASE_FIXTURE(Fleet, "a key that is rewritten faster than the link keeps no other key back") {
+  catch_up_with(a);
+  int rounds = 0;
+  const auto rewrite = [&] {
+    a.set("p:document", std::string(200'000, static_cast<char>('a' + rounds)));
+    a.set("p:small", "v");
+  };
+  before_request = [&](const auto&) {
+    if (++rounds < 10) return rewrite();
+    disconnect();
+  };
+  rewrite();
+  wait(10s);
+  CHECK(shop.store.records.contains(core::encode_key("p:small")));
+}
+
+TEST_CASE_FIXTURE(Fleet, "a wider prefix leaves the keys that are held readable") {
+  scope.read = {"p:a"};
+  catch_up_with(a);
+  scope.read = {"p:"};
+  scope.version = {2};
+  connect(a);
+  CHECK(shop.node.mirror()->access_to(0, "p:a1") == Access::read_only);
+  CHECK(shop.node.mirror()->access_to(0, "p:b1") == Access::loading);
+  CHECK(status().has_loaded_any);
+  catch_up_with(a);
+  CHECK(shop.node.mirror()->access_to(0, "p:b1") == Access::read_only);
+}
+
 TEST_CASE_FIXTURE(Fleet, "a satellite downloads its prefixes, and then follows their changes") {
   for (int i = 0; i < 600; ++i) a.set("p:" + std::to_string(i), "old");
   a.set("p:large", std::string(300'000, 'v'));

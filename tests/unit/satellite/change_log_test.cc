@@ -21,9 +21,9 @@ struct Log : ChangeLog {
   }
 
   static std::string keys_after(LogPosition position, std::vector<const Topic*> topics,
-                                std::size_t count = 100) {
+                                LogPosition up_to = ~LogPosition{0}) {
     std::string names;
-    for (const auto* const entry : entries_after(position, topics, count))
+    for (const auto* const entry : last_entries(position, up_to, topics))
       names += core::decode_key(entry->key).value() + " ";
     return names;
   }
@@ -41,7 +41,9 @@ TEST_CASE("a write is logged under each prefix that has its key") {
   CHECK(Log::keys_after(start, {&all}) == "p:eu:1 p:us:1 ");
   CHECK(Log::keys_after(start, {&europe}) == "p:eu:1 ");
   CHECK(Log::keys_after(start, {&all, &shop}) == "p:eu:1 to:1 p:us:1 ");
-  CHECK(Log::keys_after(start, {&all, &shop}, 2) == "p:eu:1 to:1 ");
+  CHECK(Log::keys_after(start, {&all, &shop}, start + 3) == "p:eu:1 to:1 ");
+  log.write("p:eu:1");
+  CHECK(Log::keys_after(start, {&all}) == "p:us:1 p:eu:1 ");
   CHECK_FALSE(all.has_news_after(log.end()));
 }
 

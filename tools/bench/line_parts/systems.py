@@ -120,6 +120,20 @@ class StarlingInVpn(Starling):
             shop.settings["peers.role"] = "spoke"
 
 
+class Satellite(System):
+    """The shop is a satellite that reads the whole database, as the NATS leaf node mirrors the whole bucket."""
+
+    def title(self):
+        return "Starling satellite"
+
+    def start_office(self):
+        self.writer = self.office.start().wait_healthy().connect(TIMEOUT)
+        self.office.set_scope("shops", [""])
+
+    def start_shop(self):
+        self.shop.start(peers__join=self.office.satellite_invitation("shops"))
+
+
 class Valkey(System):
     """A primary and its replica."""
 
@@ -210,4 +224,4 @@ class Nats(System):
 
 
 def make_system(site, name):
-    return {"nats": Nats, "valkey": Valkey}.get(name, Starling)(site, name)
+    return {"nats": Nats, "satellite": Satellite, "valkey": Valkey}.get(name, Starling)(site, name)

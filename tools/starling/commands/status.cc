@@ -243,7 +243,7 @@ std::vector<std::vector<std::string>> satellite_rows(const api::Status& status,
                                            : output.painted(Paint::bad, "not in sync") + ": " +
                                                  escaped(satellite.why_not_in_sync);
   return {{"node", node_text(status)},
-          {"satellite", escaped(satellite.name)},
+          {"satellite", satellite.name.empty() ? "not enrolled yet" : escaped(satellite.name)},
           {"scope", scope_text(satellite)},
           {"upstream", upstream_text(satellite)},
           {"sync", sync},
