@@ -960,6 +960,7 @@ Findings findings_of_satellite(const Measurements& from, core::Now now) {
     if (finding) findings.push_back(*finding);
   }
   findings.insert(findings.end(), {memory(facts), certificate(from, now), integrity(from)});
+  if (from.node.rescued_records > 0) findings.push_back(rescue(from.node));
   if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
   if (!from.daemon.unsupported.empty())
     findings.push_back(unsupported_commands(from.daemon.unsupported));

@@ -207,6 +207,7 @@ def online(office, shop):
         output(shop, 0, "kv", "import", export, "--overwrite")
         contains(output(shop, 0, "kv", "export", "--prefix", "to:", shop.folder / "to.resp"), "2 keys")
         contains(output(shop, 2, "kv", "import", shop.folder / "to.resp", "--rewrite"), "this satellite cannot")
+        output(shop, 0, "conflicts", "rescue", "list")
         contains(output(shop, 0, "node", "verify"), "intact")
         output(shop, 0, "diff", f"redis://127.0.0.1:{office.redis_port}", "--db", 0, "--prefix", "price:")
 

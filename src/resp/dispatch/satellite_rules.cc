@@ -25,10 +25,10 @@ using satellite::Access;
 // ---- operator commands --------------------------------------------------------------------------
 
 // The subcommands of STARLING that work on a satellite. All others are refused, so a new one is
-// safe by default.
+// safe by default. Local keys reach the rescue list if the clock goes back by more than a day.
 constexpr std::string_view subcommands_of_satellites =
-    " ack arriving await backlog check forecast help history join metrics monitor status stream"
-    " tuning verify ";
+    " ack arriving await backlog check forecast help history join metrics monitor rescue status"
+    " stream tuning verify ";
 
 struct MembersOnly {
   std::string_view subcommands;
@@ -55,7 +55,7 @@ constexpr MembersOnly members_only[] = {
     {" backup ",
      "so it can download its prefixes again; back up a member instead. To save a local database, "
      "run starling kv export --db N"},
-    {" conflicts erase past point rescue undo ",
+    {" conflicts erase past point undo ",
      "and keeps no history and no conflicts; run this command on a member"},
     {" maxttl proposettl ",
      "and its databases cannot have a maximum TTL; give each key a TTL when you write it"},

@@ -189,7 +189,8 @@ TEST_CASE("a satellite refuses the commands of members, and says what to run ins
     CAPTURE(command.name);
     const std::vector<core::Bytes> words(5, "price:");
     const bool is_refused = !satellite_refusal(shop.world, command, words, 0).empty();
-    if (command.has(flag_operator)) CHECK(is_refused == (command.name != "starling|join"));
+    const bool is_allowed = command.name == "starling|join" || command.name == "starling|rescue";
+    if (command.has(flag_operator)) CHECK(is_refused != is_allowed);
   }
   CHECK(shop.refusal("STARLING VERIFY 0").empty());
 }

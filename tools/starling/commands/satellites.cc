@@ -381,10 +381,10 @@ Command declare_satellite_list() {
   starling satellites list
   starling satellites list shops --plain | grep -w away
 
-  in sync   It is connected, and has held all keys of its scope within the last minute.
-  behind    It is connected, but is still downloading or cannot store everything.
-  away      It is not connected to any member that is alive.
-  removed   It is refused by all members.
+    in sync   It is connected, and has held all keys of its scope within the last minute.
+    behind    It is connected, but is still downloading or cannot store everything.
+    away      It is not connected to any member that is alive.
+    removed   It is refused by all members.
 
 The state of a satellite that uses another member is that member's last report. It is usually
 less than a minute old.
