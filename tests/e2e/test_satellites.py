@@ -144,7 +144,7 @@ def two_offices(cluster, office, second, shop, till, fast_time):
         client(office).set("price:top", 9)
         client(second).set("price:top", 3)
         office.cli("node", "thaw", check=True)
-        wait_until(lambda: client(second).get("price:top") == "9", 60, "both writes on the second office")
+        cluster.wait_equal([office.name, second.name])
         wait_until(lambda: client(till).get("price:top") == client(shop).get("price:top") == "9", 60, "the larger value")
         client(office).delete("price:top")
 
@@ -203,7 +203,7 @@ def accidents(cluster, office, second, shop, till, spare):
         till.cli("join", other, check=True)
         cluster.heal()
         wait_until(lambda: finding(second)["level"] == "warning", 90, "the finding")
-        contains(second.cli("doctor").stdout, "twin", "starling satellites remove twin")
+        contains(second.cli("doctor").stdout, "the later one is refused", "satellites remove twin")
         till.wait_satellite(refusal="name_taken")
         satellites(second, "remove", "twin", "--yes")
         for host in (spare, till):
