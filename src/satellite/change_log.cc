@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <ranges>
-#include <unordered_set>
+#include <set>
 
 #include "core/assert.h"
 #include "core/key.h"
@@ -115,7 +115,7 @@ void ChangeLog::clear() {
 std::vector<const ChangeLog::Entry*> ChangeLog::last_entries(LogPosition after, LogPosition up_to,
                                                              std::span<const Topic* const> topics) {
   std::vector<const Entry*> found;
-  std::unordered_set<core::BytesView> seen;
+  std::set<core::BytesView> seen;
   for (const auto* const topic : topics) {
     const auto behind = [&](LogPosition position) {
       return std::ranges::upper_bound(topic->entries_, position, {}, &Entry::position);

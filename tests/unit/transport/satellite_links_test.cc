@@ -357,6 +357,16 @@ TEST_CASE("an oversize frame or message, or a request out of turn, ends the conn
       loop.run_turn();
     }
   }
+  SUBCASE("a short part") { rogue.send("x", FrameKind::part); }
+  SUBCASE("a keepalive before the hello") { rogue.send({}, FrameKind::whole); }
+  SUBCASE("a flood of keepalives") {
+    rogue.send(hello);
+    static_cast<void>(rogue.stream->write(core::Bytes(10'000 * make_frame({}).size(), '\0')));
+  }
+  SUBCASE("a hurry without a request") {
+    rogue.send(hello);
+    rogue.send(wire::encode_satellite_request(satellite::Hurry{}));
+  }
   SUBCASE("a second request") {
     for (const auto& message : {hello, poll, poll}) rogue.send(message);
   }
