@@ -27,6 +27,9 @@ import month.rules  # noqa: E402
 import month.trace  # noqa: E402
 import plans  # noqa: E402
 import report as reports  # noqa: E402
+import satellites.faults  # noqa: E402
+import satellites.rules  # noqa: E402
+import satellites.run  # noqa: E402
 from field import BACKENDS, NODES_MAX  # noqa: E402
 from run import NotAvailable, Run  # noqa: E402
 from support import BIN, TOP, HarnessError  # noqa: E402
@@ -58,6 +61,8 @@ def parse():
                      "tools/dev chaos month [--closed DAYS] [--nodes N] [--seed S]")
     if options.plan == plans.MONTH.name and options.nodes is not None and options.nodes < month.days.HOSTS_MIN:
         parser.error(f"the plan month needs at least {month.days.HOSTS_MIN} nodes")
+    if options.plan == plans.SATELLITES.name and (options.nodes or 0) > satellites.faults.NODES_MAX:
+        parser.error(f"the plan satellites has at most {satellites.faults.NODES_MAX} nodes")
     if options.closed is not None and (options.plan != plans.MONTH.name or options.closed < month.days.CLOSED_MIN):
         parser.error(f"--closed is for the plan month, and must be at least {month.days.CLOSED_MIN}")
     return options
@@ -82,6 +87,10 @@ def judge_month(trace, is_json):
     return show(month.rules.check(trace), is_json, month.report)
 
 
+def judge_satellites(trace, is_json):
+    return show(satellites.rules.check(trace), is_json, satellites.rules)
+
+
 def make_folder(name):
     """A new folder. Another run with the same seed keeps its own."""
     for number in itertools.count(1):
@@ -97,6 +106,8 @@ def main():
         return show_list(options.json)
     if options.check and options.check.name == month.days.TRACE_FILE:
         return judge_month(month.trace.Trace.load(options.check), options.json)
+    if options.check and options.check.name == satellites.rules.FILE:
+        return judge_satellites(satellites.rules.load(options.check), options.json)
     if options.check:
         return show(checker.check(histories.load(options.check)), options.json)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # So that the nodes are stopped too.
@@ -117,6 +128,8 @@ def main():
         if plan is plans.MONTH:
             trace = month.days.run(options.seed, options.nodes, options.closed or month.days.CLOSED_DEFAULT, options.folder, options.quiet)
             return judge_month(trace, options.json)
+        if plan is plans.SATELLITES:
+            return judge_satellites(satellites.run.SatelliteRun(plan, options).go(), options.json)
         return show(Run(plan, options).go(), options.json)
     except NotAvailable as reason:
         print(json.dumps({"verdict": "not available", "plan": plan.name, "why": str(reason)}) if options.json

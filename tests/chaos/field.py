@@ -63,6 +63,7 @@ class Field:
         self.nodes = []  # The names of all nodes, running or not.
         self.timeline = None  # Skips time on all nodes, if they were started with `clocks`.
         self._weather, self._clocks, self._disk_mib = {}, {}, {}  # By node.
+        self.invitations = {}  # By satellite: the invitation in its settings.
         self._has_data = set()  # Nodes that were ready on their current disk, and so need no invitation.
         self._expected_codes = {}  # By node: the exit codes that our signals explain.
         self._crashes, self._copies = [], 0
@@ -92,7 +93,7 @@ class Field:
             self.cluster.folder.mkdir(parents=True, exist_ok=True)
             self.timeline = Timeline(self.cluster.folder)
         for index in range(count):
-            self._add(index, clocks, disk_mib[index] if isinstance(disk_mib, list) else disk_mib)
+            self.add_host(disk_mib=disk_mib[index] if isinstance(disk_mib, list) else disk_mib)
         first, *others = self.nodes
         self.start_node(first)
         for node in others:
@@ -100,15 +101,17 @@ class Field:
         for node in others:
             self.wait_ready(node)
 
-    def _add(self, index, has_clock, disk_mib):
-        host = self.cluster.add(number=FIRST_ADDRESS + index, disk_mib=disk_mib)
+    def add_host(self, name=None, disk_mib=None):
+        """Adds an empty host without starting its node, and returns its name."""
+        host = self.cluster.add(name, FIRST_ADDRESS + len(self.nodes), disk_mib=disk_mib)
         host.serve_on_own_address()
-        if has_clock:
+        if self.timeline:
             self._clocks[host.name] = Clock(host.folder)
             host.wrapper = self.timeline.wrapper(self._clocks[host.name])
         self._weather[host.name] = weather.Weather(host, f"{self.cluster.backend.network}.{FIRST_ADDRESS}/26", self._how)
         self._disk_mib[host.name] = disk_mib
         self.nodes.append(host.name)
+        return host.name
 
     def stop(self):
         """Kills all nodes and removes their data. fault_counters() keeps its final values."""
@@ -182,7 +185,7 @@ class Field:
     # ---- process faults -----------------------------------------------------------------------
     def start_node(self, node, wait=True, **changes):
         """Starts a stopped node, with an invitation if its disk is new. `changes` are settings for this start only."""
-        invitation = "" if node in self._has_data else self.invitation(node)
+        invitation = self.invitations.get(node) or ("" if node in self._has_data else self.invitation(node))
         self._require_stopped(node)
         self._record_exit(node)
         self.cluster[node].start(peers__join=invitation, **changes)
@@ -221,6 +224,10 @@ class Field:
 
     def resume(self, node):
         self.cluster[node].set_paused(False)
+
+    def add_suspend(self, node, seconds):
+        """Takes these seconds off the monotonic clock of a node that has been paused for at least as long."""
+        self._clocks[node].add_suspend(round(seconds * 1_000_000_000))
 
     def clock(self, node, offset_ms):
         """Sets the error of the node's wall clock. It survives restarts, and does not affect the monotonic clock."""

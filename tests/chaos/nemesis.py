@@ -19,6 +19,8 @@ NEEDS = {
     "kill": ("kill",), "storm": ("kill",), "pause": ("pause",), "clock": ("clock",), "disk_full": ("fill_disk",),
     "wipe": ("wipe",), "put_back": ("put_back",), "clone": ("put_back",), "corrupt_sst": ("corrupt_sst",),
     "upgrade": ("upgrade",), "roll_out": ("upgrade",), "forget": ("partition",), "restore": ("wipe",),
+    # These are in satellites/faults.py.
+    "split": ("partition",), "hop": ("kill",), "suspend": ("pause",), "renumber": ("partition",), "visit": ("wipe",), "replace": ("wipe",),
 }
 ON_PACKETS = {"partition", "rate", "loss", "delay"}  # These have no effect until a packet comes.
 # Seconds for a node to notice that it must give up its id, and to restart.

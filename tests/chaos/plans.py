@@ -10,12 +10,12 @@ import dataclasses
 @dataclasses.dataclass(frozen=True)
 class Fault:
     kind: str  # A method of nemesis.Nemesis.
-    who: float = 1
+    who: float | str = 1  # Only the plan `satellites` has words: see satellites/faults.py.
     arguments: tuple = ()  # (name, value) pairs, so that a Fault can be compared.
     spared: int = 0  # This many of the first nodes are never chosen.
 
     def __str__(self):
-        return " ".join([self.kind, *(f"{name}={value}" for name, value in self.arguments)])
+        return " ".join([self.kind, *[self.who] * isinstance(self.who, str), *(f"{name}={value}" for name, value in self.arguments)])
 
 
 def fault(kind, who=1, spared=0, **arguments):
@@ -28,13 +28,14 @@ class Step:
     seconds: float = 8
     must_progress: bool = False  # The faults last until `check` has succeeded and deletes were purged.
     outlasts_window: bool = False  # Once the faults have had an effect, the tombstone window passes. Then `seconds` begin.
+    recovery_hours: int = 0  # After the faults, this time is skipped. Only the plan `satellites` supports it.
 
     def __str__(self):
         return " + ".join(map(str, self.faults))
 
 
-def step(*faults, seconds=8.0, must_progress=False, outlasts_window=False):
-    return Step(faults, seconds, must_progress, outlasts_window)
+def step(*faults, seconds=8.0, must_progress=False, outlasts_window=False, recovery_hours=0):
+    return Step(faults, seconds, must_progress, outlasts_window, recovery_hours)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,6 +82,26 @@ SHORT = (
 # It has a calendar instead of steps: see month/README.md.
 MONTH = Plan("month", "a shortened month of an office and its shops behind NAT: nightly power cuts, old dates, a small disk, no operator",
              (), (38, 45, 55), nodes=7)
+
+HOUR_MS = 3_600_000
+# The ordinary faults. Here, `must_progress` lets the members purge their deletes before the faults end.
+SATELLITES = Plan("satellites", "two members and three satellites under ordinary faults; each must equal its scope, and never go back", (
+    step(fault("kill", "upstream")), step(fault("kill", "satellites"), seconds=3), step(fault("storm", 1.0)),
+    step(fault("pause", "upstream")), step(fault("suspend", "satellite")),
+    step(HALVES), step(fault("isolate", "upstream"), seconds=60), step(fault("one_way", "satellite")),
+    step(fault("flap", "satellites"), seconds=12), step(fault("renumber", "satellites")),
+    step(fault("split"), fault("hop", "members"), seconds=25),
+    step(fault("slow", "upstream", kbit=256)), step(fault("loss", 1.0, ratio=0.3)),
+    step(fault("delay", 1.0, ms=100, jitter_ms=50, reorder_ratio=0.2), fault("kill", "upstream")),
+    step(fault("isolate", "satellite"), outlasts_window=True, must_progress=True),
+    step(fault("kill", "upstream"), outlasts_window=True),
+    step(fault("disk_full", "satellite")), step(fault("disk_full", "upstream")),
+    step(fault("clock", "satellites", ms=-9000 * HOUR_MS), fault("storm", "satellite")), step(fault("clock", "satellite", ms=23 * HOUR_MS)),
+    step(fault("clock", "upstream", ms=-48 * HOUR_MS)),
+    # The member has written with that date, so it keeps its lead for 31 hours. So do its satellites (KI-511).
+    step(fault("clock", "upstream", ms=23 * HOUR_MS), recovery_hours=32),
+    step(fault("visit", "visitor"), fault("kill", "satellite")), step(fault("replace", "satellite")),
+), walk=True, disk_mib=96)
 
 PLANS = (
     Plan("short", "seven kinds of faults in a minute; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 39, 55), is_timed=False),
@@ -136,6 +157,7 @@ PLANS = (
           step(HALVES, fault("kill", spared=1), seconds=10), step(fault("one_way"), seconds=10)),
          nodes=3, application_minutes=10),
     MONTH,
+    SATELLITES,
     Plan("walk", "faults of networks, processes and members in random order, on 12 nodes; set the duration with --minutes",
          (step(HALVES, seconds=12), step(fault("isolate"), seconds=12), step(fault("one_way"), seconds=12),
           step(fault("bridge"), seconds=12), step(fault("ring"), seconds=12), step(fault("flap"), seconds=20),

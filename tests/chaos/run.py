@@ -38,6 +38,18 @@ class NotAvailable(Exception):
     """A fault of the plan is not available here; the text says why."""
 
 
+def steps_of(plan, dice, seconds):
+    """The steps of the plan, once or repeated for the requested time. A walk shuffles them for each round."""
+    until = time.monotonic() + seconds if seconds else None
+    while True:
+        for step in dice.sample(plan.steps, len(plan.steps)) if plan.walk else plan.steps:
+            yield step
+            if until and time.monotonic() >= until:
+                return
+        if not until:
+            return
+
+
 class Run:
     def __init__(self, plan, options, nemesis_class=Nemesis):
         """`options`: seed, nodes, rate, minutes or None, field, bin_folder, second_build, folder, sanitized, quiet."""
@@ -125,7 +137,7 @@ class Run:
         mix = workloads.mix(self.recorder.history, self.plan.large)
         self.clients = Clients(self.recorder, self.field, mix, self.options.rate)
         self._warm_up()
-        for step in self._steps(60 * (self.options.minutes or 0)):
+        for step in steps_of(self.plan, self.dice, 60 * (self.options.minutes or 0)):
             self._step(step)
         self.clients.stop()
         self._read_finals()
@@ -135,7 +147,7 @@ class Run:
         self.clients = Clients(self.recorder, self.field, applications.mix(self.recorder.history), self.options.rate)
         self._warm_up()
         self._meter("first", calm)
-        for step in self._steps(seconds - 2 * calm):
+        for step in steps_of(self.plan, self.dice, seconds - 2 * calm):
             self._step(step)
         self._meter("last", calm)
         self.clients.stop()
@@ -168,18 +180,6 @@ class Run:
         if not self._until(lambda: not not_empty(), TIMEOUT):
             for sample in not_empty():
                 self.recorder.event("left over", nodes=[sample.node], text=str(sample.root_count - records))
-
-    def _steps(self, seconds):
-        """The steps of the plan, once or repeated for the requested time. A walk shuffles them for each round."""
-        steps = self.plan.steps
-        until = time.monotonic() + seconds if seconds else None
-        while True:
-            for step in self.dice.sample(steps, len(steps)) if self.plan.walk else steps:
-                yield step
-                if until and time.monotonic() >= until:
-                    return
-            if not until:
-                return
 
     def _step(self, step):
         began = self.recorder.now()

@@ -1,0 +1,1 @@
+"""The plan `satellites`: two members and their satellites under ordinary faults. See ../README.md."""
