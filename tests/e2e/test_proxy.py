@@ -106,6 +106,17 @@ def run(site):
             for secret in PASSWORD, base64.b64encode(f"shop:{PASSWORD}".encode()).decode():
                 equal([text[:200] for text in shown if secret in text], [])
 
+        with checks.case("a satellite enrols through the proxy, and gets its keys there"):
+            kiosk = site.add("kiosk", 15)
+            kiosk.iptables(f"-A INPUT -s {office.address} -j DROP", "-A OUTPUT -p udp -j REJECT")
+            kiosk.wrapper = ["env", *variables]
+            office.cli("satellites", "scopes", "set", "kiosks", "--read", "price:", "--upstream", "office.test:7381", check=True)
+            kiosk.start(peers__join=office.satellite_invitation("kiosks")).wait_satellite()
+            office.redis("SET", "price:1", "1.99")
+            kiosk.cli("check", "--within", f"{TIMEOUT}s", check=True)
+            equal((kiosk.redis("GET", "price:1"), connections(kiosk)), (b"1.99", [f"{proxy.address}:3128"]))
+            kiosk.stop()
+
         (proxy.folder / "hosts").write_text("")
         near = site.add("near", 14)
         near.iptables("-A INPUT -p tcp --syn -j DROP")

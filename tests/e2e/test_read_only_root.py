@@ -1,5 +1,4 @@
 """A kiosk whose data directory is reset at each boot keeps its writes and stays one member, and the advice for it works."""
-import contextlib
 import json
 import pathlib
 import subprocess
@@ -11,6 +10,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from overlay import overlay  # noqa: E402
 from procedures import code_of  # noqa: E402
 
 checks = Checks()
@@ -19,24 +19,6 @@ RENEW_BIRTH = code_of("members.md", "Disks that are reset at each boot")
 
 def run(*words, **options):
     subprocess.run(words, check=True, **options)
-
-
-@contextlib.contextmanager
-def overlay(card, data):
-    """Mounts the card with its changes in RAM, as a read-only root file system does."""
-    ram = card.with_name("ram")
-    ram.mkdir(exist_ok=True)
-    run("mount", "-t", "tmpfs", "none", ram)
-    try:
-        (ram / "upper").mkdir(mode=0o700)
-        (ram / "work").mkdir()
-        run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={card},upperdir={ram}/upper,workdir={ram}/work", data)
-        try:
-            yield
-        finally:
-            run("umount", "-l", data)
-    finally:
-        run("umount", "-l", ram)
 
 
 def identity_finding(node):
